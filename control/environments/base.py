@@ -50,7 +50,10 @@ class Environment(Protocol):
         """Create the nodes. On return each can run scripts and reach the others."""
 
     def address(self, node: str) -> str:
-        """Return the IP address at which peers and clients reach `node`."""
+        """Return the IP address at which peers and clients reach `node`.
+
+        Raises UnavailableError for a dead node of an environment that is `Readdressing`.
+        """
 
     def home(self, node: str) -> str:
         """Return the directory on `node` for code, data and pid files; `provision` creates it."""
@@ -117,6 +120,20 @@ class MemoryLimited(Protocol):
 
         Returns how many of its processes the kernel has killed for lack of memory, since its start.
         """
+
+
+@runtime_checkable
+class Readdressing(Protocol):
+    """An environment in which a dead node has no address, and may get another one later."""
+
+    def rule_address(self, node: str) -> str:
+        """Return what stands for `node` in iptables rules. Nobody may connect to it."""
+
+
+def rule_addresses(env: Environment) -> dict[str, str]:
+    """Return by node, dead or alive, what stands for it in rules and filters."""
+    address = env.rule_address if isinstance(env, Readdressing) else env.address
+    return {node: address(node) for node in env.nodes}
 
 
 def check(node: str, what: str, output: Output) -> str:

@@ -30,6 +30,7 @@ from labrys.control.environments.image import ensure_image
 from labrys.control.environments.process import State
 from labrys.control.environments.program import Program, Programs, variables
 from labrys.control.errors import ClusterError, MachineError, UsageError
+from labrys.workloads.client import UnavailableError
 
 _KILLED: Final = "/var/lib/labrys/killed"
 _PAUSED: Final = "/var/lib/labrys/paused"
@@ -59,6 +60,10 @@ done
 """
 
 
+class _NoAddressError(UnavailableError, requests.ConnectionError, ConnectionRefusedError):
+    """Also what sockets and `requests` raise for a dead node, since systems catch those."""
+
+
 class ContainersEnvironment(Programs, ContainerNodes):
     """The containers of a cluster that runs already, or that compose starts for the run."""
 
@@ -80,6 +85,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
         self._programs: dict[str, Program] = {}
         self._network = ""
         self._addresses: dict[str, str] = {}
+        """By node: what stands for it in iptables rules; see `rule_address`."""
         self._joined: dict[str, str] = {}
         """By node: when the container started whose network the sidecar shares."""
         self._locks = {node: threading.RLock() for node in nodes}
@@ -119,7 +125,17 @@ class ContainersEnvironment(Programs, ContainerNodes):
         self._say(", ".join(f"{node} is {program.container.name}" for node, program in pairs))
 
     def address(self, node: str) -> str:
-        """Return the address of the database in the network of its cluster."""
+        """Return the address of the database in the network of its cluster.
+
+        Raises UnavailableError while it is dead: any other container may get its last address.
+        """
+        is_alive = self._programs[node].container.attrs["State"]["Running"]
+        if address := is_alive and self._address_of(node):
+            return str(address)
+        raise _NoAddressError("no-address", f"{node} is dead, so its container has no address")
+
+    def rule_address(self, node: str) -> str:
+        """Return what stands for the node in iptables rules, also while it is dead."""
         return self._addresses[node]
 
     def run(self, node: str, script: str, *, timeout_s: float = 10.0) -> Output:
@@ -243,7 +259,8 @@ class ContainersEnvironment(Programs, ContainerNodes):
     def _note_address(self, node: str) -> None:
         """Correct the rules of all nodes if the container has another address than before.
 
-        A dead node may have had the new address. It gets one that nobody has (RFC 5737).
+        A dead node may have had the new address. Until it starts, its rules wait under a loopback
+        address, from which no peer sends.
         """
         with self._moving:
             old, new = self._addresses[node], self._address_of(node)
@@ -252,7 +269,8 @@ class ContainersEnvironment(Programs, ContainerNodes):
             moves = {old: new}
             for number, peer in enumerate(self._nodes, start=1):
                 if self._addresses[peer] == new:
-                    moves[new] = self._addresses[peer] = f"192.0.2.{number}"
+                    moves[new] = self._addresses[peer] = f"127.255.0.{number}"
+                    self._programs[peer].state()  # it may have died unnoticed
             self._addresses[node] = new
             script = moved_rules(moves)
             on_nodes(self._nodes, lambda one: check(one, "moving", self.run(one, script)))
@@ -265,7 +283,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
         """Join the cluster's network if need be; raise MachineError if clients cannot reach it."""
         node = self._nodes[0]
         facts = self._programs[node].container.attrs["NetworkSettings"]["Networks"][self._network]
-        if is_near(self.address(node), facts["IPPrefixLen"]):
+        if is_near(self._addresses[node], facts["IPPrefixLen"]):
             return
         if self._cluster.model is None or not join(self._engine().networks.get(facts["NetworkID"])):
             raise MachineError(f"{self._network}: {UNREACHED} --network {self._network}")
@@ -328,7 +346,7 @@ def _started_at(program: Program) -> str:
 def moved_rules(moves: Mapping[str, str]) -> str:
     """Return the script that replaces addresses in our rules, all at once; the counters stay."""
     # `t` ends the edits of a line after the first that fits: two addresses may be exchanged.
-    edits = " ".join(f"-e 's|-s {old}/32 |-s {new}/32 |;t'" for old, new in moves.items())
+    edits = " ".join(f"-e 's| {old}/32 | {new}/32 |;t'" for old, new in moves.items())
     return f"""\
 for table in filter mangle; do
     iptables-save -c -t $table | grep -e '^[*]' -e '^:LABRYS' -e '-A LABRYS' -e '^COMMIT' |

@@ -61,6 +61,7 @@ class Program:
             self.container.kill()
         with self._asked("waiting for the end of"):
             self.container.wait(timeout=KILL_TIMEOUT_S)
+        self.state()
 
     def pause(self) -> None:
         """Stop all its processes for a while."""

@@ -39,6 +39,8 @@ class Answers(AimedFault):
     def __init__(self, env: Environment, system: System, options: AimedOptions) -> None:
         super().__init__(env, system, options)
         self._chain = Chain(env, CHAIN, "lost answers", hook="OUTPUT")
+        self._ports: dict[str, int] = {}
+        """By node. They are asked for at the start, since a dead node may have no endpoint."""
 
     def apply(self, planned: Planned) -> Outcome:
         """Set the rules on the targets."""
@@ -46,9 +48,8 @@ class Answers(AimedFault):
         return Outcome(done=dict.fromkeys(done, "answers no client"), errors=errors)
 
     def _lose(self, node: str) -> None:
-        _, port = cast(HasEndpoint, self.system).endpoint(node)
         # The last packet of everything that a program writes has the flag PSH.
-        rule = f"-p tcp --sport {port} --tcp-flags PSH PSH -j DROP"
+        rule = f"-p tcp --sport {self._ports[node]} --tcp-flags PSH PSH -j DROP"
         peers = [peer for peer in self.env.nodes if peer != node]
         self._chain.set(node, {node: rule}, spared=peers)
 
@@ -59,6 +60,8 @@ class Answers(AimedFault):
     def set_up(self) -> None:
         """Create the empty chain on every node. Raises MachineError if iptables fails."""
         self._chain.prepare()
+        system = cast(HasEndpoint, self.system)
+        self._ports = {node: system.endpoint(node)[1] for node in self.env.nodes}
 
     def tear_down(self) -> None:
         """Remove the chain from every node."""

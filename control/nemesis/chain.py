@@ -13,7 +13,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from labrys.control.environments.base import Environment, check, on_nodes
+from labrys.control.environments.base import Environment, check, on_nodes, rule_addresses
 from labrys.control.errors import ClusterError, MachineError
 from labrys.control.nemesis.package import Outcome, each
 
@@ -76,8 +76,9 @@ class Chain:
         previous rules.
         """
         env = self._env
-        peers = {env.address(peer): peer for peer in env.nodes}
-        lines = [f"-A {self.name} -d {env.address(peer)} -j RETURN\n" for peer in spared]
+        addresses = rule_addresses(env)
+        peers = {address: peer for peer, address in addresses.items()}
+        lines = [f"-A {self.name} -d {addresses[peer]} -j RETURN\n" for peer in spared]
         lines += [
             f"-A {self.name} -s {address} {rules[peer]}\n"
             for address, peer in peers.items()

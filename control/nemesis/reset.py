@@ -8,7 +8,7 @@ import re
 import shlex
 from typing import Any, Final
 
-from labrys.control.environments.base import check, on_nodes
+from labrys.control.environments.base import check, on_nodes, rule_addresses
 from labrys.control.errors import MachineError
 from labrys.control.nemesis.aimed import AimedFault
 from labrys.control.nemesis.package import Outcome, Planned, each
@@ -84,7 +84,7 @@ class Reset(AimedFault):
     def _abort(self, node: str) -> dict[str, int]:
         """Abort the connections of one node; return their number by peer."""
         env = self.env
-        peers = {env.address(peer): peer for peer in env.nodes if peer != node}
+        peers = {address: peer for peer, address in rule_addresses(env).items() if peer != node}
         anyone = " or ".join(f"dst {address}" for address in peers)
         script = f"ss -H -n -K -t state established '( {anyone} )'"
         died: dict[str, int] = {}

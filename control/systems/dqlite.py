@@ -5,6 +5,7 @@ docs/systems/dqlite.md has the findings.
 
 import socket
 from collections.abc import Sequence
+from contextlib import closing
 from typing import Final
 
 from labrys.control.environments.base import on_nodes
@@ -76,7 +77,8 @@ class Dqlite(PackagedSystem):
     def client(self, node: str, access: Access) -> DqliteClient:
         """Return a client that asks the server of this node for the leader, and then the others."""
         others = [other for other in self.nodes if other != node]
-        client = DqliteClient([self.endpoint(each) for each in (node, *others)], access.timeout_s)
+        endpoints = [self.endpoint(node), *self._of_reachable(self.endpoint, others).values()]
+        client = DqliteClient(endpoints, access.timeout_s)
         client.node_at = self.node_at
         return client
 
@@ -101,13 +103,12 @@ class Dqlite(PackagedSystem):
     def leaders(self) -> tuple[str, ...]:
         """Return the nodes that regard themselves as the leader."""
         known = on_nodes(self.nodes, self._leader)
-        return tuple(node for node in self.nodes if known[node] == self._member(node))
+        members = self._of_reachable(self._member, self.nodes)
+        return tuple(node for node, member in members.items() if known[node] == member)
 
     def _leader(self, node: str) -> str | None:
-        client = DqliteClient([self.endpoint(node)], _HEALTH_TIMEOUT_S)
         try:
-            return client.leader()
+            with closing(DqliteClient([self.endpoint(node)], _HEALTH_TIMEOUT_S)) as client:
+                return client.leader()
         except UnavailableError:
             return None
-        finally:
-            client.close()

@@ -5,7 +5,7 @@ docs/systems/mongodb.md has the findings.
 
 import re
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import Any, ClassVar, Final
 
 from labrys.control.choices import check_choice
@@ -132,10 +132,8 @@ class MongoDb(PackagedSystem):
 
     def _said(self, node: str, field: str, **command: int) -> Any:
         """Return a field of the answer to a command; None without one."""
-        client = self.client(node, Access(_HEALTH_TIMEOUT_S))
         try:
-            return client.admin(**command).get(field)
+            with closing(self.client(node, Access(_HEALTH_TIMEOUT_S))) as client:
+                return client.admin(**command).get(field)
         except (DefiniteError, IndefiniteError, Refusal):
             return None
-        finally:
-            client.close()

@@ -6,6 +6,7 @@ docs/systems/mysql.md has the findings.
 import re
 import shlex
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 
@@ -193,10 +194,8 @@ class MySql(PackagedSystem):
 
     def _told(self, node: str, ask: Callable[["GroupClient"], T]) -> T | None:
         """Return what a server answers; None without an answer."""
-        client = self.client(node, Access(_HEALTH_TIMEOUT_S))
         try:
-            return ask(client)
+            with closing(self.client(node, Access(_HEALTH_TIMEOUT_S))) as client:
+                return ask(client)
         except (DefiniteError, IndefiniteError):
             return None
-        finally:
-            client.close()

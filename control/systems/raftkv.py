@@ -116,7 +116,7 @@ class RaftKv(ProcessSystem):
         if access.has_session:
             place = self.env.nodes.index(node)
             others = (*self.env.nodes[place + 1 :], *self.env.nodes[:place])
-            how["others"] = {other: self.url(other) for other in others}
+            how["others"] = self._of_reachable(self.url, others)
         return self.connect(self.url(node), access, **how)
 
     def connect(self, url: str, access: Access, **how: Any) -> KvClient:
