@@ -14,26 +14,38 @@ from labrys.control.stored_file import is_locked
 
 MEMORY: Final = Path("/dev/shm")
 """Where files are in memory, for folders that are not to touch a disk."""
+_COMMAND: Final = os.urandom(4).hex()
+"""In the names of the folders of this process, and of those that it forks."""
 
 
 @contextmanager
 def temporary_folder(purpose: str, place: Path | None = None) -> Iterator[Path]:
     """Make an empty folder that ends with the block, in `place` or the usual one."""
-    with tempfile.TemporaryDirectory(prefix=f"labrys-{purpose}-", suffix=".tmp", dir=place) as name:
+    with tempfile.TemporaryDirectory(prefix=f"labrys-{purpose}-{_COMMAND}", dir=place) as name:
         # Held for as long as this process lives, or one that it forked.
         held = os.open(name, os.O_RDONLY)
         try:
             fcntl.flock(held, fcntl.LOCK_EX)
-            yield Path(name)
+            # Only now may others see it: without the lock they would take it for left behind.
+            folder = Path(name).rename(f"{name}.tmp")
+            try:
+                yield folder
+            finally:
+                with suppress(FileNotFoundError):
+                    folder.rename(name)
         finally:
             os.close(held)
 
 
-def remove_left_folders() -> list[str]:
-    """Remove what killed processes of this user left, and return their names."""
+def remove_left_folders(*, only_own: bool = False) -> list[str]:
+    """Remove what killed processes of this user left, and return their names.
+
+    With `only_own`, only what those left that this process forked.
+    """
     removed = []
     places = {Path(tempfile.gettempdir()), MEMORY}
-    for path in (path for place in places for path in place.glob("labrys-*.tmp")):
+    pattern = f"labrys-*-{_COMMAND if only_own else ''}*.tmp"
+    for path in (path for place in places for path in place.glob(pattern)):
         with suppress(OSError):  # another user's, or somebody else removes it
             facts = path.lstat()
             if not stat.S_ISDIR(facts.st_mode) or facts.st_uid != os.getuid() or is_locked(path):

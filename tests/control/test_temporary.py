@@ -1,5 +1,6 @@
 """What a killed process leaves behind, and what it does not."""
 
+import fcntl
 import multiprocessing
 import os
 import signal
@@ -28,6 +29,20 @@ def test_folder_is_removed_only_if_its_process_is_gone(tmp_path, monkeypatch):
         assert remove_left_folders() == [str(left)]
         assert folder.is_dir()
     assert [*tmp_path.iterdir()] == [others]
+
+
+def test_a_folder_that_is_not_locked_yet_is_not_taken_for_left(tmp_path, monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    lock = fcntl.flock
+
+    def late(*args):
+        monkeypatch.setattr(fcntl, "flock", lock)
+        remove_left_folders()
+        lock(*args)
+
+    monkeypatch.setattr(fcntl, "flock", late)
+    with temporary_folder("shrink") as folder:
+        assert folder.is_dir()
 
 
 def test_a_worker_whose_parent_is_gone_already_ends_at_once():

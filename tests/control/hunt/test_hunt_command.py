@@ -191,3 +191,22 @@ def test_the_line_counts_verdicts_and_simulated_time() -> None:
     assert tally.line().startswith("3 of 3 seeds, ")
     assert "1.000 simulated hours" in tally.line()
     assert tally.line().endswith("; 1 valid, 1 invalid, 1 unknown")
+
+
+def test_a_hunt_leaves_what_another_command_made_meanwhile(tmp_path: Path) -> None:
+    same = (*SHORT[:-1], "--name", "same", "--seed", "1", "--runs-dir", str(tmp_path))
+    left = tmp_path / "labrys-shrink-x.tmp"
+    left.mkdir()
+    with subprocess.Popen(
+        [LABRYS, "hunt", *same, "--no-swarm", "--seeds", "10000", "--jobs", "2", "--json"],
+        stdout=subprocess.PIPE,
+        env={**os.environ, "TMPDIR": str(tmp_path)},
+    ) as hunting:
+        try:
+            hunting.stdout.readline()
+            subprocess.run([LABRYS, "test", *same, "--env", "sim"], check=True)
+        finally:
+            hunting.terminate()
+            hunting.communicate()
+    assert [*tmp_path.glob("same/*Z-*")] == [(tmp_path / "latest").resolve()]
+    assert [*tmp_path.glob("labrys-*")] == [left]
