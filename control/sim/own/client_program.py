@@ -4,13 +4,16 @@ It runs like the program of a node, on simulated sockets and clocks, and does wh
 it calls one of the functions here, each time in a thread of its own.
 """
 
+import itertools
 import pickle
 import sys
 import time
 from collections.abc import Mapping, Sequence
-from typing import Any, NoReturn
+from functools import partial
+from queue import Queue
+from typing import Any, Final
 
-from labrys.control.errors import UsageError
+from labrys.control.errors import ClusterError, LabrysError, UsageError
 from labrys.control.sim.own.guest import kernel, threads
 from labrys.control.sim.own.outcomes import OUTCOMES
 from labrys.control.systems import own_file
@@ -19,6 +22,22 @@ from labrys.control.systems.process_system import Access, ProcessSystem
 
 _system: ProcessSystem
 _clients: list[tuple[Any, Access]] = []
+_calls = itertools.count(-1, -1)
+_results: "dict[int, Queue[Any]]" = {}
+"""By the number of a call of labrys that waits."""
+_ON_MACHINES: Final = (
+    "start",
+    "stop",
+    "kill",
+    "pause",
+    "resume",
+    "state",
+    "pid",
+    "log_tail",
+    "log_end",
+    "log_since",
+)
+"""The methods of a system that only labrys can carry out."""
 
 
 class _Place:
@@ -30,16 +49,12 @@ class _Place:
         self.nodes = tuple(homes)
         self.address = hosts.__getitem__
         self.home = homes.__getitem__
+        self.run = partial(_call_labrys, "env.run")
+        self.upload = partial(_call_labrys, "env.upload")
 
     def python(self, node: str) -> str:
         """See `Environment`."""
         return sys.executable
-
-    def run(self, node: str, script: str, **_: object) -> NoReturn:
-        """Refuse: a script takes real time, and sees no simulated process."""
-        raise UsageError(
-            "--env sim: only `install` can run scripts on nodes; use the client, or --env netns"
-        )
 
 
 def set_up(name: str, hosts: Any, homes: Any, settings: Mapping[str, Any]) -> None:
@@ -48,6 +63,7 @@ def set_up(name: str, hosts: Any, homes: Any, settings: Mapping[str, Any]) -> No
     env: Any = _Place(hosts, homes)
     path, inside = split(name)
     _system = own_file.load(path).system(inside)(env, **settings)
+    vars(_system).update({method: partial(_call_labrys, method) for method in _ON_MACHINES})
 
 
 def call_system(method: str, *args: Any, **more: Any) -> Any:
@@ -70,6 +86,21 @@ def call_client(number: int, method: str, *args: Any, **more: Any) -> Any:
     return getattr(client, method)(*args, **more)
 
 
+def _call_labrys(name: str, *args: Any, **more: Any) -> Any:
+    """Call a method of the system in labrys. Returns its result, or raises its error."""
+    call = next(_calls)
+    waiting = _results[call] = Queue()
+    kernel.requests.append(("answer", call, pickle.dumps((name, args, more))))
+    result = waiting.get()
+    if isinstance(result, LabrysError):
+        raise result
+    return result
+
+
+def _take_result(call: int, result: Any) -> None:
+    _results.pop(call).put(result)
+
+
 def _take_call(call: int, asked: bytes) -> None:
     threads.start_new_thread(_answer, (call, asked))
 
@@ -83,12 +114,15 @@ def _answer(call: int, asked: bytes) -> None:
     kernel.requests.append(("answer", call, told))
 
 
-def _described(error: BaseException) -> tuple[str, ...]:
+def _described(error: BaseException) -> tuple[Any, ...]:
     for name, kind in OUTCOMES.items():
         if isinstance(error, kind):
             return name, error.code, error.message
     where = own_file.place(error)
-    return type(error).__name__, f"{error} ({where})" if where else str(error)
+    told = f"{error} ({where})" if where else str(error)
+    if type(error) in (ClusterError, UsageError):
+        return "raised", type(error)(told)
+    return type(error).__name__, told
 
 
 kernel.handlers["call"] = _take_call

@@ -7,10 +7,11 @@ modules as the nodes. The user's file is loaded a second time by the program on 
 
 import pickle
 from functools import partial
+from operator import attrgetter
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from labrys.control.errors import ClusterError
+from labrys.control.errors import ClusterError, LabrysError
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.own.outcomes import OUTCOMES
 from labrys.control.sim.own.zygote import SYSTEM
@@ -35,6 +36,8 @@ class ClientMachine(OwnMachine):
         self.inside = SYSTEM  # beside the user's file, where labrys is often started, too
         self._calls: dict[int, tuple[Signal, list[bytes]]] = {}
         self._last_call = 0
+        self.system: object = None
+        """The system in labrys, which does to the machines what that in the program asks for."""
 
     def call(self, name: str, *args: Any, **more: Any) -> Any:
         """Call a function of the program. Returns its result, or raises its error."""
@@ -49,6 +52,8 @@ class ClientMachine(OwnMachine):
             return facts[0]
         if outcome in OUTCOMES:
             raise OUTCOMES[outcome](*facts)
+        if outcome == "raised":
+            raise facts[0]
         # An error that a client should not raise: it keeps its name, for the user.
         raise type(outcome, (RuntimeError,), {})(*facts)
 
@@ -58,10 +63,20 @@ class ClientMachine(OwnMachine):
         raise ClusterError(f"the program of the clients has ended:\n  {told}")
 
     def take_answer(self, call: int, answer: bytes) -> None:
-        """Continue the call that waits for this answer."""
+        """Continue the call that waits for this answer; a negative number is the program's call."""
+        if call < 0:
+            self.world.spawn(partial(self._serve, call, *pickle.loads(answer)))
+            return
         done, into = self._calls.pop(call)
         into.append(answer)
         self.world.set(done)
+
+    def _serve(self, call: int, name: str, args: Any, more: Any) -> None:
+        try:
+            result = attrgetter(name)(self.system)(*args, **more)
+        except LabrysError as error:
+            result = error
+        self.call("_take_result", call, result)
 
 
 class RemoteClient:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack
 from datetime import datetime
 from pathlib import Path
+from typing import Final
 
 from labrys.control.environments.base import Output, output
 from labrys.control.sim.environment import SimEnvironment
@@ -15,6 +16,8 @@ from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.own.network import CLIENTS, OwnNetwork
 from labrys.control.sim.own.zygote import PLACE, lent_zygote, one_core
 from labrys.control.sim.simulator import World
+
+_ONLY_FILES: Final = "with --env sim a script has the files of its node, but no network"
 
 
 class OwnEnvironment(SimEnvironment):
@@ -68,8 +71,17 @@ class OwnEnvironment(SimEnvironment):
         return sys.executable
 
     def run(self, node: str, script: str, *, timeout_s: float = 10.0) -> Output:
-        """Run a script in real time, with the files of the node: for `install`."""
-        return output(node, script, timeout_s, self._zygote.run(script, timeout_s))
+        """Run a script in real time, with the files of the node.
+
+        It cannot reach a simulated program, and must not look for one on the real network. So only
+        scripts of `install` have that network, unless they name the address of a node.
+        """
+        has_network = not self.checksum and not any(host in script for host in self._hosts.values())
+        ended = self._zygote.run(script, timeout_s, has_network=has_network)
+        done = output(node, script, timeout_s, ended)
+        if done.code and not has_network:
+            return Output(done.code, done.out, f"{(done.err or done.out).strip()} ({_ONLY_FILES})")
+        return done
 
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:
         """See `Environment`."""

@@ -9,9 +9,10 @@ from pathlib import Path
 from typing import Final
 
 from labrys.control.clients.worker import Crew
-from labrys.control.environments.base import Environment, side_by_side
+from labrys.control.environments.base import Environment, rule_addresses, side_by_side
 from labrys.control.nemesis.corrupt import Corrupt
 from labrys.control.nemesis.nemesis import build_packages
+from labrys.control.sim._fence import fenced
 from labrys.control.sim.faults import SIM_PACKAGES
 from labrys.control.sim.own.environment import OwnEnvironment
 from labrys.control.sim.own.system import simulated_system
@@ -54,7 +55,8 @@ class OwnStage:
         began_s = time.perf_counter()
         token = side_by_side.set(self.world.all_of)
         try:
-            yield
+            with fenced(self.world, rule_addresses(self.env)):
+                yield
         finally:
             side_by_side.reset(token)
         self._say(self.world.pace(time.perf_counter() - began_s))

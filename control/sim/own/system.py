@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar
 
 from labrys.checkers.run.logs import ENDED, STARTED
 from labrys.control.environments.process import State
@@ -11,13 +11,12 @@ from labrys.control.sim.own.clients import MODULES, PROGRAM, RemoteClient
 from labrys.control.sim.own.environment import OwnEnvironment
 from labrys.control.sim.own.zygote import SYSTEM
 from labrys.control.sim.simulator import SECOND_NS
+from labrys.control.systems._asking import asking_methods
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import split
+from labrys.control.systems.own_file import CAPABILITIES
 from labrys.control.systems.process_system import TOLD_LINES, Access, ProcessSystem
 from labrys.control.systems.registry import find_system
-
-_ASKS_NODES: Final = ("health", "leaders", "members", "statuses")
-"""The methods that may talk to nodes. The clients' program calls them."""
 
 
 def simulated_system(name: str) -> type[ProcessSystem]:
@@ -25,13 +24,16 @@ def simulated_system(name: str) -> type[ProcessSystem]:
     found = find_system(name)
     path, inside = split(name)
     source = f"{SYSTEM}/{Path(path).name}" + (f":{inside}" if inside else "")
-    remote = {name: _remote(name) for name in _ASKS_NODES if hasattr(found, name)}
+    asking = asking_methods(ProcessSystem, *CAPABILITIES)
+    remote = {name: _remote(name) for name in asking if hasattr(found, name)}
     facts = {"source": source, "file": Path(path)}
     return type(found.__name__, (_OnSimulatedMachines, found), {**facts, **remote})
 
 
 def _remote(name: str) -> Callable[..., Any]:
     def call(self: "_OnSimulatedMachines", *args: Any, **more: Any) -> Any:
+        if "give_up" in more:  # it cannot be sent, and waiting takes no real time
+            more["give_up"] = bool
         return self.env.clients.call("call_system", name, *args, **more)
 
     return call
@@ -58,6 +60,7 @@ class _OnSimulatedMachines(ProcessSystem):
 
     def _start_clients(self) -> None:
         self.env.begin(MODULES, self.file)
+        self.env.clients.system = self
         self.env.clients.start([PROGRAM], {})
         homes = {node: self.home(node) for node in self.nodes}
         hosts = self.env.clients.hosts

@@ -213,11 +213,12 @@ class Zygote:
         ours.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", BUSY_S, 0))
         return pid, ours.detach()
 
-    def run(self, script: str, timeout_s: float) -> Ended:
+    def run(self, script: str, timeout_s: float, *, has_network: bool = True) -> Ended:
         """Run a shell script that sees the same files as the processes."""
         user = () if self._is_root else ("--user", "--preserve-credentials")
         within = ("nsenter", f"--target={self._process.pid}", "--mount", *user)
-        return run_script(script, timeout_s, within)
+        offline = () if has_network else ("unshare", "--net")
+        return run_script(script, timeout_s, (*within, *offline))
 
     def tidy_up(self) -> None:
         """Remove the files of a run."""
