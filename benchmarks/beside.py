@@ -31,7 +31,7 @@ from labrys.checkers.history import History, encode_op
 from labrys.checkers.linearizability import kernel
 from labrys.checkers.linearizability.subject_verdict import decide_subject
 from labrys.checkers.models import CasRegister
-from labrys.control.run.in_columns import read_columns
+from labrys.control.judging.in_columns import read_columns
 
 _MODULE = "github.com/anishathalye/porcupine"
 _PROGRAM = Path(__file__).with_name("porcupine.go")

@@ -38,7 +38,7 @@ from labrys.checkers.linearizability.search import Stuck
 from labrys.checkers.linearizability.subject_verdict import decide_subject
 from labrys.checkers.models import CasRegister, Model
 from labrys.checkers.op import Op, OpType
-from labrys.control.run.judge import limits
+from labrys.control.judging.judge import limits
 
 SECONDS_MAX = 60.0
 MEMORY_MAX_MIB = 4096

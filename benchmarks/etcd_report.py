@@ -22,7 +22,7 @@ from typing import Any
 import requests
 
 from labrys.control.systems import packages
-from labrys.control.systems.etcd import Etcd
+from labrys.control.systems.builtin.etcd import Etcd
 
 PREFIX, END = "/registry/pods/", "/registry/pods0"
 KEYS_MAX = 15

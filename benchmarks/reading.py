@@ -20,7 +20,7 @@ from labrys.checkers.formats.jepsen_edn import jepsen_lines
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.history import encode_op
 from labrys.checkers.op import Op, OpType
-from labrys.control.run.judge import no_collection
+from labrys.control.judging.judge import no_collection
 
 ERROR = ["timeout", "no answer from n3 after 5000 ms"]
 

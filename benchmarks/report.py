@@ -23,9 +23,9 @@ from playwright.sync_api import Browser, CDPSession
 from tests.browser.chromium import chromium
 from tests.control.report.report_runs import make_run
 
-from labrys.control.report.operations import OUTCOME_NAMES, Timeline
+from labrys.control.report.data.operations import OUTCOME_NAMES, Timeline
 from labrys.control.report.page import write_report
-from labrys.control.report.run_files import read_run
+from labrys.control.store.run_files import read_run
 
 COUNTS: Final = (1_000, 10_000, 100_000, 1_000_000)
 RIVAL_MAX: Final = 100_000

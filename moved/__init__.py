@@ -1,12 +1,14 @@
 """Serves the module paths and names of earlier releases, with a `DeprecationWarning`.
 
-`table` says what moved where. Whatever imports any package of labrys gets this service; a node,
-to which only its own package is uploaded, does without.
+`table` says what moved where, and `_former` has what labrys itself no longer uses. Whatever imports
+any package of labrys gets this service; a node, to which only its own package is uploaded, does
+without.
 """
 
 import functools
 import importlib
 import importlib.util
+import os
 import sys
 import warnings
 from collections.abc import Callable, Sequence
@@ -18,6 +20,7 @@ from labrys.moved.table import MODULES, NAMES
 
 _CHANGED = frozenset(name.rpartition(".")[0] for name in NAMES)
 """Modules that are there, but call something otherwise than they did."""
+_FORMER = frozenset(os.listdir(os.path.join(os.path.dirname(__file__), "_former")))
 
 
 class _Moved:
@@ -31,15 +34,17 @@ class _Moved:
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         """Return how to load a module that moved, or one of which names moved; else None."""
-        new = MODULES.get(fullname)
+        new, former = MODULES.get(fullname), _former_of(fullname)
+        loader: Any = self
         if new is not None and not new.startswith(f"{fullname}."):
-            loader: Any = self
             return ModuleSpec(fullname, loader)
-        if new is None and fullname not in _CHANGED:
+        if new is None and former is None and fullname not in _CHANGED:
             return None
         others = (finder for finder in sys.meta_path if finder is not self)
         found = (finder.find_spec(fullname, path, target) for finder in others)
         spec = next((spec for spec in found if spec is not None), None)
+        if spec is None and former is not None:
+            return ModuleSpec(fullname, loader)
         if spec is not None and spec.loader is not None:
             loader = spec.loader
             loader.exec_module = _then_serve_names(fullname, loader.exec_module)
@@ -51,8 +56,16 @@ class _Moved:
     def exec_module(self, module: ModuleType) -> None:
         """Put the module at its new path in the place of the one that was asked for."""
         old = module.__name__
-        _warn(old, MODULES[old])
-        sys.modules[old] = importlib.import_module(MODULES[old])
+        new = MODULES.get(old) or str(_former_of(old))
+        _warn(old, new)
+        sys.modules[old] = importlib.import_module(new)
+
+
+def _former_of(module: str) -> str | None:
+    """Return the module in `_former` that has what this one has lost, if there is one."""
+    package, _, path = module.partition(".")
+    name = path.replace(".", "_")
+    return f"{__name__}._former.{name}" if package == "labrys" and f"{name}.py" in _FORMER else None
 
 
 def _then_serve_names(name: str, run: Callable[[ModuleType], None]) -> Callable[[ModuleType], None]:
@@ -75,6 +88,8 @@ def _moved_name(module: str, name: str) -> Any:
     new = NAMES.get(old)
     if new is None and module in MODULES and not name.startswith("_") and not _is_module(old):
         new = f"{MODULES[module]}.{name}"  # the module is a package now
+    if new is None and not name.startswith("_") and (former := _former_of(module)):
+        new = f"{former}.{name}"
     if new is not None:
         home, _, new_name = new.rpartition(".")
         found = getattr(importlib.import_module(home), new_name, None)
@@ -91,7 +106,8 @@ def _is_module(name: str) -> bool:
 
 def _warn(old: str, new: str) -> None:
     """Say where something is now, at the line that asked for it."""
-    warnings.warn(f"{old} is {new} now", DeprecationWarning, stacklevel=3)
+    now = "kept only for earlier programs" if new.startswith(__name__) else f"{new} now"
+    warnings.warn(f"{old} is {now}", DeprecationWarning, stacklevel=3)
 
 
 sys.meta_path.insert(0, _Moved())

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from labrys.control.commands.docs import all_pages
-from labrys.control.environments import image
+from labrys.control.environments.docker import node_image as image
 
 ROOT = Path(__file__).parent.parent
 FOLDERS = ("moved", "node", "checkers", "workloads", "control")
@@ -46,11 +46,13 @@ def test_docker_folder_does_not_shadow_the_sdk() -> None:
     assert not list((ROOT / "docker").rglob("*.py"))
 
 
-@pytest.mark.parametrize("package", ["report", "nemesis", "suite", "viewer"])
+@pytest.mark.parametrize(
+    "package", ["report.assets", "nemesis", "nemesis.clocks", "sim.own", "suite", "viewer"]
+)
 def test_files_that_are_no_python_are_in_the_wheel(package: str) -> None:
     data = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]
     patterns = data["package-data"][f"labrys.control.{package}"]
-    folder = ROOT / "control" / package
+    folder = ROOT / "control" / package.replace(".", "/")
     assets = {path.suffix for path in folder.iterdir() if path.is_file()} - {".py", ".typed"}
     assert assets == {pattern.lstrip("*") for pattern in patterns}
 
@@ -75,7 +77,7 @@ def test_image_recipe_and_pages_are_in_the_wheel_where_they_are_looked_for() -> 
         ),
         ("labrys.workloads.register", {"labrys.control", "labrys.node", "requests"}),
         (
-            "labrys.control.run.check",
+            "labrys.control.judging.check",
             {
                 "requests",
                 "yaml",

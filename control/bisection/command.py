@@ -18,10 +18,10 @@ from labrys.control.errors import LabrysError
 from labrys.control.interruption import Interruption
 from labrys.control.report import text
 from labrys.control.report.labels import one_line
+from labrys.control.run.attempt import Ended, run_forked
 from labrys.control.run.command import without_impossible
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.store.run_directory import RunDirectory
-from labrys.control.suite.attempt import Ended, run_forked
 
 EXIT_INTERRUPTED: Final = 130
 _NAME_CHARS_MAX: Final = 80

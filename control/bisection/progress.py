@@ -7,7 +7,7 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.bisection import search
-from labrys.control.run.judge import EXIT_CODES
+from labrys.control.judging.judge import EXIT_CODES
 
 SHOWS_WITHIN: Final = 30
 """After this number of valid runs the last revision is considered to be good."""

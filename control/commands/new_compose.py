@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from labrys.control.environments import images
+from labrys.control.environments.docker import from_image
 from labrys.control.spec.compose_file import read_compose
 
 _PORT: Final = 8000
@@ -47,7 +47,7 @@ class {name}(ProcessSystem):
 
 '''
 _ETCD: Final = '''\
-from labrys.control.systems.etcd import Etcd
+from labrys.control.systems.builtin.etcd import Etcd
 
 
 class {name}(Etcd):
@@ -98,5 +98,5 @@ def port_of(service: Mapping[str, Any]) -> int:
         first = str(target).partition("/")[0].partition("-")[0]
         if first.isdecimal():
             return int(first)
-    exposed = images.ports(str(service.get("image")))
+    exposed = from_image.ports(str(service.get("image")))
     return exposed[0] if exposed else _PORT

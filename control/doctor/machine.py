@@ -92,7 +92,7 @@ def _environment(name: str) -> Fact:
 
 
 def _ssh() -> Fact:
-    from labrys.control.environments import ssh
+    from labrys.control.environments.ssh import environment as ssh
 
     ok, found = ssh.describe()
     return Fact(name=_SSH, ok=ok, found=found)

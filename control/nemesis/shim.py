@@ -16,6 +16,7 @@ from labrys.control.environments.scripts import search_path
 from labrys.control.errors import MachineError
 from labrys.control.temporary import temporary_folder
 
+_CLOCKS: Final = Path(__file__).with_name("clocks")
 _FIX: Final = "(apt install gcc libc6-dev)"
 _TIMEOUT_S: Final = 60.0
 
@@ -27,7 +28,7 @@ def compiler() -> str | None:
 
 def build() -> bytes:
     """Return the shared library. Raises MachineError without a working compiler."""
-    source = Path(__file__).with_name("clock_shim.c")
+    source = _CLOCKS / "clock_shim.c"
     return compile_c(source, "-O2", "-shared", "-fPIC", "-pthread", libraries=("-ldl",))
 
 
@@ -36,7 +37,7 @@ def build_vdso() -> bytes:
     if platform.machine() != "x86_64":
         return b""
     return compile_c(
-        Path(__file__).with_name("clock_vdso.c"),
+        _CLOCKS / "clock_vdso.c",
         *("-Os", "-fpie", "-ffreestanding", "-fno-stack-protector", "-fcf-protection=none"),
         *("-fno-asynchronous-unwind-tables", "-fno-jump-tables", "-nostdlib", "-static", "-no-pie"),
         "-Wl,-N,--build-id=none,--oformat=binary,-Ttext=0,-e0",

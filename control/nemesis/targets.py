@@ -14,7 +14,7 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from labrys.control.nemesis.grudge import majority
+from labrys.control.nemesis.network.grudge import majority
 
 LEADER: Final = "leader"
 TARGETS: Final = ("one", "subset", "minority", "majority", "all", LEADER)

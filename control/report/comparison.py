@@ -11,12 +11,12 @@ import msgspec
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
-from labrys.control.report.cause import cause
-from labrys.control.report.faults import fault_lives
-from labrys.control.report.latencies import latencies
-from labrys.control.report.operations import OUTCOME_NAMES, Timeline
-from labrys.control.report.run_files import RunFiles
+from labrys.control.report.data.cause import cause
+from labrys.control.report.data.faults import fault_lives
+from labrys.control.report.data.latencies import latencies
+from labrys.control.report.data.operations import OUTCOME_NAMES, Timeline
 from labrys.control.report.schema import FaultData, Latency
+from labrys.control.store.run_files import RunFiles
 
 FAULTS_TOLD_MAX: Final = 200
 """Pairs of faults that are listed; of the rest only the count is told."""

@@ -9,10 +9,10 @@ import msgspec
 
 from labrys.control.report.comparison import Comparison, LatencyPair, Side, compare
 from labrys.control.report.labels import one_line, value_text
-from labrys.control.report.run_files import read_run
 from labrys.control.report.schema import FaultData, Latency
 from labrys.control.report.text import op_line, verdict_word
 from labrys.control.store.run_directory import find_run
+from labrys.control.store.run_files import read_run
 
 FAULTS_PRINTED_MAX: Final = 20
 """Pairs of faults that differ; --json has them all."""

@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-from labrys.control.report.run_files import RunFiles
+from labrys.control.store.run_files import RunFiles
 from labrys.control.systems.file_names import as_typed, split
 
 _FILES: Final = {"--system": "system", "--workload": "workload", "--compose": "compose"}

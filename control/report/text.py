@@ -16,12 +16,12 @@ from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.report.labels import error_text, one_line, planned_kinds, value_text
-from labrys.control.report.results import Results
+from labrys.control.store.results import Results
 from labrys.control.systems.file_names import short_name
 
 if TYPE_CHECKING:
-    from labrys.control.report.run_files import RunFiles
     from labrys.control.report.schema import ReportData
+    from labrys.control.store.run_files import RunFiles
 
 # What reads whole runs is imported where it is used: `labrys check FILE` needs none of it.
 
@@ -82,9 +82,9 @@ def run_page(run_dir: Path, *, color: bool = False) -> str:
 
     Missing and damaged files become notices; nothing is raised for them.
     """
-    from labrys.control.report.data import report_data
+    from labrys.control.report.data.build import report_data
     from labrys.control.report.from_here import from_here
-    from labrys.control.report.run_files import read_run
+    from labrys.control.store.run_files import read_run
 
     run = from_here(read_run(run_dir))
     return page_text(run, report_data(run), color=color) + "\n"
@@ -93,8 +93,8 @@ def run_page(run_dir: Path, *, color: bool = False) -> str:
 def run_json(run_dir: Path) -> dict[str, Any]:
     """Return what `labrys show --json` adds to the results: the anomalies, explained."""
     from labrys.control.report.anomaly_text import as_json
-    from labrys.control.report.data import report_data
-    from labrys.control.report.run_files import read_run
+    from labrys.control.report.data.build import report_data
+    from labrys.control.store.run_files import read_run
 
     data = report_data(read_run(run_dir))
     return {"anomalies": [as_json(data, anomaly) for anomaly in data.anomalies]}

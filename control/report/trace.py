@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from labrys.checkers.op import NEMESIS
-from labrys.control.report.faults import fault_lives
+from labrys.control.report.data.faults import fault_lives
+from labrys.control.report.data.operations import OUTCOME_NAMES, Operation, Timeline
+from labrys.control.report.data.roles import role_spans
 from labrys.control.report.labels import error_text
-from labrys.control.report.operations import OUTCOME_NAMES, Operation, Timeline
-from labrys.control.report.roles import role_spans
-from labrys.control.report.run_files import RunFiles
 from labrys.control.report.schema import OPEN, FaultData
+from labrys.control.store.run_files import RunFiles
 
 _FAULTS, _NODES, _CLIENTS = 1, 2, 3
 _COLOR: Final = {"ok": "good", "fail": "grey", "info": "terrible"}

@@ -12,9 +12,9 @@ from labrys.checkers.formats.jepsen_edn import jepsen_lines
 from labrys.checkers.history import HistoryError
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.report.page import report_page
-from labrys.control.report.run_files import read_run
 from labrys.control.report.trace import trace
 from labrys.control.store.run_directory import RunDirectory, find_run, is_stream, write_atomically
+from labrys.control.store.run_files import read_run
 
 FORMATS: Final = ("edn", "trace", "html")
 

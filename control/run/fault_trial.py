@@ -55,7 +55,7 @@ def try_faults(name: str, hosts: Sequence[str] = ()) -> Mapping[str, str | None]
 
 def _obstacles(env: Environment) -> Mapping[str, str | None]:
     """Provision `env`, prepare every fault in it, and remove it again."""
-    from labrys.control.systems.raftkv import RaftKv
+    from labrys.control.systems.builtin.raftkv import RaftKv
 
     can, reasons = possible(PACKAGES, env.name)
     found: _Obstacles = {kind: reasons.get(kind) for kind in PACKAGES}

@@ -15,9 +15,9 @@ import msgspec
 from labrys.checkers.verdict import Verdict
 from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
+from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report.text import reason
 from labrys.control.run.command import run_and_print
-from labrys.control.run.judge import EXIT_CODES
 from labrys.control.run.versions import changes
 from labrys.control.spec.spec import ENVIRONMENTS, Spec, resolve
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from labrys.control.interruption import Interruption
+from labrys.control.run.attempt import run_forked
 from labrys.control.shrinking import smaller
 from labrys.control.shrinking.failure import Failure, Sighting, sighting_of
 from labrys.control.shrinking.search import AFTER_S, Search
@@ -15,7 +16,6 @@ from labrys.control.shrinking.size import size_of_spec, tries_text
 from labrys.control.shrinking.trials import Attempt, Found, Over, Trials
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
-from labrys.control.suite.attempt import run_forked
 
 REPLAYS_MAX: Final = 6
 FAILURES_MAX: Final = 2

@@ -7,7 +7,7 @@ from typing import Final, Generic, Protocol, TypeVar
 from labrys.control.environments.process import State
 from labrys.control.sim.clock import EPOCH_MS, Clock
 from labrys.control.sim.cpu import Cpu
-from labrys.control.sim.inbox import Hold
+from labrys.control.sim.raftkv.inbox import Hold
 from labrys.control.sim.simulator import MS_NS, World
 
 MIB: Final = 1 << 20

@@ -69,7 +69,7 @@ class Clock:
     def set(self, wrong: Mapping[str, float]) -> None:
         """Change the clocks from now on; what `wrong` does not name is reset.
 
-        The names are those of `labrys.control.nemesis.clock_page`. As there, the monotonic clock
+        The names are those of `nemesis.clocks.clock_page`. As there, the monotonic clock
         never steps back.
         """
         self._mono_ns = self.now_ns() + int(wrong.get("skip_ns", 0))

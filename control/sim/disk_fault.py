@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from labrys.control.disks import fuse
-from labrys.control.sim.disk import Crash, Inode
+from labrys.control.sim.raftkv.disk import Crash, Inode
 from labrys.control.sim.simulator import SECOND_NS, Signal, World
 
 _KINDS: Final[Mapping[str, frozenset[str]]] = {

@@ -9,14 +9,14 @@ from collections.abc import Mapping
 from math import log
 from typing import TYPE_CHECKING, Final
 
-from labrys.control.nemesis.grudge import Grudge
+from labrys.control.nemesis.network.grudge import Grudge
 from labrys.control.sim.simulator import MS_NS, World
 from labrys.control.sim.slow_link import HEADERS_BYTES, Line
 from labrys.node.peers import STALL_MS
 from labrys.node.raft.messages import NodeId
 
 if TYPE_CHECKING:
-    from labrys.control.sim.process import Process
+    from labrys.control.sim.raftkv.process import Process
 
 STALL_NS: Final = STALL_MS * MS_NS
 RESEND_NS: Final = (200 * MS_NS, 600 * MS_NS)

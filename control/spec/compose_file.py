@@ -5,9 +5,9 @@ from pathlib import Path
 from typing import Any
 
 from labrys.control.choices import check_choice
-from labrys.control.environments import compose
-from labrys.control.environments.compose import Model
-from labrys.control.environments.databases import Cluster, obstacle
+from labrys.control.environments.docker import compose
+from labrys.control.environments.docker.compose import Model
+from labrys.control.environments.docker.discovery import Cluster, obstacle
 from labrys.control.errors import UsageError
 from labrys.control.spec.spec import Spec
 from labrys.control.spec.yaml_file import YamlFile, yaml_value

@@ -12,11 +12,11 @@ import msgspec
 from labrys.checkers.verdict import Verdict, combine
 from labrys.control.environments import registry as environments
 from labrys.control.interruption import Interruption
+from labrys.control.judging.judge import EXIT_CODES
+from labrys.control.run.attempt import Ended, run_forked
 from labrys.control.run.command import without_impossible
-from labrys.control.run.judge import EXIT_CODES
 from labrys.control.spec.faults_notation import in_one_line
 from labrys.control.spec.spec import Spec, resolve
-from labrys.control.suite.attempt import Ended, run_forked
 
 EXIT_INTERRUPTED: Final = 130
 _CONVINCING: Final = 0.05

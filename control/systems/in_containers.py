@@ -7,8 +7,8 @@ from labrys.control.systems.base import KeepsData
 from labrys.control.systems.process_system import ProcessSystem
 
 if TYPE_CHECKING:
-    from labrys.control.environments.images import ImagesEnvironment
-    from labrys.control.environments.program import Programs
+    from labrys.control.environments.docker.container import Programs
+    from labrys.control.environments.docker.from_image import ImagesEnvironment
 
 
 def in_containers(system: type[ProcessSystem], *, exist: bool) -> type[ProcessSystem]:
@@ -61,7 +61,9 @@ class _FromImage(_InContainers):
 
     def start(self, node: str) -> None:
         """Start the container, unless it is running; create it the first time."""
-        from labrys.control.environments.program import variables  # slow: the Docker client
+        from labrys.control.environments.docker.container import (
+            variables,  # slow: the Docker client
+        )
 
         assert self.image is not None, "otherwise the containers exist"
         environ = variables(self.environ.get(node, {})).items()

@@ -28,7 +28,7 @@ class _Systems(Mapping[str, type[ProcessSystem]]):
     def __getitem__(self, name: str) -> type[ProcessSystem]:
         inside = self._classes[name]
         found: type[ProcessSystem] = getattr(
-            import_module(f"labrys.control.systems.{name}"), inside
+            import_module(f"labrys.control.systems.builtin.{name}"), inside
         )
         return found
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from tests.containers import own_cluster
 
-from labrys.control.environments import docker
-from labrys.control.environments.docker import DockerEnvironment
-from labrys.control.environments.image import ensure_image
+from labrys.control.environments.docker import environment as docker
+from labrys.control.environments.docker.environment import DockerEnvironment
+from labrys.control.environments.docker.node_image import ensure_image
 
 MakeEnvironment = Callable[..., DockerEnvironment]
 

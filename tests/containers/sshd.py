@@ -7,7 +7,7 @@ from pathlib import Path
 import paramiko
 
 from labrys.control.environments.base import check, on_nodes
-from labrys.control.environments.docker import DockerEnvironment
+from labrys.control.environments.docker.environment import DockerEnvironment
 
 _START = """\
 mkdir -p /run/sshd /root/.ssh && chmod 700 /root/.ssh

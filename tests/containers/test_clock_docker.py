@@ -6,14 +6,14 @@ import sys
 from pathlib import Path
 
 import pytest
-from tests.control.nemesis.test_clock import SCENARIO, assert_bites_and_heals
+from tests.control.nemesis.clocks.test_clock import SCENARIO, assert_bites_and_heals
 
 from labrys.control.nemesis import shim
 
 _CODE = """
 import json, sys, time
 from pathlib import Path
-from labrys.control.environments.docker import DockerEnvironment
+from labrys.control.environments.docker.environment import DockerEnvironment
 from tests.control.nemesis.probes import Sleepers
 
 def say(line):

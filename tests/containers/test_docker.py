@@ -13,9 +13,10 @@ from typing import Any
 import pytest
 from docker.errors import NotFound
 
-from labrys.control.environments import docker, engine
 from labrys.control.environments.base import on_nodes
-from labrys.control.environments.docker import DockerEnvironment
+from labrys.control.environments.docker import engine
+from labrys.control.environments.docker import environment as docker
+from labrys.control.environments.docker.environment import DockerEnvironment
 from labrys.control.errors import ClusterError, InternalError, MachineError
 
 MakeEnvironment = Callable[..., DockerEnvironment]

@@ -5,11 +5,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from tests.control.run.test_check import reading
+from tests.control.judging.test_check import reading
 
 from labrys.control.errors import UsageError
 from labrys.control.given_file import given_file
-from labrys.control.run.check import check_paths
+from labrys.control.judging.check import check_paths
 from labrys.control.spec.yaml_file import YamlFile
 from labrys.control.store.plans import read_plan
 

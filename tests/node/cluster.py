@@ -1,7 +1,7 @@
 """A cluster of cores in one thread: virtual time, a hostile network, disks that crash in between.
 
 `play(seed, ...)` plays a random schedule and checks after every step what the Raft paper promises
-(see `labrys.control.sim.invariants`), plus what clients rely on:
+(see `labrys.control.sim.raftkv.invariants.safety`), plus what clients rely on:
 
 - reads: an answer is never older than what was committed anywhere when the read began;
 - snapshots: a node installs exactly the bytes that a leader's snapshot has;
@@ -20,9 +20,9 @@ from dataclasses import dataclass, field
 import msgspec
 from tests.node.retrying import RetryingClient
 
-from labrys.control.sim.invariants import Invariants
-from labrys.control.sim.persisted import PersistedState
-from labrys.control.sim.violation import Violation
+from labrys.control.sim.raftkv.invariants.persisted import PersistedState
+from labrys.control.sim.raftkv.invariants.safety import Invariants
+from labrys.control.sim.raftkv.invariants.violation import Violation
 from labrys.node.errors import Rejected
 from labrys.node.probes import Probe
 from labrys.node.raft.config import Config

@@ -1,7 +1,7 @@
 """What the seeded bugs do that the correct node does not.
 
 Most faults of the core are convicted in `test_model` and `test_raft`, some of the whole node in
-`tests/control/sim/test_sim_invariants.py`; the others are here.
+`tests/control/sim/raftkv/invariants/test_sim_invariants.py`; the others are here.
 """
 
 import random
@@ -16,7 +16,7 @@ from tests.node.cores import restored
 from tests.node.mutants import MUTANTS
 from tests.node.one_service import Fixture
 
-from labrys.control.sim.disk import SimDisk, sound
+from labrys.control.sim.raftkv.disk import SimDisk, sound
 from labrys.node.answers import Answer, fault
 from labrys.node.api import Api, Call
 from labrys.node.bugs import BUGS, SUBJECTS, Bug

@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from labrys.control.sim.disk import Crash, Inode, SimDisk
+from labrys.control.sim.raftkv.disk import Crash, Inode, SimDisk
 from labrys.node.errors import CorruptLog, MachineError
 from labrys.node.raft.configuration import Configuration
 from labrys.node.raft.effects import Persist, Restored, SnapshotMeta

@@ -12,7 +12,7 @@ from tests.node.cluster import play
 from tests.node.cores import restored
 from tests.node.mutants import MUTANTS
 
-from labrys.control.sim.violation import Violation
+from labrys.control.sim.raftkv.invariants.violation import Violation
 from labrys.node.raft.config import Config
 from labrys.node.raft.core import Raft
 from labrys.node.raft.messages import Entry, HardState

@@ -12,7 +12,7 @@ from tests.node.cluster import Cluster
 from tests.node.cores import restored
 from tests.node.mutants import LongerLogWins
 
-from labrys.control.sim.violation import Violation
+from labrys.control.sim.raftkv.invariants.violation import Violation
 from labrys.node.bugs.commits import CommitOldTerm, CountLateDisk, CountLateSuccess
 from labrys.node.bugs.elections import CountLateVotes
 from labrys.node.bugs.membership import RejoinAsVoter

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labrys.control.sim.disk import SimDisk
+from labrys.control.sim.raftkv.disk import SimDisk
 from labrys.node.errors import CorruptLog, DiskFull, MachineError
 from labrys.node.raft.configuration import Configuration
 from labrys.node.raft.effects import SnapshotMeta

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labrys.control.sim.disk import SimDisk
+from labrys.control.sim.raftkv.disk import SimDisk
 from labrys.node.bugs.disk import LoseTail, SkipChecksum, SkipFsync
 from labrys.node.bugs.elections import ForgetVote
 from labrys.node.errors import CorruptLog, DiskFull, MachineError

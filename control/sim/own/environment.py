@@ -9,12 +9,12 @@ from pathlib import Path
 from typing import Final
 
 from labrys.control.environments.base import Output, output
-from labrys.control.sim.environment import SimEnvironment
+from labrys.control.sim.kernel.tcp import CLIENTS, OwnNetwork
 from labrys.control.sim.own.clients import ClientMachine
 from labrys.control.sim.own.imports import imported_by
 from labrys.control.sim.own.machine import OwnMachine
-from labrys.control.sim.own.network import CLIENTS, OwnNetwork
 from labrys.control.sim.own.zygote import PLACE, lent_zygote, one_core
+from labrys.control.sim.raftkv.environment import SimEnvironment
 from labrys.control.sim.simulator import World
 
 _ONLY_FILES: Final = "with --env sim a script has the files of its node, but no network"

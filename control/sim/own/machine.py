@@ -5,9 +5,9 @@ from typing import Any
 
 from labrys.checkers.run.logs import ENDED
 from labrys.control.sim.base_machine import BaseMachine
-from labrys.control.sim.own.disk_condition import DiskCondition
-from labrys.control.sim.own.files import Files
-from labrys.control.sim.own.network import Connection, OwnNetwork
+from labrys.control.sim.kernel.disk_condition import DiskCondition
+from labrys.control.sim.kernel.files import Files
+from labrys.control.sim.kernel.tcp import Connection, OwnNetwork
 from labrys.control.sim.own.process import OwnProcess
 from labrys.control.sim.own.zygote import PLACE, Zygote
 from labrys.control.sim.simulator import World

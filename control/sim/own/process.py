@@ -22,11 +22,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 from labrys.checkers.run.logs import STARTED
 from labrys.control.errors import ClusterError
 from labrys.control.sim.cpu import Cpu
-from labrys.control.sim.disk import Crash
-from labrys.control.sim.inbox import Hold
-from labrys.control.sim.own.disk_condition import FLUSH, OPERATIONS, DiskCondition
-from labrys.control.sim.own.network import SYN_TRIES_MAX, Connection
+from labrys.control.sim.kernel.disk_condition import FLUSH, OPERATIONS, DiskCondition
+from labrys.control.sim.kernel.tcp import SYN_TRIES_MAX, Connection
 from labrys.control.sim.own.zygote import BUSY_S, ONE_THREAD, PLACE
+from labrys.control.sim.raftkv.disk import Crash
+from labrys.control.sim.raftkv.inbox import Hold
 from labrys.control.sim.simulator import MS_NS, SECOND_NS
 
 if TYPE_CHECKING:

@@ -10,10 +10,10 @@ from typing import Final
 
 from labrys.control.clients.worker import Crew
 from labrys.control.environments.base import Environment, rule_addresses, side_by_side
-from labrys.control.nemesis.corrupt import Corrupt
 from labrys.control.nemesis.nemesis import build_packages
+from labrys.control.nemesis.storage.corrupt import Corrupt
 from labrys.control.sim._fence import fenced
-from labrys.control.sim.faults import SIM_PACKAGES
+from labrys.control.sim.faults.registry import SIM_PACKAGES
 from labrys.control.sim.own.environment import OwnEnvironment
 from labrys.control.sim.own.system import simulated_system
 from labrys.control.sim.simulator import World

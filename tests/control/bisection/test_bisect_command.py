@@ -11,9 +11,9 @@ import pytest
 from labrys.checkers.verdict import Verdict
 from labrys.control.bisection import command
 from labrys.control.commands.cli import main
-from labrys.control.suite.attempt import Ended
+from labrys.control.run.attempt import Ended
 from labrys.control.systems import packages
-from labrys.control.systems.pysyncobj import PySyncObj
+from labrys.control.systems.builtin.pysyncobj import PySyncObj
 
 
 @pytest.fixture

@@ -9,9 +9,10 @@ import pytest
 
 from labrys.control.commands.new import write_for_compose
 from labrys.control.commands.new_compose import nodes_among, port_of
-from labrys.control.environments import compose, images
+from labrys.control.environments.docker import compose
+from labrys.control.environments.docker import from_image as images
 from labrys.control.spec.spec import resolve
-from labrys.control.systems.etcd import Etcd
+from labrys.control.systems.builtin.etcd import Etcd
 from labrys.control.systems.registry import find_system
 
 DB: dict[str, Any] = {"image": "db:1", "expose": ["7000"]}

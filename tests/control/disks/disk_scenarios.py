@@ -14,9 +14,9 @@ from labrys.control.disks.layer import Layer
 from labrys.control.environments import process
 from labrys.control.environments.base import Environment, check
 from labrys.control.environments.process import State
-from labrys.control.nemesis.disk import Disk, DiskOptions
 from labrys.control.nemesis.package import Planned
-from labrys.control.nemesis.power import Power, PowerOptions
+from labrys.control.nemesis.storage.disk import Disk, DiskOptions
+from labrys.control.nemesis.storage.power import Power, PowerOptions
 
 _APPEND = """
 import os, sys

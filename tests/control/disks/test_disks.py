@@ -14,9 +14,9 @@ from tests.whole_runs import WholeRun, eventually
 
 from labrys.control.disks import fuse, layer
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.disk import Disk, DiskOptions
 from labrys.control.nemesis.nemesis import PACKAGES, needs_of, parse_faults
-from labrys.control.nemesis.power import Power, PowerOptions
+from labrys.control.nemesis.storage.disk import Disk, DiskOptions
+from labrys.control.nemesis.storage.power import Power, PowerOptions
 
 _REASON = layer.obstacle("netns")
 real = [pytest.mark.netns, pytest.mark.skipif(_REASON is not None, reason=str(_REASON))]

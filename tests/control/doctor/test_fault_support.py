@@ -13,13 +13,13 @@ from labrys.control.doctor.fault_support import Row
 from labrys.control.environments import registry as environments
 from labrys.control.environments.base import Output
 from labrys.control.errors import MachineError
-from labrys.control.nemesis.clock import Clock
-from labrys.control.nemesis.delay import Delay
-from labrys.control.nemesis.disk import Disk
+from labrys.control.nemesis.clocks.clock import Clock
 from labrys.control.nemesis.nemesis import ALL, PACKAGES
-from labrys.control.nemesis.power import Power
-from labrys.control.nemesis.reset import Reset
-from labrys.control.sim.faults import SIM_PACKAGES
+from labrys.control.nemesis.network.delay import Delay
+from labrys.control.nemesis.network.reset import Reset
+from labrys.control.nemesis.storage.disk import Disk
+from labrys.control.nemesis.storage.power import Power
+from labrys.control.sim.faults.registry import SIM_PACKAGES
 
 _REASON = layer.obstacle("netns")
 

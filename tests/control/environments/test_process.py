@@ -16,7 +16,7 @@ from labrys.control.environments import process
 from labrys.control.environments.base import Output
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError
-from labrys.control.nemesis.slower import Slower
+from labrys.control.nemesis.process.slower import Slower
 
 SHELLS = [shell for shell in ("/bin/dash", "/bin/bash") if shutil.which(shell)]
 

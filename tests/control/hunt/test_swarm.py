@@ -12,7 +12,7 @@ from labrys.control.hunt.swarm import (
     vary,
 )
 from labrys.control.nemesis.schedule import Rounds, Timetable
-from labrys.control.sim.faults import SIM_PACKAGES
+from labrys.control.sim.faults.registry import SIM_PACKAGES
 from labrys.control.spec.spec import resolve
 
 PLAIN = resolve({"env": "sim", "seed": 1})

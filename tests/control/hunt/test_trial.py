@@ -8,7 +8,7 @@ import pytest
 from labrys.checkers.checker import Limits
 from labrys.checkers.verdict import Verdict
 from labrys.control.hunt.trial import MOVES_MAX, Trial
-from labrys.control.run import judge
+from labrys.control.judging import judge
 from labrys.control.spec.spec import resolve
 
 

@@ -19,7 +19,6 @@ from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, MachineError, UsageError
 from labrys.control.nemesis import aimed
 from labrys.control.nemesis.aimed import AimedOptions
-from labrys.control.nemesis.kill import Kill
 from labrys.control.nemesis.ledger import Ledger, in_force, read_ledger
 from labrys.control.nemesis.nemesis import (
     PACKAGES,
@@ -28,8 +27,9 @@ from labrys.control.nemesis.nemesis import (
     build_packages,
     parse_faults,
 )
-from labrys.control.nemesis.partition import GROUPS
-from labrys.control.nemesis.pause import Pause
+from labrys.control.nemesis.network.partition import GROUPS
+from labrys.control.nemesis.process.kill import Kill
+from labrys.control.nemesis.process.pause import Pause
 from labrys.control.nemesis.schedule import Timetable
 from labrys.control.nemesis.targets import TARGETS
 from labrys.workloads import generator as gen
@@ -138,13 +138,13 @@ def test_start_leaves_a_paused_node_paused(rig: Rig) -> None:
 
 
 def test_signal_that_does_nothing_is_no_evidence(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("labrys.control.nemesis.processes.SETTLE_TIMEOUT_S", 0)
+    monkeypatch.setattr("labrys.control.nemesis.process.processes.SETTLE_TIMEOUT_S", 0)
     monkeypatch.setattr(rig.system, "pause", lambda node: None)
     assert rig.play("pause", nodes("n2")).value["bit"] is False
 
 
 def test_undo_that_does_nothing_is_an_error(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("labrys.control.nemesis.processes.SETTLE_TIMEOUT_S", 0)
+    monkeypatch.setattr("labrys.control.nemesis.process.processes.SETTLE_TIMEOUT_S", 0)
     rig.play("pause", nodes("n2"))
     monkeypatch.setattr(rig.system, "resume", lambda node: None)
     undone = rig.play("resume")

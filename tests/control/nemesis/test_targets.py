@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labrys.control.nemesis.grudge import majority
+from labrys.control.nemesis.network.grudge import majority
 from labrys.control.nemesis.targets import (
     ALL_TARGETS,
     WITH_LEADER,

@@ -15,7 +15,7 @@ from labrys.checkers.history import encode_op
 from labrys.checkers.op import Op, OpType
 from labrys.control.commands.cli import main
 from labrys.control.report.comparison import Comparison, compare
-from labrys.control.report.run_files import read_run
+from labrys.control.store.run_files import read_run
 
 
 @pytest.fixture

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from labrys.control.report.from_here import from_here
-from labrys.control.report.results import Results
-from labrys.control.report.run_files import RunFiles
 from labrys.control.spec.spec import read_spec
+from labrys.control.store.results import Results
+from labrys.control.store.run_files import RunFiles
 
 RERUN = "labrys test --system ./mydb.py:Old --seed 7"
 

@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 from tests.control.report.report_runs import make_run
 
 from labrys.checkers.op import Op, OpType
-from labrys.control.report.data import report_data
+from labrys.control.report.data.build import report_data
 from labrys.control.report.packing import pack, unpack
 from labrys.control.report.page import render_page
-from labrys.control.report.run_files import RunFiles, read_run
+from labrys.control.store.run_files import RunFiles, read_run
 
 texts = st.text('a"[],→0 ', max_size=4)
 values = st.one_of(

@@ -14,10 +14,10 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.report import text
 from labrys.control.report.anomaly_text import story
-from labrys.control.report.data import report_data
+from labrys.control.report.data.build import report_data
 from labrys.control.report.lanes import lanes
-from labrys.control.report.run_files import Results, read_run
 from labrys.control.store.run_directory import Recorder
+from labrys.control.store.run_files import Results, read_run
 
 
 def results_of(**parts: Any) -> dict[str, Any]:

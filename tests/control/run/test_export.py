@@ -10,9 +10,9 @@ from tests.control.report.report_runs import NODES, make_run
 
 from labrys.checkers.formats.edn import read_forms
 from labrys.control.commands.cli import main
-from labrys.control.report.roles import RoleSpan, role_spans
-from labrys.control.report.run_files import NodeLog, read_run
+from labrys.control.report.data.roles import RoleSpan, role_spans
 from labrys.control.report.trace import trace
+from labrys.control.store.run_files import NodeLog, read_run
 
 
 def labrys(capsys: pytest.CaptureFixture[str], *words: str) -> tuple[int, str, str]:

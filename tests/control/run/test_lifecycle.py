@@ -22,15 +22,16 @@ from labrys.control.environments import process
 from labrys.control.environments import registry as environments
 from labrys.control.environments.process import State
 from labrys.control.interruption import Interruption
+from labrys.control.judging import judge
+from labrys.control.judging.check import check_paths, parse_reading
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import Nemesis
-from labrys.control.run import judge, lifecycle
-from labrys.control.run.check import check_paths, parse_reading
+from labrys.control.run import lifecycle
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.spec.spec import resolve
 from labrys.control.store.plans import read_plan
 from labrys.control.store.run_directory import RunDirectory
-from labrys.control.systems.raftkv import RaftKv
+from labrys.control.systems.builtin.raftkv import RaftKv
 
 pytestmark = pytest.mark.slow
 

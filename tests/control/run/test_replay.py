@@ -13,12 +13,12 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.interruption import Interruption
+from labrys.control.run.attempt import Ended
 from labrys.control.run.lifecycle import run_test
 from labrys.control.run.replay import after_invalid, as_recorded, compared
+from labrys.control.run.replays import replay_until_invalid
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import SPEC, RunDirectory
-from labrys.control.suite.attempt import Ended
-from labrys.control.suite.replays import replay_until_invalid
 
 LABRYS = str(Path(sys.executable).with_name("labrys"))
 
@@ -95,7 +95,7 @@ def test_a_run_is_replayed_until_it_is_invalid(
         assert (spec.env, to_the_end) == ("netns", False)
         return Ended(words[next(outcomes)])
 
-    monkeypatch.setattr("labrys.control.suite.replays.run_forked", run_forked)
+    monkeypatch.setattr("labrys.control.run.replays.run_forked", run_forked)
     monkeypatch.setattr("labrys.control.environments.registry.choose", lambda env, say: env)
     path = str(ended_early.path)
     assert replay_until_invalid(path, tmp_path, "netns", count=4, as_json=False) == code

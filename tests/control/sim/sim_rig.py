@@ -5,8 +5,8 @@ from contextlib import contextmanager
 from typing import Any
 
 from labrys.control.nemesis.package import FaultPackage, Outcome, Planned
-from labrys.control.sim.machine import Machine
-from labrys.control.sim.stage import SimStage
+from labrys.control.sim.raftkv.machine import Machine
+from labrys.control.sim.raftkv.stage import SimStage
 from labrys.control.spec.spec import resolve
 
 

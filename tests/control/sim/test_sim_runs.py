@@ -11,9 +11,9 @@ from typing import Any, Final
 import pytest
 
 from labrys.control.nemesis.nemesis import PACKAGES
-from labrys.control.report.data import report_data
-from labrys.control.report.run_files import read_run
-from labrys.control.sim.faults import SIM_PACKAGES
+from labrys.control.report.data.build import report_data
+from labrys.control.sim.faults.registry import SIM_PACKAGES
+from labrys.control.store.run_files import read_run
 
 LABRYS = Path(sys.executable).with_name("labrys")
 SEEDS = range(1, 1 + int(os.environ.get("LABRYS_SIM_SEEDS", "8")))

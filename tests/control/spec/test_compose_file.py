@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from labrys.control.environments import compose
+from labrys.control.environments.docker import compose
 from labrys.control.errors import UsageError
 from labrys.control.spec.compose_file import cluster_of, read_compose
 from labrys.control.spec.spec import Spec

@@ -11,7 +11,7 @@ import pytest
 from labrys.control.errors import UsageError
 from labrys.control.spec.spec import Spec
 from labrys.control.suite.every_workload import specs_of_all, trial_of_all, trial_of_any
-from labrys.control.systems.raftkv import RaftKv
+from labrys.control.systems.builtin.raftkv import RaftKv
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.store import OPERATIONS
 

@@ -17,8 +17,8 @@ from tests.control.suite.test_suite_outputs import SCHEMA
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.commands.cli import main
+from labrys.control.run.attempt import Ended, Forked
 from labrys.control.spec.spec import Spec
-from labrys.control.suite.attempt import Ended, Forked
 
 pytestmark = pytest.mark.slow
 

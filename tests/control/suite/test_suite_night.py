@@ -4,8 +4,8 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 
 from labrys.checkers.verdict import Verdict
+from labrys.control.run.attempt import Ended
 from labrys.control.spec.spec import Spec
-from labrys.control.suite.attempt import Ended
 from labrys.control.suite.cells import Cell
 from labrys.control.suite.night import BUDGET, INTERRUPTED, UNTIL_FAIL, Case, Night, Policy
 from labrys.control.suite.plan import Run

@@ -13,7 +13,7 @@ from tests.control.nemesis.nemesis_fakes import FakeEnvironment
 from labrys.control.environments.base import Output
 from labrys.control.errors import MachineError
 from labrys.control.systems import packages
-from labrys.control.systems.redis import Redis
+from labrys.control.systems.builtin.redis import Redis
 
 needs_dpkg = pytest.mark.skipif(shutil.which("dpkg-deb") is None, reason="no dpkg-deb here")
 

@@ -47,7 +47,7 @@ env.destroy()
 
 REDIS = """
 from labrys.control.systems.registry import SYSTEMS
-from labrys.control.systems.resp import Refusal, Resp
+from labrys.control.systems.builtin.redis_wire import Refusal, Resp
 
 place = cluster(SYSTEMS[name], 1).address("n1"), 6379
 kv = system.client("n1", Access(5.0))
@@ -124,7 +124,7 @@ def test_redis_and_its_fork(tmp_path, system):
 
 
 POSTGRES = """
-from labrys.control.systems.postgres import Postgres
+from labrys.control.systems.builtin.postgres import Postgres
 
 cluster(Postgres, 1)
 refusals = {}
@@ -157,7 +157,7 @@ def test_postgres(tmp_path):
 
 
 ETCD = """
-from labrys.control.systems.etcd import Etcd
+from labrys.control.systems.builtin.etcd import Etcd
 
 cluster(Etcd, 1, {"ETCD_QUOTA_BACKEND_BYTES": str(2 << 20)})
 outcomes = {}

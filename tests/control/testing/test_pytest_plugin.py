@@ -13,13 +13,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.control.run.test_check import reading
+from tests.control.judging.test_check import reading
 from tests.whole_runs import eventually
 
+from labrys.control.judging.check import check_paths
 from labrys.control.report.text import run_page
 from labrys.control.run import lifecycle
-from labrys.control.run.check import check_paths
-from labrys.control.sim import stage
+from labrys.control.sim.raftkv import stage
 from labrys.control.store.run_directory import all_runs, find_run
 from labrys.control.testing import marked
 

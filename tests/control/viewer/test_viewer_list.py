@@ -20,7 +20,7 @@ from tests.control.viewer.viewer_runs import (
 )
 
 from labrys.control.errors import UsageError
-from labrys.control.report.run_files import read_run
+from labrys.control.store.run_files import read_run
 from labrys.control.viewer import entry as entries
 from labrys.control.viewer import progress
 from labrys.control.viewer.catalogue import Catalogue

@@ -10,8 +10,8 @@ import pytest
 from tests.control.sim.own.simulated_program import SimulatedProgram, output_of
 
 from labrys.control.errors import ClusterError
+from labrys.control.sim.kernel.files import Files
 from labrys.control.sim.own import process, zygote
-from labrys.control.sim.own.files import Files
 from labrys.reaching import REACHED
 
 

@@ -1,0 +1,124 @@
+"""Nodes whose database runs from an image of its own, in the network of the node.
+
+Each node is a container as in `docker`, in which scripts run. The container of the database has no
+network of its own, so it finds the same address and the same iptables rules after every start.
+"""
+
+import json
+import shlex
+import shutil
+import subprocess
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+from docker.models.containers import Container
+
+from labrys.control.environments.archives import pack
+from labrys.control.environments.base import check
+from labrys.control.environments.docker import engine, graft
+from labrys.control.environments.docker.container import Program, Programs
+from labrys.control.environments.docker.discovery import obstacle
+from labrys.control.environments.docker.environment import DockerEnvironment
+from labrys.control.environments.docker.node_image import Say
+from labrys.control.environments.process import State
+from labrys.control.errors import MachineError, UsageError
+
+_GATE: Final = "/labrys-gate"
+_GRAFT: Final = "/var/lib/labrys/graft.py"
+
+
+class ImagesEnvironment(Programs, DockerEnvironment):
+    """Nodes with a container beside each, which `start_first` makes."""
+
+    def __init__(
+        self,
+        nodes: tuple[str, ...],
+        run_dir: Path,
+        say: Say,
+        build_gate: Callable[[], bytes] = bytes,
+    ) -> None:
+        """See `ContainerNodes`; `build_gate` returns the program that `graft` needs."""
+        super().__init__(nodes, run_dir, say)
+        self._programs: dict[str, Program] = {}
+        self._build_gate = build_gate
+
+    def require(self, needs: frozenset[str]) -> None:
+        """See `DockerEnvironment`; a disk is placed from outside, which needs `ptrace`."""
+        super().require(needs | ({"ptrace"} if "fuse" in needs else set()))
+
+    def start_first(
+        self, node: str, options: Sequence[str], command: Sequence[str], data_dir: str | None
+    ) -> None:
+        """Start the database, unless it is running; create its container the first time.
+
+        `options` and `command`, an image with its arguments, are the words of `docker run`. Raises
+        UsageError if Docker refuses them, or if faults could not be kept to such a container.
+        """
+        if node not in self._programs:
+            self._programs[node] = Program(node, self._made(node, options, command))
+        was_dead = self.state(node) is State.DEAD
+        self.start(node)
+        if was_dead and "fuse" in self._needs and data_dir is not None:
+            script = f"python3 {_GRAFT} {_GATE} {shlex.quote(data_dir)}"
+            check(node, "placing its disk", self.run(node, script, timeout_s=30))
+
+    def _made(self, node: str, options: Sequence[str], command: Sequence[str]) -> Container:
+        container = self._created(node, [*options, *command])
+        if "fuse" not in self._needs:
+            return container
+        # The same again, but the gate comes before the program of the image.
+        words = [container.attrs["Path"], *container.attrs["Args"]]
+        container.remove(v=True)
+        container = self._created(node, [*options, "--entrypoint", _GATE, command[0], *words])
+        container.put_archive("/", pack({_GATE.lstrip("/"): self._build_gate()}))
+        self.upload(node, {Path(_GRAFT).name: Path(graft.__file__).read_bytes()})
+        return container
+
+    def _created(self, node: str, words: Sequence[str]) -> Container:
+        machine = self._containers[node]
+        network = f"container:{machine.id}"
+        # Some faults look into the processes of the database.
+        processes = network if "ptrace" in self._needs else ""
+        labels = {**engine.labels(self._run_dir), engine.DATABASE: node}
+        marks = [word for name, value in labels.items() for word in ("--label", f"{name}={value}")]
+        place = ("--name", f"{machine.name}-database", "--network", network, "--pid", processes)
+        done = _docker("create", *marks, *place, *words)
+        if done.returncode != 0:
+            raise UsageError(f"{node}: docker create {' '.join(words)}: {done.stderr.strip()}")
+        container = self._engine().containers.get(done.stdout.split()[-1])
+        host = container.attrs["HostConfig"]
+        is_elsewhere = host["NetworkMode"] != network
+        reason = obstacle(
+            privileged=host["Privileged"],
+            network_mode=host["NetworkMode"] if is_elsewhere else "",
+            pid=host["PidMode"],
+        )
+        if reason is not None or is_elsewhere:
+            raise UsageError(f"{node}: {reason or 'has another network than its node'}")
+        return container
+
+
+def pull(image: str, say: Say) -> None:
+    """Pull an image, unless it is there. Raises MachineError."""
+    if _docker("image", "inspect", image).returncode != 0:
+        say(f"image: pulling {image}")
+        done = _docker("pull", "-q", image)
+        if done.returncode != 0:
+            raise MachineError(f"image {image}: cannot pull it: {done.stderr.strip()}")
+
+
+def ports(image: str) -> list[int]:
+    """Return the ports that an image exposes; none if it is not on this machine."""
+    if shutil.which("docker") is None:
+        return []
+    found = _docker("image", "inspect", "-f", "{{json .Config.ExposedPorts}}", image).stdout
+    return sorted(int(port.partition("/")[0]) for port in json.loads(found or "null") or ())
+
+
+def _docker(*words: str) -> "subprocess.CompletedProcess[str]":
+    if shutil.which("docker") is None:
+        raise MachineError("there is no command docker; install it: apt-get install docker-cli")
+    return subprocess.run(
+        ["docker", *words], stdin=subprocess.DEVNULL, capture_output=True, text=True
+    )

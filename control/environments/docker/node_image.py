@@ -1,0 +1,255 @@
+"""The image of the nodes: built once, even without access to a registry.
+
+The recipe is in docker/. The base is pulled, or if that fails, made from Debian packages by
+docker/make-base-image. The node's Python dependencies are added as wheels. pip fetches them on the
+host, where proxies and certificates are set up, so the build itself needs no network. The node's
+own code is not in the image, so it is rebuilt only when the Dockerfile or the dependencies change:
+both are part of the tag. The base is kept; after a change of make-base-image remove it and the
+image by hand (docker rmi).
+"""
+
+import fcntl
+import hashlib
+import os
+import platform
+import shutil
+import signal
+import subprocess
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import docker
+import requests
+from docker.errors import APIError, DockerException, ImageNotFound
+
+from labrys.control.environments import wheels
+from labrys.control.environments.docker.engine import connect, labels
+from labrys.control.errors import MachineError
+
+_NEWEST = "trixie"
+
+
+def _release() -> str:
+    """Return the Debian release of the nodes: this machine's own, so that its packages run there.
+
+    Other systems get the newest one, whose C library also runs their programs.
+    """
+    try:
+        system = platform.freedesktop_os_release()
+    except OSError:
+        system = {}
+    is_debian = system.get("ID") == "debian" and system.get("VERSION_ID") != "11"  # old Python
+    return system.get("VERSION_CODENAME", _NEWEST) if is_debian else _NEWEST
+
+
+RELEASE = _release()
+PULLED_BASE = f"python:3.12-slim-{RELEASE}"
+MADE_BASE = f"labrys-base:{RELEASE}"
+_REPOSITORY = "labrys-node"
+_PLACE = Path("/var/tmp")  # on a disk with space for a base system of 300 MB
+_WORK_PREFIX = "labrys-image-"
+_BASE_MADE_WITHIN_S = 1800
+_SAID_EVERY_S = 15.0
+_SAID_AT_MOST = 1500  # characters of a failed program's output in a message
+
+Say = Callable[[str], None]
+
+
+def ensure_image(say: Say) -> str:
+    """Return the tag of the node image, and build it first if it is missing.
+
+    The first build takes a few seconds with a pulled base. If the base has to be made, it takes a
+    minute or, with a slow mirror of Debian, many; `say` gets a line at each step. Raises
+    MachineError with the reason and the fix.
+    """
+    recipe = _recipe()
+    tag = f"{_REPOSITORY}:{_fingerprint(recipe)}"
+    with closing(connect()) as client:
+        try:
+            if not _exists(client, tag):
+                _make(client, recipe, tag, say)
+        except (DockerException, OSError) as error:  # requests' errors are OSErrors
+            raise MachineError(f"image: cannot build {tag}: {error}") from error
+    return tag
+
+
+def remove_stale_work() -> list[str]:
+    """Remove the work folders of killed builds; return their names.
+
+    Raises OSError if one cannot be removed.
+    """
+    mine = [f for f in _PLACE.glob(f"{_WORK_PREFIX}*/") if f.stat().st_uid == os.getuid()]
+    if not mine:
+        return []
+    with open(_lock_path(), "w") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return []
+        for folder in mine:
+            shutil.rmtree(folder)
+    return [str(folder) for folder in mine]
+
+
+def _recipe() -> Path:
+    """Return the folder with Dockerfile and make-base-image, which a wheel also has there."""
+    return Path(__file__).resolve().parents[3] / "docker"
+
+
+def _fingerprint(recipe: Path) -> str:
+    parts = [(recipe / "Dockerfile").read_text(), *wheels.requirements(), RELEASE]
+    return hashlib.sha256("\0".join(parts).encode()).hexdigest()[:12]
+
+
+def _make(client: docker.DockerClient, recipe: Path, tag: str, say: Say) -> None:
+    with _one_at_a_time(say), TemporaryDirectory(prefix=_WORK_PREFIX, dir=_PLACE) as work:
+        if not _exists(client, tag):
+            started = time.monotonic()
+            base = _ensure_base(client, recipe, Path(work), say)
+            _build(client, recipe, base, tag, Path(work), say)
+            say(f"image: {tag} is ready after {time.monotonic() - started:.0f} s")
+
+
+def _exists(client: docker.DockerClient, tag: str) -> bool:
+    try:
+        client.images.get(tag)
+    except ImageNotFound:
+        return False
+    return True
+
+
+@contextmanager
+def _one_at_a_time(say: Say) -> Iterator[None]:
+    """Keep two runs from building at once; the second one then uses the image of the first."""
+    with open(_lock_path(), "w") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            say("image: another run is building it; waiting")
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+def _lock_path() -> Path:
+    return _PLACE / f"labrys-image.{os.getuid()}.lock"
+
+
+def _ensure_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say) -> str:
+    for base in (MADE_BASE, PULLED_BASE):
+        if _exists(client, base):
+            return base
+    say(f"image: pulling {PULLED_BASE}")
+    try:
+        client.images.pull(PULLED_BASE)
+        return PULLED_BASE
+    except (DockerException, requests.RequestException) as error:
+        say(f"image: cannot pull it ({_first_line(error)})")
+    say(
+        "image: making a base from Debian packages instead, only once; this takes about a minute, "
+        "or longer if their download is slow"
+    )
+    rootfs = work / "rootfs.tar"
+    _make_rootfs(recipe / "make-base-image", rootfs, say)
+    say("image: importing the base")
+    repository, tag = MADE_BASE.split(":")
+    client.api.import_image_from_file(str(rootfs), repository=repository, tag=tag)
+    rootfs.unlink()
+    if not _exists(client, MADE_BASE):
+        raise MachineError(f"the engine imported the base system, but {MADE_BASE} is missing")
+    return MADE_BASE
+
+
+def _make_rootfs(script: Path, rootfs: Path, say: Say) -> None:
+    """Run make-base-image and report each stage of debootstrap, and its progress if that takes
+    long."""
+    stages = {"Installing", "Retrieving", "Extracting", "Unpacking", "Configuring", "Packing"}
+    steps: Counter[str] = Counter()
+    said_s = 0.0
+    lines: list[str] = []
+    with subprocess.Popen(
+        ["timeout", str(_BASE_MADE_WITHIN_S), "/bin/sh", str(script), str(rootfs), RELEASE],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        errors="replace",
+        env={**os.environ, "TMPDIR": str(rootfs.parent)},
+    ) as process:
+        assert process.stdout is not None
+        try:
+            for line in process.stdout:
+                lines.append(line)
+                words = line.split()
+                if len(words) > 1 and words[0] == "I:" and words[1] in stages:
+                    steps[words[1]] += 1
+                    count = steps[words[1]]
+                    if count == 1 or time.monotonic() - said_s >= _SAID_EVERY_S:
+                        so_far = f", {count} packages so far" if count > 1 else ""
+                        say(f"image: base system: {words[1].lower()}{so_far}")
+                        said_s = time.monotonic()
+        except BaseException:
+            # To the group of `timeout`, which may not know its child yet.
+            os.killpg(process.pid, signal.SIGTERM)
+            raise
+    if process.returncode != 0:
+        raise MachineError(
+            f"no base image: cannot pull {PULLED_BASE}, and {script} failed (exit "
+            f"{process.returncode}): {_tail(''.join(lines))}"
+        )
+
+
+def _build(
+    client: docker.DockerClient, recipe: Path, base: str, tag: str, work: Path, say: Say
+) -> None:
+    context = work / "context"
+    context.mkdir()
+    shutil.copy(recipe / "Dockerfile", context)
+    say(f"image: fetching {' and '.join(wheels.NODE_NEEDS)} for {base}")
+    wheels.fetch(_python_of(client, base, work), context / "wheels", "image")
+    say(f"image: building on {base}")
+    told: list[str] = []
+    try:
+        for step in client.api.build(
+            path=str(context),
+            tag=tag,
+            buildargs={"BASE_IMAGE": base},
+            # The Debian base has all packages. Another one may need apt.
+            network_mode="none" if base == MADE_BASE else None,
+            rm=True,
+            forcerm=True,
+            decode=True,
+        ):
+            told.append(step.get("stream") or step.get("error") or "")
+            if "error" in step:
+                raise MachineError(f"image: the build failed: {_tail(''.join(told))}")
+    except APIError as error:
+        raise MachineError(f"image: the engine refused the build: {error}") from error
+
+
+def _python_of(client: docker.DockerClient, base: str, work: Path) -> wheels.Python:
+    try:
+        told = client.containers.run(
+            base,
+            ["python3", "-c", wheels.WHICH_PYTHON],
+            network_mode="none",
+            remove=True,
+            labels=labels(work),
+        )
+    except DockerException as error:
+        raise MachineError(f"image: no Python in {base}: {error}") from error
+    return wheels.parse_python(told.decode())
+
+
+def _first_line(error: Exception) -> str:
+    """Return the error text of an engine or a connection, without the SDK's wrapping."""
+    if isinstance(error, APIError) and error.explanation:
+        return str(error.explanation).splitlines()[0][:200]
+    return (str(error).splitlines() or [repr(error)])[0][:200]
+
+
+def _tail(text: str) -> str:
+    return text.strip()[-_SAID_AT_MOST:] or "no output"

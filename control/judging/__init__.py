@@ -1,0 +1,1 @@
+"""From a history, stored or growing, to its verdict."""

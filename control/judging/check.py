@@ -1,0 +1,350 @@
+"""`labrys check`: check stored runs and history files again, offline."""
+
+import math
+import os
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+import msgspec
+
+from labrys.checkers.catalogue import (
+    Kind,
+    checker_for,
+    name_of,
+    names,
+)
+from labrys.checkers.checker import Limits
+from labrys.checkers.formats.read import AUTO, FORMATS
+from labrys.checkers.history import HistoryError
+from labrys.checkers.live.register import Unfit
+from labrys.checkers.text import counted, json_text
+from labrys.checkers.verdict import CheckResult, Verdict, combine
+from labrys.control.choices import check_choice
+from labrys.control.errors import UsageError
+from labrys.control.given_file import given_file, rereadable
+from labrys.control.judging import judge, memory
+from labrys.control.judging.check_file import Checked, Reading, check_file, check_in_pieces
+from labrys.control.judging.judge import EXIT_CODES
+from labrys.control.report import text
+from labrys.control.systems.file_names import is_file
+
+if TYPE_CHECKING:
+    from labrys.control.spec.spec import Spec
+    from labrys.control.store.run_directory import RunDirectory
+    from labrys.workloads.workload import Workload
+
+_JEPSENS: Final = ("history.edn", "history.txt", "jepsen.log")
+"""Where a folder of Jepsen's store has the history, the best first."""
+_LISTED_MAX: Final = 10
+_READING_CHARS_MAX: Final = 100
+_ERROR_CHARS_MAX: Final = 1_000
+"""An error may quote a file, which can have lines of any length; longer messages are cut."""
+
+# Modules for runs are imported only when needed, which halves the time for a single file.
+
+
+def check_paths(
+    paths: Sequence[str], runs_dir: Path, reading: Reading, *, as_json: bool, follow: bool = False
+) -> int:
+    """Check every path, print one block (or JSON line) each and return the exit code.
+
+    A path that cannot be read is reported, and the others are still checked; then the code is that
+    of a usage error, unless something is invalid. With `follow`, the only path is a file that is
+    still being written.
+    """
+    if follow and (len(paths) > 1 or not Path(paths[0]).is_file()):
+        raise UsageError("--follow: needs one history file, and no run or pipe")
+    verdicts: list[Verdict] = []
+    refused = False
+    for path in paths:
+        try:
+            if follow:
+                checked = _follow(path, runs_dir, reading)
+            else:
+                checked = _check_within(path, runs_dir, reading)
+        except UsageError as error:
+            click.echo(f"labrys: error: {_cut(str(error), _ERROR_CHARS_MAX)}", err=True)
+            refused = True
+            continue
+        verdicts.append(checked.verdict)
+        if as_json:
+            click.echo(msgspec.json.encode(checked))
+        else:
+            for line in _lines(checked):
+                click.echo(line)
+    verdict = combine(verdicts)
+    if refused and verdict is not Verdict.INVALID:
+        return UsageError.exit_code
+    return EXIT_CODES[verdict]
+
+
+def _check_within(path: str, runs_dir: Path, reading: Reading) -> Checked:
+    """Check a path within the memory limit; a file that is too large for that in pieces."""
+    try:
+        with judge.no_collection(), memory.limited(reading.memory_mib):
+            return _check(path, runs_dir, reading)
+    except memory.OutOfMemory as error:
+        exhausted = CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint)
+    # Only now is the memory free again, which the error kept.
+    if Path(path).is_file():
+        try:
+            return check_in_pieces(path, reading)
+        except Unfit as error:
+            exhausted = msgspec.structs.replace(
+                exhausted, hint=f"{exhausted.hint}; it cannot be judged in pieces: {error}"
+            )
+    return Checked(path, exhausted.verdict, {}, {"memory": exhausted})
+
+
+def _follow(path: str, runs_dir: Path, reading: Reading) -> Checked:
+    """Judge a file that is being written, until its first violation or its end.
+
+    What cannot be judged in pieces is judged at the end.
+    """
+    from labrys.control.interruption import Interruption
+    from labrys.control.judging.follow import while_written
+
+    with Interruption().installed() as interruption:
+        more = while_written(Path(path), interruption)
+        try:
+            endless = msgspec.structs.replace(reading, seconds=math.inf)
+            return check_in_pieces(path, endless, more)
+        except Unfit as error:
+            click.echo(f"{path} is judged at its end: {error}", err=True)
+            while more():
+                pass
+    return _check_within(path, runs_dir, reading)
+
+
+def parse_reading(
+    *,
+    model: str | None,
+    workload: str | None,
+    file_format: str,
+    initial: str | None,
+    keyed: bool | None,
+    nil_read: str | None,
+    timeout: float,
+    memory: int,
+    failed_cas: str | None = None,
+    level: str | None = None,
+    all_keys: bool = False,
+    moves: int = Limits().moves,
+) -> Reading:
+    """Return the flags of `labrys check`, checked. Raises UsageError naming the flag."""
+    if model is not None and workload is not None:
+        raise UsageError("--model, --workload: use only one of them; a workload implies its model")
+    kind: Kind | None = model
+    if workload is not None:
+        judged = _workload(workload)
+        usual = judged.options()
+        kind = judged.model
+        level = judged.level(usual) if level is None else level
+        if initial is None and judged.initial(usual) is not None:
+            initial = json_text(judged.initial(usual))
+    if model is not None and is_file(model):
+        from labrys.control.systems.registry import find_model
+
+        kind = find_model(model)
+    elif model is not None:
+        check_choice("model", model, names(), where="--model")
+    check_choice("format", file_format, (AUTO, *FORMATS), where="--format")
+    if not 0 < timeout < float("inf"):
+        raise UsageError(f"--check-timeout {timeout:g}: must be a number above 0")
+    if moves < 1:
+        raise UsageError(f"--moves {moves}: must be at least 1")
+    if memory < 1:
+        raise UsageError(f"--check-memory {memory}: must be at least 1")
+    try:
+        start = None if initial is None else msgspec.json.decode(initial)
+    except msgspec.DecodeError as error:
+        raise UsageError(
+            f"--initial {initial}: not JSON: {error}; write 0, null or '\"text\"'"
+        ) from error
+    if kind is not None:
+        try:
+            checker_for(kind, initial=start, nil_read=nil_read, failed_cas=failed_cas, level=level)
+        except ValueError as error:
+            given = f"--initial {initial}" if initial is not None else f"--model {name_of(kind)}"
+            raise UsageError(f"{given}: {error}") from error
+    return Reading(
+        kind,
+        file_format,
+        start,
+        keyed,
+        nil_read,
+        timeout,
+        memory,
+        failed_cas,
+        level,
+        all_keys,
+        moves,
+    )
+
+
+def _workload(name: str) -> "Workload[Any]":
+    from labrys.workloads.registry import WORKLOADS
+
+    if name in WORKLOADS:  # so that a file without a run does not import them
+        return WORKLOADS[name]
+    from labrys.control.systems.registry import SIMULATED, find_workload
+
+    return find_workload(name, SIMULATED)
+
+
+def _check(path: str, runs_dir: Path, reading: Reading) -> Checked:
+    if (file := given_file(path)) is not None:
+        return _check_given(path, file, reading)
+    is_name = re.fullmatch(r"-?\d+|latest", path) or (runs_dir / path / "latest").exists()
+    if not Path(path).exists() and not is_name:
+        raise UsageError(
+            f"{path}: no such file; use a history file, a run directory, the name of a test, a "
+            "number (-1 is the newest run) or 'latest'"
+        )
+    from labrys.checkers.etcd.report import is_report
+
+    if is_report(Path(path)):
+        return _check_report(path, reading)
+    from labrys.control.store.run_directory import find_run, is_run
+
+    if Path(path).is_dir() and not is_run(Path(path)):
+        if history := _recorded_by_jepsen(Path(path)):
+            return check_file(str(history), reading)
+        raise UsageError(_runs_below(Path(path)))
+    return _check_run(find_run(path, runs_dir), reading)
+
+
+def _check_report(path: str, reading: Reading) -> Checked:
+    """Check a report folder of etcd's robustness tests."""
+    from labrys.checkers.etcd.checker import NAME, check_report
+
+    if reading.model is not None:
+        raise UsageError(
+            f"{path}: this is a report of etcd's robustness tests, whose model is known; leave out "
+            "--model and --workload"
+        )
+    try:
+        budget = judge.limits(reading.seconds, reading.memory_mib)
+        result = check_report(Path(path), budget)
+    except HistoryError as error:
+        raise UsageError(str(error)) from error
+    except OSError as error:
+        raise UsageError(f"{error.filename}: cannot be read: {error.strerror}") from error
+    return Checked(path, result.verdict, {"format": "etcd-report"}, {NAME: result})
+
+
+def _check_given(name: str, file: Path, reading: Reading) -> Checked:
+    """Check a file or pipe, and call it as the user does."""
+    try:
+        with rereadable(file) as path:
+            try:
+                return msgspec.structs.replace(check_file(str(path), reading), path=name)
+            except UsageError as error:
+                raise UsageError(str(error).replace(str(path), name)) from error
+    except OSError as error:
+        raise UsageError(f"{name}: cannot be read: {error.strerror}") from error
+
+
+def _runs_below(folder: Path) -> str:
+    """Say which runs are in the folders below this one, which is not a run itself."""
+    from labrys.checkers.etcd.report import is_report
+    from labrys.control.store.run_directory import HISTORY, SPEC
+
+    found = sorted(
+        Path(place)
+        for place, _, files in os.walk(folder)
+        if not {SPEC, HISTORY, *_JEPSENS}.isdisjoint(files) or is_report(Path(place))
+    )
+    if not found:
+        return f"{folder}: contains no run and no history"
+    listed = "".join(f"\n  {run}" for run in found[-_LISTED_MAX:])
+    newest = f", the last {_LISTED_MAX} of them" if len(found) > _LISTED_MAX else ""
+    return f"{folder}: contains {counted(len(found), 'run')}; check one of these{newest}:{listed}"
+
+
+def _recorded_by_jepsen(folder: Path) -> Path | None:
+    """Return the history in a folder of Jepsen's store, or None if it is no such folder.
+
+    Raises UsageError if there is only `test.jepsen`, Jepsen's own binary format.
+    """
+    for name in _JEPSENS:
+        if (folder / name).is_file():
+            return folder / name
+    if (folder / "test.jepsen").is_file():
+        raise UsageError(
+            f"{folder}: contains test.jepsen, which only Jepsen can read, but none of "
+            f"{', '.join(_JEPSENS)}; export the history from Jepsen as EDN"
+        )
+    return None
+
+
+def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
+    from labrys.control.nemesis.ledger import read_ledger
+    from labrys.control.store.run_files import wall_time
+
+    if not run.has_spec:
+        if reading.model is None and (recheck := (run.read_results() or {}).get("recheck")):
+            raise UsageError(f"{run.path}: this test is code; to check its history: {recheck}")
+        return check_file(str(run.history), reading)
+    if reading.model is not None:
+        raise UsageError(
+            f"{run.path}: a run is checked with the model of its workload; to check its history "
+            f"with another one: labrys check {run.history} --model {reading.model}"
+        )
+    spec = run.spec_as_it_was()
+    if reading.level is not None:
+        spec = _at_level(spec, reading.level)
+    results = run.read_results() or {}
+    try:
+        checkers = judge.judge_run(
+            spec,
+            run.stored_history(),
+            faults=read_ledger(run.ledger),
+            logs=run.node_logs(),
+            end_states=results.get("end_states", {}),
+            budget=judge.limits(reading.seconds, reading.memory_mib, reading.moves),
+            started_at=wall_time(str(results.get("started_at"))),
+        )
+    except HistoryError as error:  # of a long history, which is read only now
+        raise UsageError(str(error)) from error
+    if results.get("ended_at_violation"):
+        checkers = judge.ended_early(checkers, judge.main_checker(spec))
+    errors = tuple(results.get("errors", ()))
+    verdict = judge.conclude_verdict(checkers, failed=bool(errors))
+    return Checked(str(run.path), verdict, {"workload": spec.workload}, checkers, errors)
+
+
+def _at_level(spec: "Spec", level: str) -> "Spec":
+    """Return the spec of a run with another consistency level. Raises UsageError for an unknown
+    one."""
+    from labrys.control.systems.registry import find_workload
+    from labrys.workloads.workload import parse_options
+
+    options = {**spec.workload_options, "level": level}
+    try:
+        parse_options(
+            find_workload(spec.workload, spec.system), options, concurrency=spec.concurrency
+        )
+    except ValueError as error:
+        raise UsageError(f"--level {level}: {error}") from error
+    return msgspec.structs.replace(spec, workload_options=options)
+
+
+def _cut(text: str, chars_max: int) -> str:
+    return text if len(text) <= chars_max else f"{text[:chars_max]}..."
+
+
+def _lines(checked: Checked) -> list[str]:
+    # An initial "" must not look like no value at all.
+    how = "  ".join(
+        f"{name}={_cut(json_text(value) if name == 'initial' else str(value), _READING_CHARS_MAX)}"
+        for name, value in checked.readings.items()
+    )
+    return [
+        f"{checked.path}: {checked.verdict.upper()}" + (f"  ({how})" if how else ""),
+        *text.rig_error_lines(checked.errors),
+        *text.checker_lines(checked.checkers, rest="--json prints them all"),
+    ]

@@ -1,0 +1,297 @@
+"""Checks a history: runs all checkers of a run and combines their results into one verdict.
+
+`labrys test` and `labrys check` both use it, so a stored run is checked again by the same code.
+"""
+
+import gc
+import time
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from labrys.checkers.checker import Checker, DataChecker, Evidence, Limits, run_checker
+from labrys.checkers.fault import FaultEvent
+from labrys.checkers.history import History
+from labrys.checkers.text import counted
+from labrys.checkers.verdict import CheckResult, Verdict, combine
+from labrys.control.judging.cores import spread
+from labrys.control.judging.memory import resident_mib
+
+if TYPE_CHECKING:
+    from labrys.checkers.live.long_history import LongHistory
+    from labrys.control.spec.spec import Spec
+    from labrys.workloads.workload import Workload
+
+# What only runs need is imported where it is used: it would double the time for a small file.
+
+EXIT_CODES: Final = {
+    Verdict.VALID: 0,
+    Verdict.INVALID: 1,
+    Verdict.UNKNOWN: 3,
+    Verdict.ERROR: 4,
+}
+
+
+@contextmanager
+def no_collection() -> Iterator[None]:
+    """Turn off the search for cyclic garbage in this block.
+
+    Reading and checking create millions of small objects without cycles: searching them would take
+    as long as the check itself.
+    """
+    was_on = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_on:
+            gc.enable()
+
+
+def limits(seconds: float, memory_mib: int, moves: int = Limits().moves) -> Limits:
+    """Return the budgets of a check on this machine, with its clock and its memory."""
+    return Limits(
+        seconds=seconds,
+        memory_mib=memory_mib,
+        moves=moves,
+        clock=time.monotonic,
+        memory_used_mib=resident_mib,
+    )
+
+
+def judge_run(
+    spec: "Spec",
+    history: "History | LongHistory",
+    *,
+    faults: Sequence[FaultEvent],
+    logs: Mapping[str, Sequence[str]],
+    end_states: Mapping[str, Mapping[str, Any] | None],
+    budget: Limits,
+    started_at: datetime | None = None,
+) -> dict[str, CheckResult]:
+    """Return the results of all checkers of this test by name, the main one first.
+
+    `started_at` is the wall clock time at time 0 of the history, to place log lines.
+    """
+    from labrys.checkers.run.agreement import Agreement
+    from labrys.checkers.run.damage import damage_hint
+    from labrys.checkers.run.power import power_hint
+    from labrys.checkers.run.properties import Properties, has_properties
+
+    evidence = Evidence(
+        faults=faults,
+        planned_faults=spec.fault_kinds,
+        logs=logs,
+        end_states=end_states,
+        limits=budget,
+        spread=spread,
+    )
+    checkers = checkers_of(spec)
+    if not spec.no_invariants:
+        if has_properties(logs):
+            checkers.append(Properties())
+        if len(end_states) > 1 and all(checker.name != Agreement.name for checker in checkers):
+            checkers.append(Agreement())
+    if isinstance(history, History):
+        results = _judge(checkers, history, evidence)
+    else:
+        from labrys.control.judging.in_pieces import HowRead
+        from labrys.control.judging.long_run import judge_long, with_named
+
+        workload, options = _workload_of(spec)
+        how = HowRead(workload.model, workload.initial(options), None, None)
+        with no_collection():
+            results = judge_long(workload.checker(options), checkers[1:], how, history, evidence)
+        history = with_named(results, history)
+    if spec.regression:
+        results = as_regression(results, spec)
+    if spec.env == "sim" and _has_violation(results):
+        ended = "the run ended at a broken Raft invariant; to judge only what clients saw"
+        results = _with_hint(results, f"{ended}: --no-invariants")
+    main, found = next(iter(results.items()))
+    if found.verdict is Verdict.INVALID:
+        hints = (found.hint, power_hint(faults), damage_hint(faults))
+        hint = "; ".join(filter(None, hints)) or None
+        results[main] = msgspec.structs.replace(found, hint=hint)
+    return _with_faults(results, history, faults, logs, started_at)
+
+
+def as_regression(results: dict[str, CheckResult], spec: "Spec") -> dict[str, CheckResult]:
+    """Accept few operations, and faults without an observed effect.
+
+    A run has failed with no more than these, so the test can find what it was made for. But it must
+    have sent all its operations and applied all its faults, and every key must have been read after
+    that: then it does not matter that the cluster refused what it once got wrong. Without any
+    operations, an invariant or a log had shown the failure, and has to be valid now.
+    """
+    from labrys.checkers.run.availability import Availability
+    from labrys.checkers.run.coverage import FaultCoverage
+    from labrys.checkers.run.stats import Stats
+
+    accepted = {}
+    stats, coverage = results[Stats.name], results[FaultCoverage.name]
+    outcomes = stats.data.get("main", {})
+    planned = len(spec.operations or ())
+    is_sent = sum(outcomes.values()) >= planned
+    if stats.verdict is Verdict.UNKNOWN and is_sent:
+        counts = ", ".join(f"{count} {outcome}" for outcome, count in outcomes.items())
+        accepted[Stats.name] = f"sent {counted(planned, 'operation')}, as planned: {counts}"
+    main, found = next(iter(results.items()))
+    after = results[Availability.name].data
+    is_read_again = "recovery_s" in after and not after["never_read_again"]
+    if planned and is_sent and is_read_again and found.is_vacuous:
+        accepted[main] = f"nothing is wrong after {counted(planned, 'operation')}, as planned"
+    kinds = coverage.data.get("kinds", {})
+    faults = Counter(fault.kind for fault in spec.fault_plan)
+    if coverage.verdict is Verdict.UNKNOWN and all(
+        kinds[kind]["applied"] >= count for kind, count in faults.items()
+    ):
+        accepted[FaultCoverage.name] = f"applied {counted(faults.total(), 'fault')}, as planned"
+    if not planned and not stats.data.get("phases") and not spec.no_invariants:
+        for name in (main_checker(spec).name, Availability.name):
+            if results[name].verdict is Verdict.UNKNOWN:
+                accepted[name] = "no operations, as planned"
+    return results | {
+        name: CheckResult(Verdict.VALID, summary, data=results[name].data)
+        for name, summary in accepted.items()
+    }
+
+
+def judge_history(main: DataChecker, history: History, budget: Limits) -> dict[str, CheckResult]:
+    """Check a history without a run by the single checker for its model."""
+    return _judge([main], history, Evidence(limits=budget, spread=spread))
+
+
+def judge_test(
+    spec: "Spec",
+    main: DataChecker,
+    history: History,
+    *,
+    logs: Mapping[str, Sequence[str]],
+    budget: Limits,
+    faults: Sequence[FaultEvent] = (),
+    started_at: datetime | None = None,
+) -> dict[str, CheckResult]:
+    """Check a test that injected its faults itself, so without the coverage checker.
+
+    Its history by `main`, if there are client operations; and the logs of the nodes.
+    """
+    from labrys.checkers.run.agreement import Agreement
+    from labrys.control.systems.registry import find_system
+
+    evidence = Evidence(logs=logs, limits=budget, spread=spread)
+    checkers: list[Checker] = [main] if history.operations else []
+    by_logs = [
+        checker for checker in find_system(spec.system).checkers() if checker.name != Agreement.name
+    ]
+    results = _judge([*checkers, *by_logs], history, evidence)
+    return _with_faults(results, history, faults, logs, started_at)
+
+
+def _with_faults(
+    results: dict[str, CheckResult],
+    history: History,
+    faults: Sequence[FaultEvent],
+    logs: Mapping[str, Sequence[str]],
+    started_at: datetime | None,
+) -> dict[str, CheckResult]:
+    """Add to each finding the faults that were in force at its time."""
+    from labrys.control.judging.in_force import with_faults
+    from labrys.control.judging.when_lost import with_time_of_loss
+    from labrys.control.store.log_times import bends
+    from labrys.control.store.run_files import line_times
+
+    def line_time(node: str, line: int) -> int | None:
+        return line_times(logs.get(node, ()), started_at, bends(faults, node))[line - 1]
+
+    return with_time_of_loss(with_faults(results, history, faults, line_time), history, faults)
+
+
+def ended_early(checkers: dict[str, CheckResult], main: DataChecker) -> dict[str, CheckResult]:
+    """Say of each check that saw too little that the run ended at its first violation.
+
+    What the final reads could still have found is not lost.
+    """
+    hint = "the run ended at its first violation; to continue: --to-the-end"
+    results = _with_hint(checkers, hint)
+    found = results[main.name]
+    if found.verdict is Verdict.INVALID:
+        certain = tuple(filter(main.is_final, found.findings)) or found.findings
+        if any(finding.message.startswith("Lost") for finding in certain):
+            # A node that is cut off may answer last, and the others have it.
+            stale = f"what is lost here may only be missing in stale reads: {hint}"
+            found = msgspec.structs.replace(
+                found, hint="; ".join(filter(None, (found.hint, stale)))
+            )
+        results[main.name] = msgspec.structs.replace(found, findings=certain)
+    return results
+
+
+def _has_violation(results: Mapping[str, CheckResult]) -> bool:
+    """Whether the simulation reported a broken invariant, which ends a run at once."""
+    from labrys.checkers.run.raft_log import RaftLog
+
+    findings = results[RaftLog.name].findings if RaftLog.name in results else ()
+    return any(finding.data.get("anomaly") == "violation" for finding in findings)
+
+
+def _with_hint(results: Mapping[str, CheckResult], hint: str) -> dict[str, CheckResult]:
+    """Say `hint` of each check that saw too little."""
+    return {
+        name: msgspec.structs.replace(result, hint=hint)
+        if result.verdict is Verdict.UNKNOWN
+        else result
+        for name, result in results.items()
+    }
+
+
+def conclude_verdict(checkers: dict[str, CheckResult], *, failed: bool) -> Verdict:
+    """Combine the results of the checkers with errors of labrys or the machine."""
+    verdicts = [result.verdict for result in checkers.values()]
+    return combine([*verdicts, Verdict.ERROR] if failed else verdicts)
+
+
+def _judge(
+    checkers: Sequence[Checker], history: History, evidence: Evidence
+) -> dict[str, CheckResult]:
+    with no_collection():
+        return {checker.name: run_checker(checker, history, evidence) for checker in checkers}
+
+
+def main_checker(spec: "Spec") -> DataChecker:
+    """Return the checker of the clients' history of a test."""
+    workload, options = _workload_of(spec)
+    return workload.checker(options)
+
+
+def _workload_of(spec: "Spec") -> "tuple[Workload[Any], Any]":
+    """Return the workload of a test, and its options."""
+    from labrys.control.systems.registry import find_workload
+    from labrys.workloads.workload import parse_options
+
+    workload = find_workload(spec.workload, spec.system)
+    return workload, parse_options(workload, spec.workload_options, concurrency=spec.concurrency)
+
+
+def checkers_of(spec: "Spec") -> list[Checker]:
+    """Return all checkers of a test, the main one first."""
+    from labrys.checkers.run.availability import Availability
+    from labrys.checkers.run.coverage import FaultCoverage
+    from labrys.checkers.run.errors import UnhandledErrors
+    from labrys.checkers.run.perf import Perf
+    from labrys.checkers.run.stats import Stats
+    from labrys.control.systems.registry import find_system
+
+    return [
+        main_checker(spec),
+        Stats(),
+        FaultCoverage(),
+        Availability(),
+        *(() if spec.no_invariants else find_system(spec.system).checkers()),
+        UnhandledErrors(),
+        Perf(),
+    ]

@@ -1,0 +1,1 @@
+"""Changes of leader, members and versions."""

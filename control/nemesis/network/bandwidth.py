@@ -1,0 +1,68 @@
+"""Bandwidth: some nodes receive packets from their peers over a slow link.
+
+It uses the same program as delays, with a separate queue, so that both can be in force at once. The
+link sends one packet after the other. Packets that would wait for more than a second are dropped,
+and TCP slows down. Clients are not affected.
+"""
+
+import random
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar
+
+from labrys.control.environments.base import Environment
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis.network.queued import QueuedFault
+from labrys.control.systems.base import System
+
+
+class BandwidthOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """Options of `faults: {bandwidth: ...}`."""
+
+    kbit_s: tuple[float, ...] = (64.0, 256.0, 1024.0)
+    """The rate of the link, for all peers together; each fault draws one value."""
+
+    def check(self, nodes: Sequence[str] | None) -> None:
+        """Raise UsageError for invalid rates."""
+        super().check(nodes)
+        if not self.kbit_s or not all(1 <= one <= 1e6 for one in self.kbit_s):
+            raise UsageError("kbit_s: give at least one value, each from 1 to 1000000")
+
+
+class Bandwidth(QueuedFault):
+    """Limits the rate at which the targets receive from their peers."""
+
+    kind = "bandwidth"
+    start_f = "start-slow-line"
+    stop_f = "stop-slow-line"
+    shade = "#dcd3a6"
+    evidence = "packets that had to wait"
+    options_type = BandwidthOptions
+    what = "slow links"
+    chain = "LABRYS-LINE"
+    hook = "PREROUTING"
+    queue = 214
+    process = "line"
+    healed_word = "receives at full speed"
+    trial: ClassVar[Mapping[str, Any]] = {"kbit_s": 1024}
+
+    def __init__(self, env: Environment, system: System, options: BandwidthOptions) -> None:
+        super().__init__(env, system, options)
+        self._rates = options.kbit_s
+
+    def plan(self, turn: int, seed: str) -> dict[str, Any]:
+        """Return the target and the rate."""
+        kbit_s = random.Random(f"{seed}/kbit_s/{turn}").choice(self._rates)
+        return {**super().plan(turn, seed), "kbit_s": kbit_s}
+
+    def words(self, plan: Mapping[str, Any]) -> tuple[str, ...]:
+        """See `QueuedFault`."""
+        return ("0", "0", str(plan["kbit_s"]), "keep", "")
+
+    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+        """See `QueuedFault`."""
+        return f"receives at {plan['kbit_s']:g} kbit/s"
+
+    def bites(self, facts: Mapping[str, Any]) -> bool:
+        """Whether packets had to wait or were dropped."""
+        return bool(facts["queued"] or facts["dropped"])

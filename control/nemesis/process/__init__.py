@@ -1,0 +1,1 @@
+"""Faults of processes, their CPU and their memory."""

@@ -1,0 +1,34 @@
+"""Kills: the process is gone at once, the machine and its disk stay."""
+
+from labrys.control.environments.process import State
+from labrys.control.nemesis.process.processes import ProcessFault
+
+
+class Kill(ProcessFault):
+    """Kills the database of the targets; the undo starts it on all nodes."""
+
+    kind = "kill"
+    start_f = "kill"
+    stop_f = "start"
+    undo_order = 2
+    """After pauses: a start leaves a paused process alone."""
+    shade = "#b9a3e3"
+    mechanism = "SIGKILL to the database"
+    evidence = "state of the process"
+    cure_word = "starting the database"
+    hurt_state = State.DEAD
+    hurt_word = "killed"
+
+    def hurt(self, node: str) -> None:
+        """Kill the process and wait until it is gone."""
+        self.kill(node)
+
+    def cure(self, node: str) -> bool:
+        """Start the process if it is dead."""
+        return self.start(node)
+
+    def set_up(self) -> None:
+        """Nothing to prepare."""
+
+    def tear_down(self) -> None:
+        """Nothing to clean up."""

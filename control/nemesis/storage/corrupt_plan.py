@@ -1,0 +1,124 @@
+"""What all forms of the fault `corrupt` have in common: its options and its plans.
+
+`corrupt` repairs damaged nodes with the help of the system; `corrupt_minority` needs only to know
+where the data is.
+"""
+
+import random
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar, Final
+
+from labrys.control.choices import check_choice
+from labrys.control.environments.base import Environment
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.aimed import AimedFault, AimedOptions
+from labrys.control.nemesis.package import deal
+from labrys.control.nemesis.storage.damage import (
+    FLIP,
+    RESTORE,
+    TRUNCATE,
+    draw_cut,
+    draw_file,
+    draw_flips,
+)
+from labrys.control.systems.base import DataSystem, KeepsData
+
+LOSE: Final = "lose-data"
+DAMAGES: Final = (FLIP, TRUNCATE, LOSE)
+"""What `damages` is by default."""
+ALL_DAMAGES: Final = (*DAMAGES, RESTORE)
+FILES: Final[Mapping[str, int]] = {"log": 3, "snapshot": 1, "meta": 1}
+"""Kinds of files, and their weights when one is drawn."""
+TARGETS: Final = ("one", "leader", "minority")
+_WILD: Final = frozenset("*?[.")
+
+
+class CorruptOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """Options of `faults: {corrupt: ...}`."""
+
+    targets: tuple[str | tuple[str, ...], ...] = TARGETS
+    damages: tuple[str, ...] = DAMAGES
+    """What is done to the files, of what the system supports; each kind of damage comes up in turn.
+    `restore-old`, the file as it was when the test began, only if you ask for it."""
+    files: tuple[str, ...] = tuple(FILES)
+    """Kinds of files in which bits are flipped, or which are truncated; for a system that only has
+    a `data_dir`, names with wildcards such as `*.wal` (default: all that the test has changed)."""
+    bits: tuple[int, ...] = (1, 16)
+    """How many bits are flipped; each fault draws one value."""
+    cut_percent: tuple[float, ...] = (1, 50, 100)
+    """How much of a file is cut off its end, in percent; each fault draws one value."""
+    beyond: bool = False
+    """Whether to allow more damage than a correct cluster has to survive."""
+
+    def check(self, nodes: Sequence[str] | None) -> None:
+        """Raise UsageError for unknown words and invalid values."""
+        super().check(nodes)
+        for name, given, names in (
+            ("damages", self.damages, ALL_DAMAGES),
+            ("files", self.files, tuple(FILES)),
+        ):
+            if not given:
+                raise UsageError(f"{name}: give at least one of {', '.join(names)}")
+            for word in given:
+                if name == "damages" or not _WILD & {*word}:
+                    check_choice(name[:-1], word, names)
+        if not self.bits or not all(1 <= count <= 10_000 for count in self.bits):
+            raise UsageError(f"bits: numbers from 1 to 10000, not {_shown(self.bits)}")
+        if not self.cut_percent or not all(0 < part <= 100 for part in self.cut_percent):
+            raise UsageError(
+                f"cut_percent: more than 0 and at most 100, not {_shown(self.cut_percent)}"
+            )
+        if nodes is not None and len(nodes) < 3 and not self.beyond:
+            raise UsageError(
+                f"with {len(nodes)} node(s) none may lose its data; use 3 nodes or more, or "
+                "beyond: true"
+            )
+
+
+def _shown(values: Sequence[float]) -> str:
+    return ", ".join(f"{value:g}" for value in values) or "nothing"
+
+
+class Corruption(AimedFault):
+    """Damages the files of dead nodes and starts them."""
+
+    kind = "corrupt"
+    start_f = "corrupt"
+    stop_f = "mend"
+    undo_order = 3
+    """After the network and processes: a replacement is a membership change."""
+    strike_order = 2
+    shade = "#d9b38c"
+    mechanism = "files changed while the process is dead"
+    evidence = "bytes changed, and whether the node starts on them"
+    needs_process = True
+    options_type = CorruptOptions
+    choices = "damages"
+    system_capability = KeepsData
+    damages: ClassVar[Sequence[str]]
+    """The damages that this form supports."""
+
+    def __init__(self, env: Environment, system: DataSystem, options: CorruptOptions) -> None:
+        super().__init__(env, system, options)
+        self._options = options
+        self._damages = [word for word in options.damages if word in self.damages]
+
+    def plan(self, turn: int, seed: str) -> dict[str, Any]:
+        """Return the target and the damage."""
+        options = self._options
+        rng = random.Random(f"{seed}/{turn}/damage")
+        kind = deal([(each,) for each in self._damages], turn, f"{seed}/damages")
+        plan = {"damage": kind, **super().plan(turn, seed)}
+        if kind == LOSE:
+            return plan
+        files = self._files()
+        plan["file"] = rng.choices(list(files), list(files.values()))[0]
+        if kind == FLIP:
+            return plan | draw_flips(rng.choice(options.bits), rng)
+        if kind == TRUNCATE:
+            return plan | draw_cut(rng.choice(options.cut_percent), rng)
+        return plan | draw_file(rng)
+
+    def _files(self) -> Mapping[str, int]:
+        """Return the kinds or names of files to draw from, with their weights."""
+        raise NotImplementedError

@@ -1,0 +1,143 @@
+"""Power: a power failure on some nodes, which lose all writes that were not flushed.
+
+A killed process loses no writes, since the kernel still has them. So the data is on the file system
+of `control/disks`, which knows what was flushed. First the disks of all targets stop, so that no
+write reaches them and no request is answered. Then the processes are killed, and the disks are
+reset to what survives. The undo starts the database on that.
+"""
+
+import random
+from collections.abc import Sequence
+from typing import Any, ClassVar
+
+from labrys.control.choices import check_choice
+from labrys.control.disks import layer, volume
+from labrys.control.disks.layer import Layer
+from labrys.control.environments.base import Environment, on_nodes
+from labrys.control.environments.process import State
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis.package import Outcome, Planned, each
+from labrys.control.nemesis.process.processes import ProcessFault
+from labrys.control.systems.base import DataSystem, KeepsData
+
+
+class PowerOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """Options of `faults: {power: ...}`."""
+
+    unsynced: tuple[str, ...] = (volume.LOSE, volume.TEAR)
+    """What happens to writes and file names that were not flushed; each fault draws one: `lose`,
+    `tear` or `holes`. Not even a correct database has to survive `holes`."""
+    names: str | None = None
+    """When the names of files are durable. `journal`: with any later flush, as on ext4 and XFS; the
+    default on real nodes. `posix`: only with a flush of their directory, which is stricter than all
+    common file systems; the default in the simulation."""
+    expire_s: float | None = None
+    """After how long the kernel writes unflushed changes to the disk: 30 s by default. Simulated
+    disks never do."""
+    lie: bool = False
+    """Whether flushes do nothing, as on a disk with a volatile cache. Such a disk loses
+    acknowledged writes, so if a majority fails, even a correct database loses data."""
+    writeback_ms: float = 500.0
+    """With `lie`: after how long a write is really on the disk."""
+
+    def check(self, nodes: Sequence[str] | None) -> None:
+        """Raise UsageError for invalid values."""
+        super().check(nodes)
+        if not self.unsynced:
+            raise UsageError(f"unsynced: give at least one of {', '.join(volume.UNSYNCED)}")
+        for one in self.unsynced:
+            check_choice("unsynced", one, volume.UNSYNCED)
+        if self.names is not None:
+            check_choice("names", self.names, volume.NAMES)
+        if self.expire_s is not None and not 0 < self.expire_s <= 3_600:
+            raise UsageError(f"expire_s: must be above 0 and at most 3600, not {self.expire_s:g}")
+        if not 0 < self.writeback_ms <= 3_600_000:
+            raise UsageError(
+                f"writeback_ms: must be above 0 and at most 3600000, not {self.writeback_ms:g}"
+            )
+
+
+class Power(ProcessFault):
+    """Cuts the power of some nodes; the undo restores it on all and starts the database."""
+
+    kind = "power"
+    start_f = "power-off"
+    stop_f = "power-on"
+    undo_order = 2
+    shade = "#8fb3c9"
+    mechanism = "a FUSE file system under the data, SIGKILL"
+    evidence = "state of the process, bytes lost"
+    cure_word = "starting the database"
+    options_type = PowerOptions
+    hurt_state = State.DEAD
+    hurt_word = "lost power"
+    needs: ClassVar[frozenset[str]] = frozenset({layer.NEED})
+    system_capability = KeepsData
+    system: DataSystem
+    default_names: ClassVar[str] = volume.JOURNAL
+
+    def __init__(self, env: Environment, system: DataSystem, options: PowerOptions) -> None:
+        super().__init__(env, system, options)
+        self._unsynced = options.unsynced
+        self._writeback_s = options.writeback_ms / 1e3 if options.lie else None
+        self._names = options.names or self.default_names
+        self._expire_s = options.expire_s or volume.WRITEBACK_S
+        self._layer = Layer(env, system)
+
+    @classmethod
+    def obstacle(cls, environment: str) -> str | None:
+        """See `layer.obstacle`."""
+        return layer.obstacle(environment)
+
+    def plan(self, turn: int, seed: str) -> dict[str, Any]:
+        """Return the target, and what happens to writes that were not flushed."""
+        unsynced = random.Random(f"{seed}/unsynced/{turn}").choice(self._unsynced)
+        return {**super().plan(turn, seed), "unsynced": unsynced, "seed": f"{seed}/{turn}"}
+
+    def apply(self, planned: Planned) -> Outcome:
+        """Stop the disks of the targets, kill their databases, and drop unflushed writes."""
+        _, unreachable = each(planned.targets, lambda node: self._layer.command(node, "cut"))
+        killed = super().apply(planned)
+        gone = [node for node in killed.done if node not in unreachable]
+        plan = planned.plan
+
+        def lose(node: str) -> dict[str, Any]:
+            return self._layer.restore(node, plan["unsynced"], f"{plan['seed']}/{node}")
+
+        lost, errors = each(gone, lose)
+        return Outcome(
+            done=killed.done,
+            observed={
+                node: {**states, **lost.get(node, {})} for node, states in killed.observed.items()
+            },
+            bit=killed.bit,
+            errors={**killed.errors, **unreachable, **errors},
+        )
+
+    def hurt(self, node: str) -> None:
+        """Kill the process and wait until it is gone; its disk has stopped."""
+        self.kill(node)
+
+    def cure(self, node: str) -> bool:
+        """Restore the disk, and start the process if it is dead."""
+        self._layer.restore(node)
+        return self.start(node)
+
+    def set_up(self) -> None:
+        """Mount a faulty disk under every node's data. Raises MachineError if that fails."""
+
+        def prepare(node: str) -> None:
+            self._layer.mount(node)
+            self._layer.command(node, "lie", writeback_s=self._writeback_s)
+            self._layer.command(node, "keep", names=self._names, writeback_s=self._expire_s)
+
+        on_nodes(self.env.nodes, prepare)
+
+    def begin(self) -> None:
+        """Make the data durable that was written before the test began."""
+        on_nodes(self.env.nodes, lambda node: self._layer.command(node, "sync"))
+
+    def tear_down(self) -> None:
+        """Unmount the disks. One that is still in use stays, without faults."""
+        on_nodes(self.env.nodes, self._layer.leave)

@@ -1,0 +1,1 @@
+"""The scripts, styles and frame of the page."""

@@ -1,0 +1,329 @@
+"""The data of a report: every number and word on the page, computed here and only drawn there.
+
+`report_data` is a pure function from the files of a run to one `ReportData` (`schema.py`), which
+is encoded as JSON and embedded into the page; so tests look at numbers, not at pictures.
+"""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import msgspec
+
+from labrys.checkers.history import Phases
+from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.op import Op
+from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.report.data import thinning
+from labrys.control.report.data.anomalies import Told, explained
+from labrys.control.report.data.cause import cause
+from labrys.control.report.data.faults import fault_lives
+from labrys.control.report.data.logs import line_named, log_data
+from labrys.control.report.data.operations import Operation, Pairing, Timeline
+from labrys.control.report.data.totals import RATE_BUCKETS_MAX as RATE_BUCKETS_MAX
+from labrys.control.report.data.totals import RECOVERY_OPS_MAX as RECOVERY_OPS_MAX
+from labrys.control.report.data.totals import Totals
+from labrys.control.report.data.tracks import clashes, reigns, tracks
+from labrys.control.report.labels import error_text, planned_kinds, value_text
+from labrys.control.report.schema import (
+    INFO,
+    OK,
+    OPEN,
+    VERSION,
+    CheckerData,
+    FaultData,
+    FindingData,
+    OpColumns,
+    Phase,
+    ReportData,
+)
+from labrys.control.store.run_files import RunFiles, broken_lines
+
+FINDINGS_MAX: Final = 50
+"""Findings listed for one checker."""
+MOMENT_S: Final = 0.05
+"""A phase of the run that took less is not worth a word."""
+RIG_ERROR_CHARS_MAX: Final = 10_000
+"""An error of the rig brings the last lines of the nodes' logs with it."""
+
+
+def report_data(run: RunFiles) -> ReportData:
+    """Compute what the report of `run` shows. Pure; missing parts are empty, never an error."""
+    results = run.results
+    notices = list(run.notices)
+    lives = fault_lives(run.faults, results.nodes)
+    end = _end(run)
+    totals = Totals(end, [life.undone for life in lives if life.undone is not None])
+    timeline, stride = _timeline(run, lives, totals)
+    drawn = timeline.operations
+    if timeline.unmatched:
+        notices.append(
+            f"history.jsonl: {timeline.unmatched} events do not pair up and are not drawn as usual"
+        )
+    if isinstance(run.ops, LongHistory) and (broken := run.ops.broken):
+        line, error = next(iter(broken.items()))
+        notices.append(broken_lines("history.jsonl", len(broken), f"line {line}: {error}"))
+    concurrency = _concurrency(run, drawn)
+    if stride > 1:
+        notices.append(
+            f"{totals.count} operations are more than a page should hold: one in {stride} is "
+            f"drawn, and all around the findings and the worst faults ({len(drawn)} in all); "
+            "counts, rates and latencies are of all"
+        )
+    columns = _columns(drawn, concurrency)
+    for row, operation in enumerate(drawn):
+        timeline.row[operation.invoke.index] = row
+    nodes = list(results.nodes) or columns.nodes
+    faults = [
+        msgspec.structs.replace(life, recovered=totals.recovered.after(life.undone))
+        for life in (lives if results.nodes else fault_lives(run.faults, nodes))
+    ]
+    told = explained(run, timeline, drawn)
+    if told.cut:
+        notices.append(f"{told.cut} more findings are listed but not explained one by one")
+    checkers = _checkers(run, timeline, told)
+    of_nodes = tracks(run.logs, end)
+    of_leaders = reigns(of_nodes)
+    counts = totals.outcomes
+    spec = run.spec
+    planned = list(results.faults) or planned_kinds(spec)
+    environment = results.environment or str(spec.get("env") or "?")
+    workload = results.workload or str(spec.get("workload") or "?")
+    name = results.name or str(spec.get("name") or run.path.resolve().parent.name)
+    seed = results.seed if results.seed is not None else spec.get("seed")
+    for log in run.logs:
+        if log.cut_lines:
+            count = "the earlier" if log.cut_lines < 0 else f"{log.cut_lines} earlier"
+            notices.append(
+                f"log of {log.name}: only the last {len(log.lines)} lines are shown, "
+                f"{count} lines are in nodes/"
+            )
+    return ReportData(
+        version=VERSION,
+        title=name,
+        verdict=results.verdict,
+        goes_on=run.goes_on,
+        cause=cause(results, goes_on=run.goes_on, clearest=_clearest(run, told)),
+        facts=_facts(run, workload, environment, nodes, planned, counts, faults, concurrency),
+        seed=seed if isinstance(seed, int) else None,
+        name=name,
+        workload=workload,
+        environment=environment,
+        duration_s=results.duration_s,
+        zero_ms=None if run.zero is None else round(run.zero.timestamp() * 1000),
+        nodes=nodes,
+        planned_faults=planned,
+        rerun=results.rerun,
+        recheck=results.recheck,
+        errors=[str(error)[:RIG_ERROR_CHARS_MAX] for error in results.errors],
+        counts={outcome: counts[outcome] for outcome in ("ok", "fail", "info")},
+        stride=stride,
+        end=end,
+        concurrency=concurrency,
+        checkers=checkers,
+        anomalies=told.anomalies,
+        ops=columns,
+        faults=faults,
+        phases=_phases(run.ops),
+        tracks=of_nodes,
+        reigns=of_leaders,
+        clashes=clashes(of_leaders),
+        rate=totals.rate.told(),
+        seconds=totals.seconds.told(),
+        latencies=totals.latencies.told(),
+        logs=[log_data(log) for log in run.logs],
+        notices=notices,
+    )
+
+
+def _timeline(run: RunFiles, faults: Sequence[FaultData], totals: Totals) -> tuple[Timeline, int]:
+    """Return the operations that are drawn, one in how many, and let `totals` see all of them."""
+    if not isinstance(run.ops, LongHistory):
+        timeline = Timeline(run.ops)
+        if len(timeline.operations) <= thinning.OPS_WHOLE_MAX:
+            for operation in timeline.operations:
+                totals.see(operation)
+            return timeline, 1
+    operations = Pairing(run.ops)
+    sampled_max = thinning.OPS_SAMPLED
+    if isinstance(run.ops, LongHistory):
+        part = min(1.0, thinning.SAMPLED_BYTES / run.ops.memory_bytes)
+        sampled_max = max(1, min(sampled_max, int(part * len(run.ops) / 2)))
+    held = thinning.thinned(operations, run.results.checkers, faults, totals, sampled_max)
+    timeline = Timeline([op for operation in held.operations for op in operation.events])
+    timeline.unmatched = operations.unmatched
+    return timeline, held.stride
+
+
+def _end(run: RunFiles) -> int:
+    """Return the last moment of a run in microseconds."""
+    last_ns = (
+        run.ops.end_ns
+        if isinstance(run.ops, LongHistory)
+        else max((op.time for op in run.ops), default=0)
+    )
+    moments = [last_ns, *(event.time for event in run.faults), *_named_lines(run)]
+    return max(0, *moments) // 1000  # histories of others may tell no times: they are all -1 then
+
+
+def _named_lines(run: RunFiles) -> Iterator[int]:
+    """Yield when the log lines of findings were written: an invariant can break before the first
+    operation."""
+    for check in run.results.checkers.values():
+        for finding in check.findings[:FINDINGS_MAX]:
+            if (place := line_named(finding, run.logs)) is not None:
+                yield run.logs[place[0]].lines[place[1]][0] or 0
+
+
+def _concurrency(run: RunFiles, operations: Sequence[Operation]) -> int:
+    """Number of worker threads: a process that crashed goes on as its number plus this one."""
+    stated = run.spec.get("concurrency")
+    if isinstance(stated, int) and stated > 0:
+        return stated
+    processes = [int(operation.invoke.process) for operation in operations]
+    before_crash = []
+    for operation, process in zip(operations, processes, strict=True):
+        before_crash.append(process)
+        if operation.outcome in (INFO, OPEN):
+            break
+    return max(before_crash, default=0) + 1
+
+
+def _columns(operations: Sequence[Operation], concurrency: int) -> OpColumns:
+    f_names: dict[str, int] = {}
+    keys: dict[str, int] = {}
+    nodes: dict[str, int] = {}
+    for operation in operations:
+        f_names.setdefault(operation.invoke.f, len(f_names))
+        if operation.invoke.key is not None:
+            keys.setdefault(operation.invoke.key, len(keys))
+        if operation.invoke.node is not None:
+            nodes.setdefault(operation.invoke.node, len(nodes))
+    calls = [operation.call_us for operation in operations]
+    return OpColumns(
+        index=[operation.invoke.index for operation in operations],
+        ret_index=[o.completion.index if o.completion else -1 for o in operations],
+        call_delta=[now - before for before, now in zip([0, *calls], calls, strict=False)],
+        took=[-1 if o.ret_us is None else max(0, o.ret_us - o.call_us) for o in operations],
+        outcome=[operation.outcome for operation in operations],
+        process=[int(operation.invoke.process) for operation in operations],
+        thread=[int(operation.invoke.process) % concurrency for operation in operations],
+        f=[f_names[operation.invoke.f] for operation in operations],
+        key=[-1 if o.invoke.key is None else keys[o.invoke.key] for o in operations],
+        node=[-1 if o.invoke.node is None else nodes[o.invoke.node] for o in operations],
+        label=[operation.label for operation in operations],
+        value=[value_text(operation.invoke.value) for operation in operations],
+        result=[
+            value_text(o.result) if o.outcome == OK and o.result != o.invoke.value else None
+            for o in operations
+        ],
+        error=[
+            error_text(o.completion.error) if o.completion and o.completion.error else None
+            for o in operations
+        ],
+        f_names=list(f_names),
+        keys=list(keys),
+        nodes=list(nodes),
+    )
+
+
+def _checkers(run: RunFiles, timeline: Timeline, told: Told) -> list[CheckerData]:
+    """The checkers, worst verdict first, with the window of each finding."""
+    order = {Verdict.INVALID: 0, Verdict.ERROR: 1, Verdict.UNKNOWN: 2, Verdict.VALID: 3}
+    checkers: list[CheckerData] = []
+    for name, check in sorted(
+        run.results.checkers.items(), key=lambda item: order[item[1].verdict]
+    ):
+        findings: list[FindingData] = []
+        for number, finding in enumerate(check.findings[:FINDINGS_MAX]):
+            place = told.place.get((name, number))
+            log_line = line_named(finding, run.logs)
+            if place is not None:
+                anomaly = told.anomalies[place]
+                span: tuple[int, int] | None = (anomaly.start, anomaly.end)
+            else:
+                span = timeline.span(finding.ops) or _moment(run, log_line)
+            findings.append(
+                FindingData(
+                    message=finding.message,
+                    key=finding.key,
+                    ops=timeline.rows(finding.ops),
+                    start=span[0] if span else None,
+                    end=span[1] if span else None,
+                    anomaly=place,
+                    log_line=log_line,
+                )
+            )
+        checkers.append(
+            CheckerData(
+                name=name,
+                verdict=check.verdict,
+                summary=check.summary,
+                lack=_lack(check),
+                hint=check.hint,
+                findings=findings,
+                findings_cut=max(0, len(check.findings) - FINDINGS_MAX),
+            )
+        )
+    return checkers
+
+
+def _clearest(run: RunFiles, told: Told) -> Finding | None:
+    """Return the finding that is explained first."""
+    named = next((named for named, place in told.place.items() if place == 0), None)
+    return None if named is None else run.results.checkers[named[0]].findings[named[1]]
+
+
+def _lack(check: CheckResult) -> str:
+    """Say what the hint of a checker answers."""
+    if check.verdict is Verdict.ERROR:
+        return "To fix it:"
+    return "Too little was seen; try:" if check.summary.startswith("vacuous") else "To decide it:"
+
+
+def _moment(run: RunFiles, log_line: tuple[int, int] | None) -> tuple[int, int] | None:
+    """When a line of a log was written, as a span of time."""
+    if log_line is None:
+        return None
+    at_ns = run.logs[log_line[0]].lines[log_line[1]][0]
+    return None if at_ns is None else (at_ns // 1000, at_ns // 1000)
+
+
+def _phases(ops: Sequence[Op] | LongHistory) -> list[Phase]:
+    phases = ops.phases if isinstance(ops, LongHistory) else Phases(ops)
+    marks = [Phase(name=str(op.value), start=op.time // 1000) for op in phases.marks]
+    return [Phase(name="setup", start=0), *marks] if marks and marks[0].start > 0 else marks
+
+
+def _facts(
+    run: RunFiles,
+    workload: str,
+    environment: str,
+    nodes: Sequence[str],
+    planned: Sequence[str],
+    counts: Counter[str],
+    faults: Sequence[FaultData],
+    concurrency: int,
+) -> list[tuple[str, str]]:
+    results = run.results
+    bit = sum(1 for fault in faults if fault.bit is True)
+    took = [
+        f"{name.removesuffix('_s')} {value:.1f} s"
+        for name, value in results.timings.items()
+        if isinstance(value, int | float) and value >= MOMENT_S
+    ]
+    facts = [
+        ("workload", f"{workload}, {concurrency} threads"),
+        ("system", str(run.spec.get("system", "?"))),
+        ("bug", results.bug or run.spec.get("bug")),
+        ("faults", ", ".join(planned) or "none"),
+        ("environment", f"{environment}, {len(nodes)} nodes"),
+        ("revision", results.revision),
+        ("started", results.started_at and results.started_at[:19].replace("T", " ") + " UTC"),
+        ("ended", "interrupted" if results.interrupted else None),
+        ("duration", None if results.duration_s is None else f"{results.duration_s:.1f} s"),
+        ("phases", ", ".join(took) or None),
+        ("operations", f"{counts['ok']} ok, {counts['fail']} fail, {counts['info']} info"),
+        ("faults played", f"{len(faults)}, {bit} took effect" if faults else "none"),
+    ]
+    return [(name, str(value)) for name, value in facts if value is not None]

@@ -1,0 +1,45 @@
+"""Why a run ended as it did, in one sentence."""
+
+from labrys.checkers.verdict import Finding, Verdict
+from labrys.control.report.data.linearizations import refused
+from labrys.control.store.results import Results
+
+
+def cause(results: Results, *, goes_on: bool = False, clearest: Finding | None = None) -> str:
+    """Say in one sentence why the run ended as it did, or that it `goes_on`.
+
+    `clearest` is the finding of an invalid run that is explained first; else it is the first one.
+    """
+    verdict = results.verdict
+    if goes_on:
+        return "The run is still in progress: this is its history so far, without a verdict."
+    if verdict is None:
+        return "The run has no results: it was stopped before it was judged, or they are damaged."
+    if results.interrupted and not results.checkers:
+        return "The run was interrupted, and asked twice to stop it did not judge what it had."
+    if verdict is Verdict.ERROR and results.errors:
+        # Below it may stand what the nodes logged: the page has that beside it.
+        return f"The rig failed: {(str(results.errors[0]).splitlines() or [''])[0]}"
+    if verdict is Verdict.INVALID and clearest is not None:
+        return _headline(clearest)
+    for name, check in results.checkers.items():
+        if check.verdict is verdict and verdict is not Verdict.VALID:
+            if check.findings and verdict is not Verdict.UNKNOWN:
+                return _headline(check.findings[0])
+            return f"{name}: {check.summary}"
+    if verdict is Verdict.VALID:
+        summaries = [f"{name}: {check.summary}" for name, check in results.checkers.items()]
+        found = f"No violation was found by {len(summaries)} checkers."
+        return f"{found} {summaries[0]}" if summaries else found
+    return "No checker says why."
+
+
+def _headline(finding: Finding) -> str:
+    """Return the first line of a finding; in runs of old with the reason, which stood elsewhere."""
+    headline = (finding.message.splitlines() or [""])[0]
+    if finding.key is not None and finding.key not in headline:
+        headline = f"key {finding.key}: {headline}"
+    for op, reason in refused(finding.data):
+        if f": {op} " in headline:
+            return f"{headline.replace(f': {op} ', f': op {op} ', 1)}: {reason}"
+    return headline

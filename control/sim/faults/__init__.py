@@ -1,0 +1,1 @@
+"""How faults act on simulated machines."""

@@ -1,0 +1,91 @@
+"""Disk faults in the simulation; see `labrys.control.nemesis.storage.disk` and `power`."""
+
+from typing import Any
+
+from labrys.control.disks import volume
+from labrys.control.disks.layer import Layer
+from labrys.control.environments.base import Environment
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.storage.disk import Disk, DiskOptions
+from labrys.control.nemesis.storage.power import Power, PowerOptions
+from labrys.control.sim.raftkv.environment import simulated
+from labrys.control.systems.base import DataSystem
+
+
+class SimLayer(Layer):
+    """Controls the disks of simulated machines."""
+
+    def __init__(self, env: Environment, system: DataSystem) -> None:
+        super().__init__(env, system)
+        self._machines = simulated(env)
+
+    def mount(self, node: str) -> None:
+        """Nothing to do: every simulated disk can fail."""
+
+    def leave(self, node: str) -> None:
+        """Repair the disk."""
+        self.restore(node)
+        self.lift(node)
+
+    def command(self, node: str, do: str, **more: Any) -> dict[str, Any]:
+        """Send the disk a command."""
+        machine = self._machines.awake(node)
+        match do:
+            case "fail":
+                machine.spoil(more)
+            case "cut":
+                machine.cut_power()
+            case "lie":
+                machine.lie(more["writeback_s"])
+            case "keep":
+                machine.keep_names(more["names"])
+            case _:
+                raise ValueError(f"unknown disk command {do!r}")
+        return {}
+
+    def lift(self, node: str) -> dict[str, Any]:
+        """Repair the disk and release waiting operations; return the counts of the fault."""
+        return self._machines.awake(node).mend()
+
+    def restore(self, node: str, unsynced: str = volume.LOSE, seed: str = "") -> dict[str, Any]:
+        """Restore the power of the disk, if it has none; return what was lost."""
+        return self._machines.awake(node).restore_power(unsynced, seed)
+
+
+class SimDiskFault(Disk):
+    """Injects errors into the disks of the targets."""
+
+    mechanism = "file operations that fail or wait"
+
+    def __init__(self, env: Environment, system: DataSystem, options: DiskOptions) -> None:
+        super().__init__(env, system, options)
+        self._layer = SimLayer(env, system)
+
+    @classmethod
+    def obstacle(cls, environment: str) -> str | None:
+        """The simulation always supports this fault."""
+        return None
+
+
+class SimPower(Power):
+    """Cuts the power of machines, which lose their unflushed writes."""
+
+    mechanism = "the process and its unflushed writes are lost"
+    default_names = volume.POSIX
+
+    def __init__(self, env: Environment, system: DataSystem, options: PowerOptions) -> None:
+        if options.expire_s is not None:
+            raise UsageError(
+                "power: expire_s: not available in the simulation: unflushed changes are never "
+                "written back"
+            )
+        super().__init__(env, system, options)
+        self._layer = SimLayer(env, system)
+
+    @classmethod
+    def obstacle(cls, environment: str) -> str | None:
+        """The simulation always supports this fault."""
+        return None
+
+    def begin(self) -> None:
+        """Do nothing: a node must survive the loss of unflushed writes at any time."""

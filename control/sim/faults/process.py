@@ -1,0 +1,115 @@
+"""Process and resource faults in the simulation, each a subclass of the real one."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from labrys.control.environments.base import Environment
+from labrys.control.nemesis.down import DownNodes
+from labrys.control.nemesis.helper import Helper
+from labrys.control.nemesis.process.freeze import Freeze
+from labrys.control.nemesis.process.kill import Kill
+from labrys.control.nemesis.process.oom import Oom, OomOptions
+from labrys.control.nemesis.process.pause import Pause
+from labrys.control.nemesis.process.slow_cpu import SlowCpu
+from labrys.control.nemesis.process.storm import RestartStorm, Storm
+from labrys.control.sim.raftkv.environment import simulated
+from labrys.control.sim.simulator import SECOND_NS, Signal, World
+from labrys.control.systems.base import System
+
+MECHANISM: Final = "the process and its unflushed writes are lost"
+
+
+class SimKill(Kill):
+    """Kills the process and drops its unflushed writes, as in a power failure."""
+
+    mechanism = MECHANISM
+
+
+class SimPause(Pause):
+    """Stops the process."""
+
+    mechanism = "the process does not run"
+    cure_word = "continuing it"
+
+
+class SimFreeze(Freeze):
+    """Stops the machine: nothing runs, and no command works on it."""
+
+    mechanism = "the machine does not run"
+    cure_word = "continuing it"
+
+    @classmethod
+    def obstacle(cls, environment: str) -> str | None:
+        """The simulation always supports this fault."""
+        return None
+
+
+class SimSlowCpu(SlowCpu):
+    """Makes computing take time, with a quota."""
+
+    mechanism = "computing takes time, with a quota"
+    cure_word = "removing the quota"
+
+
+class _SimStorm(Storm):
+    def __init__(
+        self, world: World, system: System, node: str, up_s: float, seed: str, down: DownNodes
+    ) -> None:
+        super().__init__(system, node, up_s, seed, down)
+        self._world = world
+        self._stop, self._ended = Signal(), Signal()
+
+    def begin(self) -> None:
+        self._world.spawn(self._run)
+
+    def stop(self) -> None:
+        self._world.set(self._stop)
+
+    def has_ended(self, timeout_s: float) -> bool:
+        return self._world.wait(self._ended, timeout_s * SECOND_NS)
+
+    def _run(self) -> None:
+        self.run(lambda seconds: self._world.wait(self._stop, seconds * SECOND_NS))
+        self._world.set(self._ended)
+
+
+class SimStorm(RestartStorm):
+    """Kills and restarts processes many times."""
+
+    mechanism = f"{MECHANISM}, many times"
+
+    def make(self, node: str, up_s: float, seed: str) -> Storm:
+        """See `RestartStorm`."""
+        return _SimStorm(simulated(self.env).world, self.system, node, up_s, seed, self.down)
+
+
+class _SimHog(Helper):
+    """Uses up the memory of a simulated machine once it has a limit."""
+
+    def install(self, node: str) -> None:
+        """Nothing to install."""
+
+    def start(self, node: str, *words: str) -> None:
+        """Start to wait for a limit."""
+        simulated(self._env).awake(node).hog_mib = 0
+
+    def stop(self, node: str) -> Mapping[str, Any]:
+        """Stop it; return how much memory it took."""
+        machine = simulated(self._env).awake(node)
+        taken_mib, machine.hog_mib = machine.hog_mib, None
+        return {} if taken_mib is None else {"hog_mib": taken_mib}
+
+
+class SimOom(Oom):
+    """Kills the process when the machine is out of memory."""
+
+    mechanism = "a process that uses up the memory"
+
+    def __init__(self, env: Environment, system: System, options: OomOptions) -> None:
+        super().__init__(env, system, options)
+        self._hog = _SimHog(env, "hog", "")
+
+    @classmethod
+    def obstacle(cls, environment: str) -> str | None:
+        """The simulation always supports this fault."""
+        return None

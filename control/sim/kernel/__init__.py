@@ -1,0 +1,1 @@
+"""What a simulated program gets from its kernel: sockets and files."""

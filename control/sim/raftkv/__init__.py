@@ -1,0 +1,1 @@
+"""raftkv in the simulation: its engine runs inside labrys."""

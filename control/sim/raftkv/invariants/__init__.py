@@ -1,0 +1,1 @@
+"""The properties of Raft that are checked at every simulated step."""

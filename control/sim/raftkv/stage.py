@@ -1,0 +1,146 @@
+"""The backend of a simulated run; see `labrys.control.run.stage`."""
+
+import gc
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from typing import Final
+
+import requests
+
+from labrys.control.clients.worker import Crew
+from labrys.control.environments.base import Environment, rule_addresses, side_by_side
+from labrys.control.errors import ClusterError
+from labrys.control.nemesis.nemesis import build_packages
+from labrys.control.sim._fence import fenced
+from labrys.control.sim.faults.registry import SIM_PACKAGES
+from labrys.control.sim.raftkv.environment import SimEnvironment
+from labrys.control.sim.raftkv.guard import guarded
+from labrys.control.sim.raftkv.http import SimSession
+from labrys.control.sim.raftkv.invariants.violation import Violation
+from labrys.control.sim.raftkv.invariants.watch import Unwatched, Watch
+from labrys.control.sim.raftkv.system import SimRaftKv
+from labrys.control.sim.simulator import SECOND_NS, World
+from labrys.control.sim.worker_pool import GreenletCrew
+from labrys.control.spec.spec import Spec
+
+COLLECT_EVERY: Final = 100_000
+"""How many new objects trigger a garbage collection. A simulation creates reference cycles only
+when a process dies, so collections can be rare."""
+LIVENESS_S: Final = 20.0
+"""How much more time a cluster gets that did not recover, without any fault in force, and nodes
+that have work left after the last operation."""
+REST_POLL_S: Final = 0.1
+
+
+class SimStage:
+    """Simulated nodes, greenlets, and virtual time."""
+
+    is_real = False
+
+    def __init__(
+        self,
+        spec: Spec,
+        say: Callable[[str], None],
+        stop: Callable[[], None] = lambda: None,
+    ) -> None:
+        """Create and enter it in the same greenlet.
+
+        `stop` is called when an invariant was violated, since there is nothing more to find out.
+        """
+        assert spec.seed is not None, "only a resolved spec can be run"
+        now = datetime.now(UTC)
+        # Logs have milliseconds; without microseconds their times match the run's clock exactly.
+        self.started_at = now.replace(microsecond=now.microsecond // 1000 * 1000)
+        self.world = World(spec.seed)
+        self._say = say
+        self._stop = stop
+        self._watch = (Unwatched if spec.no_invariants else Watch)(
+            self._break_off,
+            lambda: all(machine.clock.is_even for machine in self._sim.machines.values()),
+        )
+        self._sim = SimEnvironment(self.world, spec.node_names, self.started_at, self._watch)
+        self.env: Environment = self._sim
+        self.system = SimRaftKv(
+            self._sim,
+            self._session,
+            seed=spec.seed,
+            bug=spec.bug,
+            options=spec.system_options,
+        )
+        self.packages = build_packages(
+            spec.fault_options, self.env, self.system, packages=SIM_PACKAGES
+        )
+
+    @contextmanager
+    def entered(self) -> Iterator[None]:
+        """See `Stage`."""
+        began_s = time.perf_counter()
+        token = side_by_side.set(self.world.all_of)
+        threshold = gc.get_threshold()
+        gc.set_threshold(COLLECT_EVERY, *threshold[1:])
+        try:
+            with guarded(), fenced(self.world, rule_addresses(self.env)):
+                yield
+        finally:
+            gc.set_threshold(*threshold)
+            side_by_side.reset(token)
+        self._say(self.world.pace(time.perf_counter() - began_s))
+
+    def clock_ns(self) -> int:
+        """See `Stage`."""
+        return self.world.now_ns
+
+    def sleep(self, seconds: float) -> None:
+        """See `Stage`."""
+        self.world.sleep(seconds)
+
+    def crew(self) -> Crew:
+        """See `Stage`."""
+        return GreenletCrew(self.world)
+
+    def has_not_recovered(self, try_again: Callable[[], object]) -> None:
+        """See `Stage`: a cluster that has not recovered now, with every process running, never
+        will."""
+        if isinstance(self._watch, Unwatched):
+            return
+        machines = self._sim.machines
+        for node in machines:
+            self.system.start(node)
+        self.world.sleep(LIVENESS_S)
+        try:
+            try_again()
+        except* ClusterError as errors:
+            error, _, _ = str(errors.exceptions[0]).partition("\n")
+            told = "; ".join(machine.told() for machine in machines.values())
+            what = Violation(f"liveness: even {LIVENESS_S:g} s later {error}: {told}")
+            next(iter(machines.values())).report_violation(what)
+
+    def await_rest(self) -> None:
+        """See `Stage`: a node that has not finished by now never will."""
+        until_ns = self.world.now_ns + LIVENESS_S * SECOND_NS
+        while left := self._watch.left_to_do():
+            if self.world.now_ns >= until_ns:
+                node, what = next(iter(left.items()))
+                told = f"liveness: {LIVENESS_S:g} s after the last operation {node} {what}"
+                self._sim.machines[node].report_violation(Violation(told))
+                return
+            self.world.sleep(REST_POLL_S)
+
+    def probes(self) -> dict[str, int]:
+        """See `Stage`."""
+        return self._watch.probes.by_label()
+
+    def versions(self) -> dict[str, str]:
+        """See `Stage`: the nodes are labrys itself."""
+        return {}
+
+    def _break_off(self, broken: str) -> None:
+        self._say(
+            f"at {self.world.now_ns / SECOND_NS:.6f} s a Raft invariant was violated: {broken}"
+        )
+        self._stop()
+
+    def _session(self) -> requests.Session:
+        return SimSession(self.world, self._sim.by_host)

@@ -1,0 +1,303 @@
+"""What a run left behind, read as leniently as possible.
+
+Judging a run needs a sound history; looking at one does not. A report matters most for the runs
+that went wrong, so nothing in here raises for a missing or damaged file: what can be read is
+returned, and what cannot becomes a notice for the page.
+"""
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+import msgspec
+import yaml
+
+from labrys.checkers.fault import FaultEvent
+from labrys.checkers.formats.text_file import pieces_of
+from labrys.checkers.live.long_history import LongHistory, is_long
+from labrys.checkers.op import Op, OpDecoder
+from labrys.checkers.verdict import Verdict
+from labrys.control.spec.yaml_file import load_yaml
+from labrys.control.store import run_state
+from labrys.control.store.log_times import Bend, bends, straightened
+from labrys.control.store.results import Results
+from labrys.control.stored_file import read_stored, versions
+
+T = TypeVar("T")
+
+SPEC_VALUES_MAX: Final = 2_000_000
+LEDGER_BYTES_MAX: Final = 1 << 20
+"""A longer ledger is not held in memory."""
+LOG_LINES_MAX: Final = 2_000
+"""Lines kept of each log file: the last ones."""
+LOG_BYTES_MAX: Final = 4 << 20
+"""Bytes read of each log file: the last ones."""
+LOG_LINE_CHARS_MAX: Final = 500
+
+
+class NodeLog(msgspec.Struct, frozen=True):
+    """The tail of one log file of a node."""
+
+    name: str
+    """The node, with the file's name behind it unless that is just `log`."""
+    lines: tuple[tuple[int | None, str], ...]
+    """Nanoseconds on the clock of the history (None: no time in the line) and the text."""
+    cut_lines: int = 0
+    """Earlier lines that were left out; -1 when they were not even counted."""
+
+
+class RunFiles(msgspec.Struct, frozen=True):
+    """One run directory in memory."""
+
+    path: Path
+    spec: dict[str, Any] = {}
+    results: Results = Results()
+    ops: Sequence[Op] | LongHistory = ()
+    """Every event that could be read, numbered. Those of a long run are read whenever needed."""
+    faults: "Sequence[FaultEvent] | LongLedger" = ()
+    logs: tuple[NodeLog, ...] = ()
+    zero: datetime | None = None
+    """Wall time at time 0 of the history."""
+    goes_on: bool = False
+    """Whether the run is still being recorded, so that it has no results yet."""
+    notices: tuple[str, ...] = ()
+    """What is missing or damaged, one sentence each."""
+
+
+def read_run(path: Path, *, with_logs: bool = True) -> RunFiles:
+    """Read the run directory at `path`. Missing and damaged parts end up in `notices`."""
+    notices: list[str] = []
+    faults = _read_faults(path / "faults.jsonl", notices)
+    goes_on = run_state.goes_on(path)
+    results = _read_results(path / "results.json", goes_on, notices)
+    zero = wall_time(results.started_at or "")
+    return RunFiles(
+        path=path,
+        spec=_read_spec(path / "test.yaml", results.rerun, notices),
+        results=results,
+        ops=_read_ops(path / "history.jsonl", notices),
+        faults=faults,
+        logs=_read_logs(path / "nodes", zero, faults, notices) if with_logs else (),
+        zero=zero,
+        goes_on=goes_on and results.verdict is None,
+        notices=tuple(notices),
+    )
+
+
+class LongLedger:
+    """The faults of a long run, read whenever needed."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+
+    def __iter__(self) -> Iterator[FaultEvent]:
+        return _decoded_lines(self._path, FaultEvent, [])
+
+
+def _read_faults(path: Path, notices: list[str]) -> Sequence[FaultEvent] | LongLedger:
+    with suppress(OSError):
+        if path.stat().st_size > LEDGER_BYTES_MAX:
+            for _ in _decoded_lines(path, FaultEvent, notices):
+                pass  # for its notices
+            return LongLedger(path)
+    return tuple(_decoded_lines(path, FaultEvent, notices))
+
+
+def _read_ops(path: Path, notices: list[str]) -> Sequence[Op] | LongHistory:
+    with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        if path.is_file() and is_long(path):
+            return LongHistory(path, broken={})
+        text = read_stored(path)
+        if text.endswith(b"\n"):
+            decode = OpDecoder().decode_lines
+            return _numbered([op for piece in pieces_of(text) for op in decode(piece)])
+    return _numbered(list(_decoded_lines(path, Op, notices)))  # which tells what is wrong
+
+
+def _read_results(path: Path, goes_on: bool, notices: list[str]) -> Results:
+    why = (
+        "the run is still in progress" if goes_on else "the run did not end, so there is no verdict"
+    )
+    data = _read_bytes(path, notices, why)
+    if data is None:
+        return Results()
+    try:
+        return msgspec.json.decode(data, type=Results)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        notices.append(
+            f"results.json is damaged ({error}){_versions(path)}: what it said is left out"
+        )
+    try:
+        # Save the one fact that matters most, if the rest is what is broken.
+        verdict = msgspec.json.decode(data)["verdict"]
+        return Results(verdict=Verdict(verdict))
+    except (msgspec.DecodeError, KeyError, TypeError, ValueError, RecursionError):
+        return Results()
+
+
+def _read_spec(path: Path, rerun: str | None, notices: list[str]) -> dict[str, Any]:
+    if rerun is not None and not rerun.startswith("labrys ") and not path.exists():
+        return {}  # a test with a cluster is code, which runs in pytest or a script
+    data = _read_bytes(path, notices, "the spec of the test is unknown")
+    if data is None:
+        return {}
+    try:
+        return spec_fields(data)
+    except ValueError as error:
+        notices.append(f"test.yaml is damaged: {error}{_versions(path)}")
+        return {}
+
+
+def spec_fields(content: bytes) -> dict[str, Any]:
+    """Return what a test.yaml says, whether a test can be made of it or not. Raises ValueError."""
+    try:
+        spec = load_yaml(content.decode())
+    except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
+        raise ValueError((str(error).splitlines() or [type(error).__name__])[0]) from error
+    if not isinstance(spec, dict):
+        raise ValueError("not a mapping")
+    # Aliases can make a tree without end of a few lines, or one that fills the memory.
+    left = [spec]
+    for _ in range(SPEC_VALUES_MAX):
+        if not left:
+            return {str(key): value for key, value in spec.items()}
+        value = left.pop()
+        if isinstance(value, dict):
+            left += value.values()
+        elif isinstance(value, list | tuple | set):
+            left += value
+    raise ValueError("it has no end, or too much in it")
+
+
+def _decoded_lines(path: Path, kind: type[T], notices: list[str]) -> Iterator[T]:
+    """Yield one value a line. A torn last line is normal; other bad lines are counted."""
+    otherwise = {"history.jsonl": "no operation is known", "faults.jsonl": "no fault is known"}
+    data = _read_bytes(path, notices, otherwise[path.name])
+    decoder = msgspec.json.Decoder(kind)
+    bad: list[str] = []
+    lines = (data or b"").split(b"\n")
+    for number, line in enumerate(lines, 1):
+        if not line.strip():
+            continue
+        try:
+            value = decoder.decode(line)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+            if number == len(lines):
+                notices.append(f"{path.name} ends in half a line: the writer was stopped there")
+            else:
+                bad.append(f"line {number}: {error}")
+        else:
+            yield value
+    if bad:
+        notices.append(broken_lines(path.name, len(bad), bad[0], _versions(path)))
+
+
+def broken_lines(name: str, count: int, first: str, made_by: str = "") -> str:
+    """Say that a file has lines that could not be read."""
+    return f"{name} has {count} broken lines{made_by}, left out; the first is {first}"
+
+
+def _versions(path: Path) -> str:
+    return versions(run_state.made_by(path.parent))
+
+
+def _numbered(ops: Sequence[Op]) -> tuple[Op, ...]:
+    return tuple(
+        op if op.index >= 0 else msgspec.structs.replace(op, index=place)
+        for place, op in enumerate(ops)
+    )
+
+
+def _read_logs(
+    folder: Path, zero: datetime | None, faults: Iterable[FaultEvent], notices: list[str]
+) -> tuple[NodeLog, ...]:
+    try:
+        files = sorted(file for file in folder.glob("*/*") if file.is_file())
+    except OSError:
+        files = []
+    if not files:
+        notices.append("there are no node logs in nodes/")
+    logs: list[NodeLog] = []
+    for file in files:
+        node = file.parent.name
+        name = node if file.name in ("log", "log.txt") else f"{node}/{file.name}"
+        try:
+            logs.append(_read_log(file, name, zero, bends(faults, node)))
+        except OSError as error:
+            notices.append(f"the log {name} cannot be read: {error.strerror}")
+    return tuple(logs)
+
+
+def _read_log(file: Path, name: str, zero: datetime | None, bent: list[Bend] | None) -> NodeLog:
+    with file.open("rb") as stream:
+        size = stream.seek(0, 2)
+        skipped = max(0, size - LOG_BYTES_MAX)
+        stream.seek(skipped)
+        lines = stream.read(LOG_BYTES_MAX).decode(errors="replace").splitlines()
+    cut = -1 if skipped else max(0, len(lines) - LOG_LINES_MAX)
+    # The whole of it is read for the sake of its first line, at which the clocks were still right.
+    moments = line_times(lines, zero, bent)
+    timed: list[tuple[int | None, str]] = []
+    at: int | None = None
+    for moment, line in zip(moments[-LOG_LINES_MAX:], lines[-LOG_LINES_MAX:], strict=True):
+        # A line without a time (a traceback) belongs to the moment of the line before it.
+        at = moment if moment is not None else at
+        timed.append((at, line[:LOG_LINE_CHARS_MAX]))
+    return NodeLog(name=name, lines=tuple(timed), cut_lines=cut)
+
+
+def line_times(
+    lines: Sequence[str], zero: datetime | None, bent: list[Bend] | None
+) -> list[int | None]:
+    """Return when the lines of a log were written, in nanoseconds of the history; None: unknown.
+
+    `zero` is the wall time at time 0, and `bent` how faults bent the clocks of this node.
+    """
+    stamps = [_stamp(line, zero) for line in lines]
+    return [wall for wall, _ in stamps] if bent is None else straightened(stamps, bent)
+
+
+def _stamp(line: str, zero: datetime | None) -> tuple[int | None, int | None]:
+    """What the wall clock and the monotonic clock of the node said, in nanoseconds."""
+    if zero is None or (moment := wall_time(line)) is None:
+        return None, None
+    mono = _MONO.match(line)
+    wall_ns = round((moment - zero).total_seconds() * 1e9)
+    return wall_ns, int(mono[1]) * 1_000_000 if mono else None
+
+
+_MONO: Final = re.compile(r"\S+ mono_ms=(\d{1,18}) ")
+_STAMP = re.compile(
+    r"\D{0,20}(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d{1,6})\d*)?\s?(Z|[+-]\d\d:?\d\d)?"
+)
+
+
+def begins_with_time(text: str) -> bool:
+    """Whether a line says by itself when it was written."""
+    return wall_time(text) is not None
+
+
+def wall_time(text: str) -> datetime | None:
+    """Return the time that `text` begins with; UTC unless it says otherwise."""
+    found = _STAMP.match(text)
+    if found is None:
+        return None
+    day, clock, fraction, zone = found.groups()
+    try:
+        moment = datetime.fromisoformat(f"{day}T{clock}.{(fraction or '0'):0<6}{zone or 'Z'}")
+    except ValueError:
+        return None
+    return moment.astimezone(UTC)
+
+
+def _read_bytes(path: Path, notices: list[str], otherwise: str) -> bytes | None:
+    try:
+        return read_stored(path)
+    except FileNotFoundError:
+        notices.append(f"{path.name} is missing: {otherwise}")
+    except OSError as error:
+        notices.append(f"{path.name} cannot be read ({error.strerror}): {otherwise}")
+    return None

@@ -1,0 +1,1 @@
+"""The databases that labrys knows by name."""

@@ -1,0 +1,143 @@
+"""PostgreSQL with Patroni: one primary, replicas that stream from it, and automatic failover.
+
+Patroni runs the servers and keeps its own state in its built-in Raft, so nothing else is needed.
+docs/systems/patroni.md has the findings.
+"""
+
+import json
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar, Final
+
+import requests
+
+from labrys.control.environments.base import on_nodes
+from labrys.control.errors import UsageError
+from labrys.control.systems.as_installed import AsInstalled
+from labrys.control.systems.health import write_problem
+from labrys.control.systems.process_system import Access, Option
+
+if TYPE_CHECKING:
+    from labrys.control.systems.builtin.patroni_client import PatroniClient
+
+_API_PORT: Final = 8008
+_RAFT_PORT: Final = 2222
+_TTL_LEAST_S: Final = 9
+_ASKED_WITHIN_S: Final = 1.0
+
+
+class Patroni(AsInstalled):
+    """A PostgreSQL server on each node, all run by Patroni."""
+
+    packages = ("patroni", "python3-pysyncobj", "postgresql")
+    runs_as_root = False
+    port = 5432
+    redirects_clients = True
+    offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "sql"})
+    healthy_within_s = 90.0
+    option_defaults: ClassVar[Mapping[str, Option]] = {"synchronous-mode": False, "ttl": 9}
+
+    @classmethod
+    def check_options(cls, options: Mapping[str, Option]) -> None:
+        """Check that the time of a failover leaves room for Patroni's other times."""
+        ttl = options["ttl"]
+        if not isinstance(ttl, int) or ttl < _TTL_LEAST_S:
+            raise UsageError(f"--system-option ttl: at least {_TTL_LEAST_S} s, not {ttl}")
+
+    def install(self, node: str) -> None:
+        """Upload the configuration."""
+        self.upload(node, {"patroni.yml": json.dumps(self._settings(node)).encode()})
+
+    def _settings(self, node: str) -> Mapping[str, Any]:
+        home, address = self.home(node), self.address(node)
+        (programs,) = self.fetched().glob("usr/lib/postgresql/*/bin")
+        ttl = self.options["ttl"]
+        assert isinstance(ttl, int), f"ttl is {ttl!r}"
+        users = ("superuser", "replication", "rewind")
+        return {
+            "scope": "labrys",
+            "name": node,
+            "restapi": dict.fromkeys(("listen", "connect_address"), f"{address}:{_API_PORT}"),
+            "raft": {
+                "data_dir": f"{home}/raft",
+                "self_addr": f"{address}:{_RAFT_PORT}",
+                "partner_addrs": [
+                    f"{self.address(other)}:{_RAFT_PORT}" for other in self.nodes if other != node
+                ],
+            },
+            "bootstrap": {
+                "dcs": {
+                    # Patroni's own times are in the same proportion.
+                    "ttl": ttl,
+                    "loop_wait": ttl // 3,
+                    "retry_timeout": ttl // 3,
+                    "synchronous_mode": self.options["synchronous-mode"],
+                    "postgresql": {"use_pg_rewind": True, "parameters": {"max_connections": 300}},
+                },
+                "initdb": [{"encoding": "UTF8"}, {"auth": "trust"}, "no-locale", "data-checksums"],
+            },
+            "postgresql": {
+                **dict.fromkeys(("listen", "connect_address"), f"{address}:{self.port}"),
+                "data_dir": f"{home}/data",
+                "bin_dir": f"/{programs.relative_to(self.fetched())}",
+                "pgpass": f"{home}/pgpass",
+                "pg_hba": ["local all all trust", "host all,replication all all trust"],
+                "authentication": {
+                    name: {"username": "postgres", "password": "unused"} for name in users
+                },
+                "parameters": {
+                    "unix_socket_directories": home,
+                    "dynamic_shared_memory_type": "mmap",  # In /dev/shm files would stay.
+                    "jit": "off",
+                },
+            },
+        }
+
+    def command(self, node: str) -> Sequence[str]:
+        """Return the command that starts Patroni, which starts PostgreSQL."""
+        return self.as_installed(node, ["patroni", "patroni.yml"])
+
+    def client(self, node: str, access: Access) -> "PatroniClient":
+        """Return a client that asks the Patroni of this node for the primary."""
+        from labrys.control.systems.builtin.patroni_client import (
+            PatroniClient,  # imports the driver
+        )
+
+        client = PatroniClient(f"http://{self.address(node)}:{_API_PORT}", access.timeout_s)
+        client.node_at = self.node_at
+        return client
+
+    def health(self, node: str) -> str | None:
+        """Write through the primary, once all servers run and replicas are synchronous as asked."""
+
+        def write(client: "PatroniClient") -> str | None:
+            members = client.members()
+            running = [each["name"] for each in members if each["state"] in _WELL]
+            if len(running) < len(self.nodes):
+                return f"running: {', '.join(running) or 'none'}"
+            is_synchronous = any(each["role"] == "sync_standby" for each in members)
+            if self.options["synchronous-mode"] and len(self.nodes) > 1 and not is_synchronous:
+                return "no synchronous replica"
+            client.make_table()
+            client.put("labrys-health", node)
+            return None
+
+        return write_problem(self.client(node, Access(2 * _ASKED_WITHIN_S)), write)
+
+    def leaders(self) -> tuple[str, ...]:
+        """Return the nodes whose server is a primary, that of the newest timeline first."""
+        timelines = on_nodes(self.nodes, self._timeline)
+        primaries = {node: found for node, found in timelines.items() if found is not None}
+        return tuple(sorted(primaries, key=lambda node: -primaries[node]))
+
+    def _timeline(self, node: str) -> int | None:
+        """Return the timeline of a primary; None for a replica, or without an answer."""
+        try:
+            with self.session() as session:
+                url = f"http://{self.address(node)}:{_API_PORT}/primary"
+                answer = session.get(url, timeout=_ASKED_WITHIN_S)
+                return int(answer.json()["timeline"]) if answer.ok else None
+        except (requests.RequestException, KeyError, ValueError):
+            return None
+
+
+_WELL: Final = ("running", "streaming")

@@ -1,0 +1,5 @@
+"""What `labrys.control.run.beside` had."""
+
+from labrys.control.judging.beside import Beside, print_first_violation
+
+__all__ = ["Beside", "print_first_violation"]

@@ -1,0 +1,51 @@
+"""The process that judges a run while it goes on."""
+
+import threading
+from pathlib import Path
+from typing import Any
+
+import pytest
+from tests.whole_runs import eventually
+
+from labrys.checkers.op import Op, OpType
+from labrys.control.judging.beside import Beside
+from labrys.control.spec.spec import resolve
+from labrys.control.store.run_directory import Recorder, create_run
+
+
+def record(recorder: Recorder, *steps: tuple[str, Any, Any]) -> None:
+    for f, asked, answered in steps:
+        recorder.append(Op(OpType.INVOKE, 0, f, key="k1", value=asked))
+        recorder.append(Op(OpType.OK, 0, f, key="k1", value=answered))
+
+
+def test_it_follows_the_history_until_something_is_wrong_for_good(tmp_path: Path) -> None:
+    run = create_run(tmp_path, resolve({"env": "sim", "workload": "queue", "seed": 1}))
+    recorder = Recorder(run.history)
+    found: list[str] = []
+    said: list[str] = []
+    is_found = threading.Event()
+
+    def find(violation: str) -> None:
+        found.append(violation)
+        is_found.set()
+
+    record(recorder, ("enqueue", 1, 1), ("dequeue", None, None))  # it can still come out
+    beside = Beside(run.path, find, said.append)
+    record(recorder, ("dequeue", None, 1))
+    assert not found
+    record(recorder, ("dequeue", None, 1))
+    assert is_found.wait(60)
+    beside.close()
+    recorder.close()
+    assert found[0].startswith("Duplicate in k1: 1 was put in once and handed out 2 times")
+    assert (len(found), said) == (1, [])
+
+
+def test_what_cannot_be_judged_on_the_way_is_said_once(tmp_path: Path) -> None:
+    said: list[str] = []
+    beside = Beside(tmp_path, lambda violation: pytest.fail(violation), said.append)
+    eventually(lambda: bool(said), "it ends, because there is no run")
+    beside.close()
+    assert len(said) == 1
+    assert said[0].startswith("no early end: ")

@@ -1,0 +1,18 @@
+"""What is said of a run that ended at its first violation."""
+
+import pytest
+
+from labrys.checkers.counting.set_full import SetFull
+from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.judging.judge import ended_early
+
+
+@pytest.mark.parametrize(("message", "is_told"), [("Lost: 5 ...", True), ("Duplicate: 5", False)])
+def test_what_was_lost_may_only_be_missing_in_stale_reads(message: str, is_told: bool) -> None:
+    finding = Finding(message, data={"anomaly": "lost"})
+    result = CheckResult(Verdict.INVALID, "1 lost", hint="look", findings=(finding,))
+    main = SetFull("linearizable")
+    hint = ended_early({main.name: result}, main)[main.name].hint
+    assert hint is not None
+    assert hint.startswith("look")
+    assert ("; what is lost here may only be missing in stale reads" in hint) is is_told

@@ -1,0 +1,69 @@
+"""A finding ends its first sentence with the faults that were in force when it happened."""
+
+from typing import Any
+
+import pytest
+
+from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.history import History
+from labrys.checkers.op import Op, OpType
+from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.judging.in_force import with_faults
+
+S = 10**9
+HISTORY = History(
+    [
+        Op(OpType.INVOKE, 0, "read", time=10 * S, node="n1"),
+        Op(OpType.OK, 0, "read", time=11 * S, value=3, node="n1"),
+        Op(OpType.INVOKE, 1, "read", time=30 * S, node="n2"),
+        Op(OpType.OK, 1, "read", time=31 * S, value=4, node="n2"),
+    ]
+)
+
+
+def fault(start: int, end: int | None, bit: bool = True, **plan: Any) -> list[FaultEvent]:
+    kind = "disk" if "mode" in plan else "partition" if plan else "kill"
+    said = {"id": start, "kind": kind, "targets": ("n1", "n2")}
+    events = [
+        FaultEvent(stage=FaultStage.APPLIED, time=start * S, plan=plan, **said),
+        FaultEvent(stage=FaultStage.EVIDENCE, time=start * S, bit=bit, **said),
+    ]
+    if end is not None:
+        events.append(FaultEvent(stage=FaultStage.UNDONE, time=end * S, **said))
+    return events
+
+
+def first_line(finding: Finding, events: list[FaultEvent]) -> str:
+    results = {"linearizable": CheckResult(Verdict.INVALID, "bad", findings=(finding,))}
+    told = with_faults(results, HISTORY, events, lambda node, line: line * S)
+    return told["linearizable"].findings[0].message
+
+
+CUT = {"grudge": {"n1": ["n2"], "n2": ["n1"]}}
+
+
+@pytest.mark.parametrize(
+    ("events", "words"),
+    [
+        (fault(5, 20), "In force: kill n1,n2."),
+        (fault(5, 20, mode="full"), "In force: disk:full n1,n2."),
+        (fault(5, None, **CUT), "In force: partition n1 | n2."),
+        (fault(5, 20) + fault(6, 12, **CUT), "In force: kill n1,n2; partition n1 | n2."),
+        (fault(2, 3), "No fault in force; the last was kill n1,n2, until 3.000 s."),
+        (fault(12, 20), "The next fault: kill n1,n2 at 12.000 s."),
+        (fault(40, 50), "No fault in force."),
+        (fault(5, 20, bit=False), "In force: kill n1,n2 (no effect seen)."),
+    ],
+)
+def test_faults_at_the_moment_of_a_finding(events: list[FaultEvent], words: str) -> None:
+    finding = Finding("Lost: 3.\ndetails", ops=(0, 2), moment=1)
+    assert first_line(finding, events) == f"Lost: 3. {words}\ndetails"
+
+
+def test_a_line_of_a_log_has_its_moment_too() -> None:
+    finding = Finding("Crash of n1: panic.", data={"node": "n1", "line": 7})
+    assert first_line(finding, fault(5, 8)) == "Crash of n1: panic. In force: kill n1,n2."
+
+
+def test_a_run_without_faults_does_not_speak_of_them() -> None:
+    assert first_line(Finding("Lost: 3.", ops=(0,), moment=1), []) == "Lost: 3."

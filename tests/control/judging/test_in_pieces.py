@@ -1,0 +1,122 @@
+"""Histories that do not fit into memory, or that still grow."""
+
+import gzip
+import random
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from tests.control.judging.test_check import reading
+
+from labrys.checkers.live import columns
+from labrys.control.judging import event_lines, follow, in_pieces, memory
+from labrys.control.judging.check import check_paths
+
+WRITES = "".join(
+    f'{{"type":"{kind}","process":0,"f":"write","key":"k","value":{value}}}\n'
+    for value in range(1, 60)
+    for kind in ("invoke", "ok")
+)
+READ = '{"type":"invoke","process":1,"f":"read","key":"k"}\n'
+READ += '{"type":"ok","process":1,"f":"read","key":"k","value":%s}\n'
+TWICE = "".join(f'{{"type":"invoke","process":{n},"f":"write","value":7}}\n' for n in (0, 1))
+
+
+@pytest.fixture
+def too_large(monkeypatch: pytest.MonkeyPatch) -> None:
+    def assert_fits(path: Path) -> None:
+        raise MemoryError("this history needs about 9 MiB of memory")
+
+    monkeypatch.setattr(memory, "assert_fits", assert_fits)
+
+
+@pytest.mark.parametrize("explained_max", [10, 1000])
+@pytest.mark.parametrize("is_packed", [False, True])
+@pytest.mark.parametrize(("found", "code"), [(59, 0), (3, 1)])
+@pytest.mark.usefixtures("too_large")
+def test_registers_that_do_not_fit_are_judged_in_pieces(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    explained_max: int,
+    is_packed: bool,
+    found: int,
+    code: int,
+) -> None:
+    monkeypatch.setattr(columns, "_CLASSES_MIN", 10)
+    monkeypatch.setattr(event_lines, "_PIECE_BYTES", 100)
+    monkeypatch.setattr(in_pieces, "_EXPLAINED_MAX", explained_max)
+    path = tmp_path / "history.jsonl"
+    text = (WRITES + READ % found).encode()
+    path.write_bytes(gzip.compress(text) if is_packed else text)
+    assert check_paths([str(path)], tmp_path, reading(model="register"), as_json=False) == code
+    out = capsys.readouterr().out
+    assert "in_pieces=True" in out
+    assert "linearizable: 60 operations" in out
+    if code:
+        assert "process 1 read -> 3" in out
+
+
+@pytest.mark.parametrize(
+    ("model", "text", "reason"),
+    [
+        ("fifo-queue", WRITES, "only registers can be judged in pieces"),
+        ("register", TWICE, "7 is written twice"),
+        ("register", "nonsense", "its lines are not all events"),
+    ],
+)
+@pytest.mark.usefixtures("too_large")
+def test_what_can_only_be_judged_as_a_whole_is_undecided(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], model: str, text: str, reason: str
+) -> None:
+    path = tmp_path / "history.jsonl"
+    path.write_text(text)
+    how = reading(model=model, file_format="jsonl")
+    assert check_paths([str(path)], tmp_path, how, as_json=False) == 3
+    out = capsys.readouterr().out
+    assert "this history needs about 9 MiB of memory" in out
+    assert f"; it cannot be judged in pieces: {reason}" in out
+
+
+@pytest.mark.parametrize(("found", "code"), [(59, 0), (3, 1)])
+def test_a_file_is_followed_until_its_writer_ends_or_something_is_wrong(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    found: int,
+    code: int,
+) -> None:
+    monkeypatch.setattr(follow, "_UNSEEN_S", 1)  # the writer may have ended already
+    path = tmp_path / "history.jsonl"
+    path.touch()
+    writer = "import sys\nwith open(sys.argv[1], 'w') as file:\n"
+    writer += "    print(sys.argv[2], end='', file=file, flush=True)\n    sys.stdin.read()\n"
+    writer += "    print(sys.argv[3], end='', file=file, flush=True)\n    sys.stdin.read()"
+    with subprocess.Popen(
+        [sys.executable, "-c", writer, path, WRITES, READ % found], stdin=subprocess.PIPE
+    ) as process:
+        assert process.stdin is not None
+        process.stdin.close()
+        how = reading(model="register")
+        assert check_paths([str(path)], tmp_path, how, as_json=False, follow=True) == code
+    assert "60 operations" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("damage", ["cut early", "cut late", "garbled"])
+def test_a_damaged_packed_file_is_refused_with_its_name(
+    damage: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Its end came as an EOFError, which passed for an interruption by the user."""
+    random.seed(5)
+    values = (random.getrandbits(60) for _ in range(2_000))
+    packed = gzip.compress("".join(READ % value for value in values).encode())
+    broken = {
+        "cut early": packed[:40],
+        "cut late": packed[:-2_000],
+        "garbled": packed[:10] + b"\xff" * 50 + packed[60:],
+    }[damage]
+    path = tmp_path / "history.jsonl.gz"
+    path.write_bytes(broken)
+    assert check_paths([str(path)], tmp_path, reading(model="register"), as_json=False) == 2
+    assert "history.jsonl.gz:1: the gzip file is damaged or cut off" in capsys.readouterr().err

@@ -1,0 +1,100 @@
+"""What the client of MariaDB with Galera makes of the server's errors."""
+
+import socket
+from decimal import Decimal
+from types import SimpleNamespace
+from typing import Any
+
+import pymysql
+import pytest
+
+from labrys.control.errors import UsageError
+from labrys.control.systems.builtin.galera import Galera
+from labrys.control.systems.builtin.galera_client import GaleraClient
+from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
+
+
+class Connection:
+    """Fails with `error` at the first statement that begins with `at`; others find nothing."""
+
+    def __init__(self, at: str, error: Exception) -> None:
+        self.is_open = True
+        self.said: list[str] = []
+        self.rows: list[tuple[Any, ...]] = []
+        self._at = at
+        self._error = error
+
+    def cursor(self) -> "Connection":
+        return self
+
+    def __enter__(self) -> Any:
+        return SimpleNamespace(execute=self._execute, fetchall=lambda: self.rows)
+
+    def __exit__(self, *_: object) -> None:
+        """Keep the connection."""
+
+    def _execute(self, statement: str, values: Any) -> int:
+        if statement.startswith(self._at):
+            raise self._error
+        self.said.append(statement if values is None else statement % values)
+        return 0
+
+    def _force_close(self) -> None:
+        self.is_open = False
+
+
+def client(at: str, code: int) -> tuple[GaleraClient, Connection]:
+    made = GaleraClient(("127.0.0.1", 1), 1.0)
+    made._connection = Connection(at, pymysql.OperationalError(code, "said"))
+    return made, made._connection
+
+
+def test_deadlock_at_the_commit_is_definite_and_a_lost_connection_is_not() -> None:
+    for code, outcome in ((1213, DefiniteError), (2013, IndefiniteError), (1180, IndefiniteError)):
+        made, connection = client("COMMIT", code)
+        with pytest.raises(outcome):
+            made.txn([["r", "k", None], ["append", "k", 1]])
+        assert not connection.is_open, "the server may still have the transaction"
+
+
+def test_before_the_commit_nothing_has_happened() -> None:
+    with pytest.raises(DefiniteError, match="error-2013"):
+        client("INSERT", 2013)[0].txn([["append", "k", 1]])
+    with pytest.raises(IndefiniteError, match="error-2013"):
+        client("INSERT", 2013)[0].append("k", 1)
+
+
+def test_node_without_a_majority_is_unavailable() -> None:
+    with pytest.raises(UnavailableError, match="not-ready"):
+        client("SELECT", 1047)[0].get("k")
+
+
+def test_server_that_does_not_greet_is_unavailable() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        client = GaleraClient(silent.getsockname(), 0.1)
+        with pytest.raises(UnavailableError, match="no-connection"):
+            client.put("k", 1)
+
+
+def test_update_that_finds_nothing_has_no_effect() -> None:
+    made, _ = client("never", 0)
+    with pytest.raises(DefiniteError, match="mismatch"):
+        made.cas("k", 1, 2)
+    with pytest.raises(DefiniteError, match="not-found"):
+        made.delete("k")
+
+
+def test_sql_has_the_upserts_and_whole_numbers_of_other_databases() -> None:
+    made, connection = client("never", 0)
+    connection.rows = [(Decimal(6), None, "a%")]
+    upsert = "INSERT INTO t VALUES (1, 'a%') ON CONFLICT (id) DO UPDATE SET word = excluded.word"
+    assert made.sql(upsert) == [[6, None, "a%"]]
+    assert connection.said == [
+        "INSERT INTO t VALUES (1, 'a%') ON DUPLICATE KEY UPDATE word = VALUES(word)"
+    ]
+
+
+@pytest.mark.parametrize("option", [{"flush": 3}, {"sync-wait": 16}, {"isolation": "none"}])
+def test_wrong_options_are_refused(option: dict[str, Any]) -> None:
+    with pytest.raises(UsageError, match="--system-option"):
+        Galera.parse_options(option)

@@ -1,0 +1,71 @@
+"""What a session with ZooKeeper makes of the server's answers."""
+
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from kazoo.exceptions import (
+    BadVersionError,
+    ConnectionLoss,
+    NodeExistsError,
+    NoNodeError,
+)
+
+from labrys.control.systems.builtin.zookeeper_client import ZooKeeperClient
+from labrys.workloads.client import DefiniteError, IndefiniteError
+
+
+class Session:
+    """Answers requests from a list, an exception by raising it."""
+
+    def __init__(self, **answers: list[Any]) -> None:
+        self.sent: list[str] = []
+        self._answers = answers
+
+    def __getattr__(self, name: str) -> Any:
+        def request(*args: Any, **options: Any) -> Any:
+            self.sent.append(name.removesuffix("_async"))
+            answer = self._answers[self.sent[-1]].pop(0)
+
+            def get(timeout: float) -> Any:
+                if isinstance(answer, type):
+                    raise answer
+                return answer
+
+            return SimpleNamespace(get=get)
+
+        return request
+
+
+def client(*, is_synced: bool = True, **answers: list[Any]) -> tuple[ZooKeeperClient, Session]:
+    made = ZooKeeperClient(("127.0.0.1", 1), 1.0, is_synced=is_synced)
+    session = Session(**answers)
+    made._session = session  # type: ignore[assignment]
+    return made, session
+
+
+def test_reads_follow_a_sync_unless_they_may_be_stale() -> None:
+    value = (b"5", SimpleNamespace(numChildren=0))
+    synced, session = client(sync=[None], get=[value])
+    assert (synced.get("k"), session.sent) == (5, ["sync", "get"])
+    stale, session = client(is_synced=False, get=[value])
+    assert (stale.get("k"), session.sent) == (5, ["get"])
+
+
+def test_list_is_in_the_order_of_its_numbers() -> None:
+    names = ["7" + "0000000002", "12" + "0000000001"]
+    lists, _ = client(
+        sync=[None], get=[(b"null", SimpleNamespace(numChildren=2))], get_children=[names]
+    )
+    assert lists.get("k") == [12, 7]
+
+
+def test_refusals_are_definite_and_lost_connections_are_not() -> None:
+    with pytest.raises(DefiniteError, match="mismatch"):
+        client(get=[(b"1", SimpleNamespace(version=3))], set=[BadVersionError])[0].cas("k", 1, 2)
+    with pytest.raises(DefiniteError, match="not-found"):
+        client(get=[NoNodeError])[0].cas("k", 1, 2)
+    with pytest.raises(DefiniteError, match="raced"):
+        client(set=[NoNodeError], create=[NodeExistsError])[0].put("k", 1)
+    with pytest.raises(IndefiniteError, match="broken"):
+        client(set=[ConnectionLoss])[0].put("k", 1)
