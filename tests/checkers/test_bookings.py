@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 from tests.checkers.counted_histories import random_bookings
-from tests.checkers.test_counting import judged, overlapping, ran
+from tests.checkers.written import judged, overlapping, ran
 
 from labrys.checkers.history import History
 from labrys.checkers.verdict import Verdict

@@ -1,21 +1,16 @@
 """The shared corpus of histories with known verdicts."""
 
 import json
-import os
-from pathlib import Path
 from typing import Any
 
 import pytest
+from tests.checkers.corpus import EXPECTED, FOLDER
 from tests.checkers.transaction_histories import only
 from tests.checkers.transaction_oracle import holds
 
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence
 from labrys.checkers.formats.read import detect, read_any
-
-_ROOT = Path(__file__).resolve().parents[2]
-_FOLDER = Path(os.environ.get("LABRYS_SHARED", _ROOT.parent / "shared")) / "histories"
-_EXPECTED = _FOLDER / "expected.json"
 
 _MODELS = {
     "register": "register",
@@ -38,9 +33,9 @@ _VACUOUS = {
 
 
 def _entries() -> list[tuple[str, dict[str, Any]]]:
-    if not _EXPECTED.exists():
+    if not EXPECTED.exists():
         return []
-    entries: dict[str, dict[str, Any]] = json.loads(_EXPECTED.read_text())
+    entries: dict[str, dict[str, Any]] = json.loads(EXPECTED.read_text())
     return [
         (path, entry)
         for path, entry in sorted(entries.items())
@@ -48,7 +43,7 @@ def _entries() -> list[tuple[str, dict[str, Any]]]:
     ]
 
 
-@pytest.mark.skipif(not _EXPECTED.exists(), reason=f"no corpus at {_FOLDER} (LABRYS_SHARED)")
+@pytest.mark.skipif(not EXPECTED.exists(), reason=f"no corpus at {FOLDER} (LABRYS_SHARED)")
 def test_the_corpus_is_there_and_not_empty() -> None:
     assert len(_entries()) >= 100
 
@@ -57,8 +52,8 @@ def test_the_corpus_is_there_and_not_empty() -> None:
     ("path", "entry"), _entries(), ids=lambda value: value if isinstance(value, str) else ""
 )
 def test_history_of_the_corpus_gets_its_verdict(path: str, entry: dict[str, Any]) -> None:
-    assert detect(_FOLDER / path) == entry["format"]
-    history = read_any(_FOLDER / path, keyed=entry["model"] == "kv")
+    assert detect(FOLDER / path) == entry["format"]
+    history = read_any(FOLDER / path, keyed=entry["model"] == "kv")
     initial = 0 if entry["model"] == "kv" else entry["init"]
     is_register = "register" in entry["model"]
     checker = checker_for(
@@ -79,9 +74,9 @@ _BLIND = "synthetic/rw-register-read-committed-"
 
 
 def _transactional() -> list[tuple[str, str]]:
-    if not _EXPECTED.exists():
+    if not EXPECTED.exists():
         return []
-    entries = json.loads(_EXPECTED.read_text())
+    entries = json.loads(EXPECTED.read_text())
     return [
         (path, level)
         for path, entry in sorted(entries.items())
@@ -92,8 +87,8 @@ def _transactional() -> list[tuple[str, str]]:
 
 @pytest.mark.parametrize(("path", "level"), _transactional())
 def test_transactions_of_the_corpus_get_their_verdict(path: str, level: str) -> None:
-    entry = json.loads(_EXPECTED.read_text())[path]
-    history = read_any(_FOLDER / path)
+    entry = json.loads(EXPECTED.read_text())[path]
+    history = read_any(FOLDER / path)
 
     result = checker_for(entry["model"], level=level).check(history, Evidence())
 

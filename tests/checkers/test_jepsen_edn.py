@@ -9,8 +9,8 @@ import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from tests.checkers.corpus import EXPECTED, FOLDER
 from tests.checkers.generate import as_history, messy, messy_of
-from tests.checkers.test_corpus import _EXPECTED, _FOLDER
 
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence
@@ -158,11 +158,11 @@ def test_random_keyed_histories_come_back_with_their_verdict(tmp_path: Path) -> 
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not _EXPECTED.exists(), reason=f"no corpus at {_FOLDER} (LABRYS_SHARED)")
+@pytest.mark.skipif(not EXPECTED.exists(), reason=f"no corpus at {FOLDER} (LABRYS_SHARED)")
 def test_the_corpus_comes_back_unchanged(tmp_path: Path) -> None:
-    for name, entry in json.loads(_EXPECTED.read_text()).items():
+    for name, entry in json.loads(EXPECTED.read_text()).items():
         keyed = "kv" in entry["model"]
-        history = read_any(_FOLDER / name, keyed=keyed and entry["format"] == "jepsen-edn")
+        history = read_any(FOLDER / name, keyed=keyed and entry["format"] == "jepsen-edn")
         has_keys = any(op.key is not None for op in history.ops)
         again = back(tmp_path / "h.edn", history, keyed=has_keys)
         assert again.operations == history.operations, name

@@ -18,7 +18,7 @@ from tests.checkers.generate import (
     with_stale_read,
 )
 from tests.checkers.oracle import Act, is_linearizable_wgl, is_possible
-from tests.checkers.test_search import crashed, medium
+from tests.checkers.searched import crashed, medium
 
 from labrys.checkers.budget import Budget
 from labrys.checkers.checker import Evidence, Limits

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 from tests.checkers.log_histories import some_log
-from tests.checkers.test_counting import judged, overlapping, ran
+from tests.checkers.written import judged, overlapping, ran
 
 from labrys.checkers.history import History, Operation
 from labrys.checkers.verdict import Verdict

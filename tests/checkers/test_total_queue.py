@@ -8,7 +8,7 @@ from itertools import combinations
 from typing import Any, TypeAlias
 
 from tests.checkers.counted_histories import random_ops
-from tests.checkers.test_counting import judged, ran
+from tests.checkers.written import judged, ran
 
 from labrys.checkers.history import History, Operation
 from labrys.checkers.op import Op

@@ -8,8 +8,8 @@ from typing import Any
 
 import msgspec
 import pytest
-from tests.checkers.test_counting import judged, ran
 from tests.checkers.watch_histories import some_history
+from tests.checkers.written import judged, ran
 
 from labrys.checkers.guarantees.watch import BROKEN
 from labrys.checkers.history import FINAL, PHASE, History, Operation

@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from tests.control.nemesis.clocks.test_clock import SCENARIO, assert_bites_and_heals
+from tests.control.nemesis.clocks.scenario import SCENARIO, assert_bites_and_heals
 
 from labrys.control.nemesis import shim
 

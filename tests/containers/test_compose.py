@@ -1,30 +1,17 @@
 """The compose file in docker/: a control container and five nodes, as somebody would use it."""
 
-import shutil
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from secrets import token_hex
 
 import pytest
+from tests.containers.compose_command import command
 from tests.whole_runs import eventually
 
 DOCKER = Path(__file__).parents[2] / "docker"
 FILES = [f"-f{DOCKER / name}" for name in ("compose.yaml", "compose.disks.yaml")]
 Compose = Callable[..., "subprocess.CompletedProcess[str]"]
-
-
-def command() -> list[str] | None:
-    """The compose command of this machine, old or new."""
-    if shutil.which("docker-compose"):
-        return ["docker-compose"]
-    plugin = ["docker", "compose"]
-    if (
-        shutil.which("docker")
-        and subprocess.run([*plugin, "version"], capture_output=True).returncode == 0
-    ):
-        return plugin
-    return None
 
 
 @pytest.fixture

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 from tests.containers import own_cluster
+from tests.containers.compose_command import command
 from tests.containers.own_cluster import SERVICES, docker
-from tests.containers.test_compose import command
 from tests.whole_runs import WholeRun, labrys
 
 from labrys.control.nemesis import shim

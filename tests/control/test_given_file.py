@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from tests.control.judging.test_check import reading
+from tests.control.judging.flags import reading
 
 from labrys.control.errors import UsageError
 from labrys.control.given_file import given_file

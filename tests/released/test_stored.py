@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import yaml
 from starlette.testclient import TestClient
-from tests.control.run.test_lifecycle import Rig
+from tests.control.run.rig import Rig
 from tests.node.servers import Server, free_ports, wait_for
 
 from labrys.control.commands.cli import main

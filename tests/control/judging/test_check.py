@@ -2,14 +2,14 @@
 
 import random
 from pathlib import Path
-from typing import Any
 
 import pytest
 from tests.checkers.etcd_reports import recorded
+from tests.control.judging.flags import reading
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
-from labrys.control.judging.check import Reading, check_paths, parse_reading
+from labrys.control.judging.check import check_paths
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import create_run
 
@@ -19,13 +19,6 @@ KV = """\
 {:process 0, :type :invoke, :f :append, :key "7", :value "x"}
 {:process 0, :type :ok, :f :append, :key "7", :value "x"}
 """
-
-
-def reading(**flags: Any) -> Reading:
-    """Return what the command line says when only `flags` are given."""
-    given = {"model": None, "workload": None, "file_format": "auto", "initial": None}
-    rest = {"keyed": False, "nil_read": "absent", "timeout": 60.0, "memory": 4096}
-    return parse_reading(**{**given, **rest, **flags})
 
 
 @pytest.mark.parametrize(("initial", "verdict"), [(None, Verdict.VALID), ('"y"', Verdict.INVALID)])

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 from tests.checkers.generate import as_history, interleaved, messy, simulated
-from tests.control.judging.test_check import reading
+from tests.control.judging.flags import reading
 
 from labrys.checkers.checker import Limits
 from labrys.checkers.history import encode_op

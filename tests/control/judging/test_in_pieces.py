@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from tests.control.judging.test_check import reading
+from tests.control.judging.flags import reading
 
 from labrys.checkers.live import columns
 from labrys.control.judging import event_lines, follow, in_pieces, memory

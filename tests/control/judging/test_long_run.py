@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from tests.control.judging.test_check import reading
+from tests.control.judging.flags import reading
 
 from labrys.checkers.checker import Limits
 from labrys.checkers.history import HistoryError

@@ -5,7 +5,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from tests.control.judging.test_check import reading
+from tests.control.judging.flags import reading
 
 from labrys.checkers.checker import Evidence, run_checker
 from labrys.checkers.history import History

@@ -4,26 +4,10 @@ import re
 from pathlib import Path
 
 import pytest
+from tests.control.suite.suite_files import ROOT, read, refused
 
-from labrys.control.errors import UsageError
 from labrys.control.spec.spec import read_spec
-from labrys.control.suite.cells import CELLS_MAX, Suite, read_suite
-
-ROOT = Path(__file__).parents[3]
-
-
-def read(tmp_path: Path, text: str) -> Suite:
-    (tmp_path / "some.yaml").write_text(text)
-    return read_suite(tmp_path / "some.yaml")
-
-
-def refused(tmp_path: Path, text: str) -> str:
-    with pytest.raises(UsageError) as caught:
-        read(tmp_path, text)
-    assert caught.value.exit_code == 2
-    message = str(caught.value)
-    assert message.startswith(str(tmp_path / "some.yaml"))
-    return message.removeprefix(str(tmp_path / "some.yaml")).removeprefix(":")
+from labrys.control.suite.cells import CELLS_MAX, read_suite
 
 
 def test_a_suite_is_named_after_its_file_and_takes_times_as_the_flags_do(tmp_path: Path) -> None:

@@ -9,11 +9,11 @@ import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from tests.control.suite.junit_schema import SCHEMA
+from tests.control.suite.night_rig import ERROR, INVALID, Rig
+from tests.control.suite.suite_command import SHORT, WRONG, Suite
+from tests.control.suite.suite_files import ROOT, read, refused
 from tests.control.suite.suite_summaries import EXPECTING, MIXED, result, summary
-from tests.control.suite.test_suite import SHORT, WRONG, Suite
-from tests.control.suite.test_suite_cells import ROOT, read, refused
-from tests.control.suite.test_suite_night import ERROR, INVALID, Rig
-from tests.control.suite.test_suite_outputs import SCHEMA
 
 from labrys.checkers.verdict import Verdict, combine
 from labrys.control.spec.spec import Spec

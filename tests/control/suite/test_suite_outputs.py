@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import xmlschema
+from tests.control.suite.junit_schema import SCHEMA
 from tests.control.suite.suite_summaries import HOSTILE, MIXED, NASTY, many, result, summary
 
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
@@ -22,8 +22,6 @@ from labrys.control.suite.junit import suite_junit_xml
 from labrys.control.suite.markdown import BYTES_MAX, markdown
 from labrys.control.suite.summary import Summary, counts_text
 from labrys.control.suite.writing import INDEX, MARKDOWN, SUMMARY, keep_room, write_all
-
-SCHEMA = xmlschema.XMLSchema10(Path(__file__).with_name("junit.xsd"))
 
 
 @pytest.mark.parametrize(

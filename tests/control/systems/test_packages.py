@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from tests.control.nemesis.nemesis_fakes import FakeEnvironment
+from tests.control.systems.programs import program
 
 from labrys.control.environments.base import Output
 from labrys.control.errors import MachineError
@@ -31,12 +32,6 @@ def bin_dir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     folder.mkdir()
     monkeypatch.setenv("PATH", f"{folder}{os.pathsep}{os.environ['PATH']}")
     return folder
-
-
-def program(path: Path, script: str) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(f"#!/bin/sh\n{script}\n")
-    path.chmod(0o755)
 
 
 def archive(tmp_path: Path, name: str) -> Path:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.control.judging.test_check import reading
+from tests.control.judging.flags import reading
 from tests.whole_runs import eventually
 
 from labrys.control.judging.check import check_paths

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from tests.control.sim.own import digests
-from tests.control.systems.test_own_system import DB, ON_DISK
+from tests.control.systems.own_db import DB, ON_DISK
 from tests.whole_runs import WholeRun
 
 import labrys

@@ -6,7 +6,7 @@ from typing import Any
 import pymysql
 import pytest
 from tests.control.nemesis.nemesis_fakes import FakeEnvironment
-from tests.control.systems.builtin.test_galera import Connection
+from tests.control.systems.builtin.mysql_connection import Connection
 
 from labrys.control.errors import UsageError
 from labrys.control.systems import packages

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from tests.control.nemesis.nemesis_fakes import FakeEnvironment
-from tests.control.systems.test_packages import program
+from tests.control.systems.programs import program
 
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.spec.spec import resolve
