@@ -7,7 +7,10 @@ LabrysError
 └─ InternalError  exit 4: labrys itself has a bug
 """
 
-from typing import ClassVar
+from typing import ClassVar, Final
+
+EXIT_INTERRUPTED: Final = 130
+"""The exit code after Ctrl-C or SIGTERM."""
 
 
 class LabrysError(Exception):

@@ -72,6 +72,7 @@ MODULES: Final = {
     "labrys.control.heal": "labrys.control.heal.docker",
     "labrys.control.heal_hosts": "labrys.control.heal.ssh",
     "labrys.control.healing": "labrys.control.heal.command",
+    "labrys.control.hunt.aims": "labrys.control.systems.builtin.raftkv_aims",
     "labrys.control.hunting": "labrys.control.hunt.command",
     "labrys.control.insertion": "labrys.control.stress.insertion",
     "labrys.control.inspecting": "labrys.control.run.inspect_runs",
@@ -280,6 +281,10 @@ NAMES: Final = {
         "labrys.control.heal.leftovers.remove_leftovers"
     ),
     "labrys.control.hunt.command.TELL_EVERY_S": "labrys.control.hunt.command.PROGRESS_EVERY_S",
+    "labrys.control.hunt.swarm.LIMITS": "labrys.control.systems.builtin.raftkv_swarm.LIMITS",
+    "labrys.control.hunt.swarm.SYSTEM_OPTIONS": (
+        "labrys.control.systems.builtin.raftkv_swarm.SYSTEM_OPTIONS"
+    ),
     "labrys.control.nemesis.clocks.clock.has_bitten": (
         "labrys.control.nemesis.clocks.clock.took_effect"
     ),
@@ -301,6 +306,16 @@ NAMES: Final = {
     ),
     "labrys.control.nemesis.storage.damage.TOLD_MAX": (
         "labrys.control.nemesis.storage.damage.CHANGES_LISTED_MAX"
+    ),
+    "labrys.control.sim.faults.registry.SIM_PACKAGES": (
+        "labrys.control.sim.raftkv.stage.SIM_PACKAGES"
+    ),
+    "labrys.control.sim.network.Network": "labrys.control.sim.raftkv.network.Network",
+    "labrys.control.sim.network.RESEND_NS": "labrys.control.sim.raftkv.network.RESEND_NS",
+    "labrys.control.sim.network.STALL_NS": "labrys.control.sim.raftkv.network.STALL_NS",
+    "labrys.control.sim.raftkv.environment.LOG": "labrys.control.sim.base_environment.LOG",
+    "labrys.control.sim.raftkv.environment.simulated": (
+        "labrys.control.sim.base_environment.simulated"
     ),
     "labrys.control.sim.raftkv.invariants.persisted.Kept": (
         "labrys.control.sim.raftkv.invariants.persisted.PersistedState"

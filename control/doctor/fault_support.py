@@ -35,7 +35,7 @@ def table(names: Sequence[str], hosts: Sequence[str] = ()) -> list[Row]:
     found = {name: try_faults(name, hosts) for name in names}
     packages: Mapping[str, type[FaultPackage]] = PACKAGES
     if names == ("sim",):
-        from labrys.control.sim.faults.registry import SIM_PACKAGES
+        from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 
         packages = {**PACKAGES, **SIM_PACKAGES}
     return [

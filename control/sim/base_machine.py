@@ -1,18 +1,29 @@
 """What simulated machines have in common, whatever they run: clocks, processor, memory and log."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Set
-from typing import Final, Generic, Protocol, TypeVar
+from collections.abc import Mapping, Set
+from enum import Enum, auto
+from typing import Any, Final, Generic, Protocol, TypeVar
 
 from labrys.control.environments.process import State
 from labrys.control.sim.clock import EPOCH_MS, Clock
 from labrys.control.sim.cpu import Cpu
-from labrys.control.sim.raftkv.inbox import Hold
 from labrys.control.sim.simulator import MS_NS, World
 
 MIB: Final = 1 << 20
 HOG_NS_PER_MIB: Final = MS_NS
 """How long a process takes to allocate this much memory."""
+
+
+class Hold(Enum):
+    """Reasons why a process handles no events."""
+
+    PAUSE = auto()
+    FREEZE = auto()
+    CPU = auto()
+    """The last step is not over yet."""
+    DISK = auto()
+    """It waits for the disk."""
 
 
 class Stoppable(Protocol):
@@ -122,3 +133,29 @@ class BaseMachine(ABC, Generic[ProcessT]):
     def write_text(self, text: str) -> None:
         """Write a line to the log."""
         self.log.append((EPOCH_MS + self.world.now_ns // MS_NS, text))
+
+    # ---- the disk, which each kind of machine has in its own way --------------------------------
+
+    def spoil(self, wish: Mapping[str, Any]) -> None:
+        """Inject a disk fault; see `labrys.control.sim.disk_fault`."""
+        raise NotImplementedError
+
+    def mend(self) -> dict[str, Any]:
+        """Repair the disk; return the effects of the fault, if there was one."""
+        raise NotImplementedError
+
+    def cut_power(self) -> None:
+        """Let the next kill be a power failure."""
+        raise NotImplementedError
+
+    def restore_power(self, unsynced: str, seed: str) -> dict[str, int]:
+        """After a power failure, leave what survives; return what was lost."""
+        raise NotImplementedError
+
+    def lie(self, writeback_s: float | None) -> None:
+        """Ignore flushes of data that is younger than `writeback_s`; None: honour all."""
+        raise NotImplementedError
+
+    def keep_names(self, names: str) -> None:
+        """Set which names of files survive a power failure; see `labrys.control.disks.volume`."""
+        raise NotImplementedError

@@ -7,10 +7,9 @@ The modes and the operations they affect are those of the real faulty disk
 import errno
 import os
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 from labrys.control.disks import fuse
-from labrys.control.sim.raftkv.disk import Crash, Inode
 from labrys.control.sim.simulator import SECOND_NS, Signal, World
 
 _KINDS: Final[Mapping[str, frozenset[str]]] = {
@@ -25,8 +24,17 @@ _KINDS: Final[Mapping[str, frozenset[str]]] = {
     "read": frozenset({fuse.READ}),
     "open": frozenset(),
 }
-"""The file system operation for each operation of a `SimDisk`. Opening a file for writing fails
+"""The file system operation for each one of a simulated disk. Opening a file for writing fails
 only on a read-only disk."""
+
+
+class Crash(Exception):
+    """The machine lost its power."""
+
+
+class _File(Protocol):
+    @property
+    def is_dirty(self) -> bool: ...
 
 
 class _Wait(Signal):
@@ -47,7 +55,7 @@ class Condition(fuse.Condition):
         super().__init__(dict(wish), 0)
         self._world = world
         self._waits: dict[_Wait, None] = {}
-        self._flushed: set[Inode] = set()
+        self._flushed: set[_File] = set()
         """The files that were flushed already, in the mode `lost-flush`."""
 
     @property
@@ -73,7 +81,7 @@ class Condition(fuse.Condition):
             if self.mode == fuse.SLOW:
                 self._wait(self.delay_s * SECOND_NS)
 
-    def meet_flush(self, inode: Inode) -> None:
+    def meet_flush(self, inode: _File) -> None:
         """Let the first flush of a file fail in the mode `lost-flush`; raises OSError."""
         if self.mode == fuse.LOST_FLUSH and inode not in self._flushed:
             self._flushed.add(inode)

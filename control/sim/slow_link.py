@@ -23,10 +23,15 @@ class Line:
         self._busy_ns = self._bytes = 0
         self.packets = self.queued = self.dropped = 0
 
+    def drops(self, now_ns: int) -> bool:
+        """Whether the queue is too full for a packet; counts it if so."""
+        is_full = self._free_ns - now_ns > WAIT_NS
+        self.dropped += is_full
+        return is_full
+
     def take(self, now_ns: int, size_bytes: int) -> int | None:
         """Send a packet; return when it arrives, or None if it is dropped."""
-        if self._free_ns - now_ns > WAIT_NS:
-            self.dropped += 1
+        if self.drops(now_ns):
             return None
         self.packets += 1
         self.queued += self._free_ns > now_ns

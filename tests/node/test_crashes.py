@@ -12,7 +12,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from labrys.control.sim.raftkv.disk import Crash, Inode, SimDisk
+from labrys.control.sim.disk_fault import Crash
+from labrys.control.sim.raftkv.disk import Inode, SimDisk
 from labrys.node.errors import CorruptLog, MachineError
 from labrys.node.raft.configuration import Configuration
 from labrys.node.raft.effects import Persist, Restored, SnapshotMeta

@@ -1,6 +1,6 @@
 """The settings page of a node's clocks: creates and changes it, and measures the effect.
 
-    python3 -m labrys.control.nemesis.clocks.clock_page make PAGE    create the page, unless it exists
+    python3 -m labrys.control.nemesis.clocks.clock_page make PAGE    create it, unless it exists
     python3 -m ... set PAGE CODE '{"wall_ns": -1000000000}'
 
 Clock faults upload this file and `clock_vdso` to each node and run them there, so they use only the

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from labrys.control.nemesis.clocks import clock as real
+from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.clock import Clock
-from labrys.control.sim.raftkv.environment import simulated
 from labrys.control.sim.simulator import SECOND_NS, World
 
 _WATCH_NS: Final = SECOND_NS // 20

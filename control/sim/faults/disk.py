@@ -8,7 +8,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.storage.disk import Disk, DiskOptions
 from labrys.control.nemesis.storage.power import Power, PowerOptions
-from labrys.control.sim.raftkv.environment import simulated
+from labrys.control.sim.base_environment import simulated
 from labrys.control.systems.base import DataSystem
 
 

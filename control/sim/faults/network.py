@@ -11,13 +11,13 @@ from labrys.control.nemesis.network.loss import Loss
 from labrys.control.nemesis.network.partition import Partition
 from labrys.control.nemesis.network.reset import Reset
 from labrys.control.nemesis.package import FaultPackage, Outcome, Planned
-from labrys.control.sim.network import Counts, Network
-from labrys.control.sim.raftkv.environment import simulated
+from labrys.control.sim.base_environment import simulated
+from labrys.control.sim.network import BaseNetwork, Counts
 from labrys.control.sim.simulator import MS_NS, SECOND_NS
 from labrys.control.sim.slow_link import Line
 
 
-def _network(package: FaultPackage) -> Network:
+def _network(package: FaultPackage) -> BaseNetwork:
     return simulated(package.env).network
 
 
@@ -164,7 +164,7 @@ class SimReset(Reset):
 class Flapper:
     """Cuts and restores the links to one node, with the same timing as the real flapper."""
 
-    def __init__(self, network: Network, node: str, mean_ms: float, seed: str) -> None:
+    def __init__(self, network: BaseNetwork, node: str, mean_ms: float, seed: str) -> None:
         self._network, self._node = network, node
         self._mean_ms = mean_ms
         self._rng = Random(seed)

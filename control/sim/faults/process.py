@@ -12,7 +12,7 @@ from labrys.control.nemesis.process.oom import Oom, OomOptions
 from labrys.control.nemesis.process.pause import Pause
 from labrys.control.nemesis.process.slow_cpu import SlowCpu
 from labrys.control.nemesis.process.storm import RestartStorm, Storm
-from labrys.control.sim.raftkv.environment import simulated
+from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.simulator import SECOND_NS, Signal, World
 from labrys.control.systems.base import System
 

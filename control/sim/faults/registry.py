@@ -1,7 +1,7 @@
 """The faults of the simulation: the same plans, schedules and evidence as in real environments.
 
 Each is a subclass of the real fault with other methods to apply, undo and observe it. Faults that
-only use the system's API (leadership, membership) are the same classes.
+only use the system's API (leadership, membership) or real files (corrupt) are the same classes.
 """
 
 from collections.abc import Mapping
@@ -10,6 +10,7 @@ from typing import Final
 from labrys.control.nemesis.cluster.leadership import Leadership
 from labrys.control.nemesis.cluster.membership import Membership
 from labrys.control.nemesis.package import FaultPackage
+from labrys.control.nemesis.storage.corrupt import Corrupt
 from labrys.control.sim.faults.clock import SimClock
 from labrys.control.sim.faults.disk import SimDiskFault, SimPower
 from labrys.control.sim.faults.network import (
@@ -28,9 +29,8 @@ from labrys.control.sim.faults.process import (
     SimSlowCpu,
     SimStorm,
 )
-from labrys.control.sim.raftkv.corrupt_fault import SimCorrupt
 
-SIM_PACKAGES: Final[Mapping[str, type[FaultPackage]]] = {
+SIM_FAULTS: Final[Mapping[str, type[FaultPackage]]] = {
     package.kind: package
     for package in (
         SimPartition,
@@ -48,7 +48,7 @@ SIM_PACKAGES: Final[Mapping[str, type[FaultPackage]]] = {
         SimClock,
         SimDiskFault,
         SimPower,
-        SimCorrupt,
+        Corrupt,
         Leadership,
         Membership,
     )

@@ -4,17 +4,18 @@ Latencies and faults are those of `labrys.control.sim.network`. Clients are outs
 as they are in other environments.
 """
 
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Callable, Mapping
 from errno import ECONNRESET, ETIMEDOUT
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from labrys.control.sim.network import Network
+from labrys.control.sim.network import BaseNetwork
 from labrys.control.sim.simulator import MS_NS, SECOND_NS
+from labrys.control.sim.slow_link import HEADERS_BYTES
 
 if TYPE_CHECKING:
-    from labrys.control.sim.own.machine import OwnMachine
-    from labrys.control.sim.own.process import OwnProcess
+    from labrys.control.sim.kernel.sockets import Sockets
 
 CLIENTS: Final = "clients"
 """The name of the machine on which all clients run."""
@@ -29,41 +30,65 @@ TRIES_MAX: Final = 60
 """After so many transmissions a connection breaks."""
 
 
-class OwnNetwork(Network):
+class Host(Protocol):
+    """A machine on the network."""
+
+    name: str
+    host: str
+    """Its address."""
+
+    @property
+    def sockets(self) -> "Sockets | None":
+        """Those of its process; None while there is none."""
+
+
+class OwnNetwork(BaseNetwork):
     """The network between machines with programs of the user."""
 
-    by_host: dict[str, "OwnMachine"]
+    by_host: Mapping[str, Host]
 
     def drops(self, sender: str, target: str) -> bool:
-        """See `Network`."""
-        return CLIENTS not in (sender, target) and super().drops(sender, target)
-
-    def arrival_ns(self, sender: str, target: str, size_bytes: int = 0) -> int:
-        """Return when data arrives that is sent now, with its retransmissions."""
-        if sender == target:
-            return self.world.now_ns + LOOPBACK_NS
-        if CLIENTS in (sender, target):  # the latency of an undisturbed link
-            return self.world.now_ns + self.latency_ns(sender, CLIENTS)
-        late_ns = self.resent_ns(sender, target) + self.queued_ns(target, size_bytes)
-        return self.world.now_ns + self.latency_ns(sender, target) + late_ns
+        """See `BaseNetwork`."""
+        return _are_peers(sender, target) and super().drops(sender, target)
 
     def is_lost(self, sender: str, target: str) -> bool:
-        """Whether a datagram is lost or dropped."""
-        if self.drops(sender, target):
-            return True
-        return CLIENTS not in (sender, target) and self.loses_packet(sender, target)
+        """Whether a packet is lost or dropped."""
+        return _are_peers(sender, target) and (
+            super().drops(sender, target) or self.loses_packet(sender, target)
+        )
+
+    def is_congested(self, sender: str, target: str) -> bool:
+        """Whether a slow link on this way has no room for a packet now."""
+        line = self.lines.get(target)
+        return line is not None and _are_peers(sender, target) and line.drops(self.world.now_ns)
+
+    def arrival_ns(self, sender: str, target: str, size_bytes: int = 0) -> int:
+        """Return when a packet arrives that is sent now, unless it is lost or meets congestion."""
+        leaves_ns = self.world.now_ns
+        if sender == target:
+            return leaves_ns + LOOPBACK_NS
+        if CLIENTS in (sender, target):  # the latency of an undisturbed link
+            return leaves_ns + self.latency_ns(sender, CLIENTS)
+        if target in self.lines:
+            leaves_ns = self.lines[target].take(leaves_ns, size_bytes + HEADERS_BYTES) or leaves_ns
+        return leaves_ns + self.latency_ns(sender, target)
 
     def reset(self, node: str) -> dict[str, int]:
-        """See `Network`."""
+        """See `BaseNetwork`."""
         machine = next(each for each in self.by_host.values() if each.name == node)
         died: dict[str, int] = {}
-        for connection in machine.connections():
-            peers = {process.name for process, _ in connection.ends} - {node, CLIENTS}
+        for connection in machine.sockets.connections.values() if machine.sockets else ():
+            peers = {sockets.name for sockets, _ in connection.ends} - {node, CLIENTS}
             if peers and not connection.is_broken:
                 peer = peers.pop()
                 died[peer] = died.get(peer, 0) + 1
                 connection.break_off(ECONNRESET)
         return died
+
+
+def _are_peers(sender: str, target: str) -> bool:
+    """Whether faults act between the two."""
+    return sender != target and CLIENTS not in (sender, target)
 
 
 class Direction:
@@ -82,20 +107,33 @@ class Direction:
         self._arrive = arrive
         self._give_up = give_up
         self._last_ns = 0
+        self._unsent: deque[tuple[Any, ...]] = deque()
+        """What waits for room on a slow link."""
         self._dropped: list[tuple[Any, ...]] = []
         """What was sent since a packet was dropped, with that packet."""
         self._tries = 0
 
     def send(self, *what: Any) -> None:
         """Send something."""
-        size_bytes = sum(map(len, what[1:]))
-        self._last_ns = max(self._last_ns, self._network.arrival_ns(*self._ends, size_bytes))
-        self._network.world.call_at(self._last_ns, self._come, what)
+        self._unsent.append(what)
+        if len(self._unsent) == 1:
+            self._transmit()
+
+    def _transmit(self) -> None:
+        network, world = self._network, self._network.world
+        while self._unsent:
+            if network.lines and network.is_congested(*self._ends):
+                world.call_at(world.now_ns + RESEND_NS[0], self._transmit)
+                return
+            what = self._unsent.popleft()
+            due_ns = network.arrival_ns(*self._ends, sum(map(len, what[1:])))
+            self._last_ns = max(self._last_ns, due_ns)
+            world.call_at(self._last_ns, self._come, what)
 
     def _come(self, what: tuple[Any, ...]) -> None:
         if self._dropped:
             self._dropped.append(what)
-        elif self._network.drops(*self._ends):
+        elif self._network.is_lost(*self._ends):
             self._dropped.append(what)
             self._tries = 0
             self._try_later()
@@ -109,7 +147,7 @@ class Direction:
         self._network.world.call_at(self._network.world.now_ns + wait_ns, self._resend)
 
     def _resend(self) -> None:
-        if self._network.drops(*self._ends):
+        if self._network.is_lost(*self._ends):
             if self._tries < TRIES_MAX:
                 self._try_later()
             else:
@@ -120,8 +158,8 @@ class Direction:
             self._arrive(*what)
 
 
-End = tuple["OwnProcess", int]
-"""A process, and the number by which it knows the connection."""
+End = tuple["Sockets", int]
+"""The sockets of a guest, and its socket id for the connection."""
 
 
 class Connection:
@@ -148,15 +186,15 @@ class Connection:
     def break_off(self, error: int) -> None:
         """Let both ends fail."""
         self.is_broken = True
-        for process, link in self.ends:
-            process.add_event("broken", link, error)
+        for sockets, link in self.ends:
+            sockets.add_event("broken", link, error)
 
     def _arrive(self, sender: End, target: End, word: str, *data: bytes) -> None:
         if self.is_broken:
             return
-        process, link = target
-        if process.is_alive and link in process.connections:
-            process.add_event(word, link, *data)
+        sockets, link = target
+        if link in sockets.connections:
+            sockets.add_event(word, link, *data)
         elif data:  # nobody is there any more
             self.is_broken = True
             sender[0].add_event("broken", sender[1], ECONNRESET)

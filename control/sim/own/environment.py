@@ -9,18 +9,18 @@ from pathlib import Path
 from typing import Final
 
 from labrys.control.environments.base import Output, output
+from labrys.control.sim.base_environment import BaseEnvironment, nodes_by_host
 from labrys.control.sim.kernel.tcp import CLIENTS, OwnNetwork
 from labrys.control.sim.own.clients import ClientMachine
 from labrys.control.sim.own.imports import imported_by
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.own.zygote import PLACE, lent_zygote, one_core
-from labrys.control.sim.raftkv.environment import SimEnvironment
 from labrys.control.sim.simulator import World
 
 _ONLY_FILES: Final = "with --env sim a script has the files of its node, but no network"
 
 
-class OwnEnvironment(SimEnvironment):
+class OwnEnvironment(BaseEnvironment[OwnMachine]):
     """Simulated machines that run programs of the user."""
 
     def __init__(
@@ -28,31 +28,29 @@ class OwnEnvironment(SimEnvironment):
     ) -> None:
         """`system_folder` has the user's file. Raises MachineError if this machine lacks
         something."""
-        self.world = world
-        self.nodes = nodes
-        self._started_at = started_at
-        self._hosts = {node: f"10.0.0.{place}" for place, node in enumerate(nodes, start=1)}
-        hosts = {**self._hosts, CLIENTS: "10.0.0.254"}
-        self.network = network = OwnNetwork(world, {host: node for node, host in hosts.items()})
+        network = OwnNetwork(world, {**nodes_by_host(nodes), "10.0.0.254": CLIENTS})
+        hosts = {node: host for host, node in network.nodes.items()}
         self.checksum = ""
         """Of all files on the nodes when they start."""
         self._left = ExitStack()
         """What `destroy` has to remove."""
         self._left.enter_context(one_core())
         self._zygote = zygote = self._left.enter_context(lent_zygote(system_folder.absolute()))
-        self.own_machines = {
-            node: OwnMachine(world, network, node, hosts, zygote) for node in nodes
-        }
-        # Faults call only what both kinds of machines have.
-        self.machines = self.own_machines  # type: ignore[assignment]
+        super().__init__(
+            world,
+            nodes,
+            started_at,
+            network,
+            lambda node: OwnMachine(world, network, node, hosts, zygote),
+        )
         self.clients = ClientMachine(world, network, CLIENTS, hosts, zygote)
-        every = (*self.own_machines.values(), self.clients)
+        every = (*self.machines.values(), self.clients)
         network.by_host = {machine.host: machine for machine in every}
 
     def begin(self, modules: Sequence[str], system_file: Path | None = None) -> None:
         """Let programs start, once they are installed. What they and the user's file import, and
         `modules`, is imported before."""
-        homes = [machine.home for machine in self.own_machines.values()]
+        homes = [machine.home for machine in self.machines.values()]
         self.checksum = _checksum(homes)
         files = [path for home in homes for path in home.rglob("*.py")]
         files += [] if system_file is None else [system_file]
@@ -85,11 +83,11 @@ class OwnEnvironment(SimEnvironment):
 
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:
         """See `Environment`."""
-        self.own_machines[node].files.upload(files)
+        self.machines[node].files.upload(files)
 
     def destroy(self) -> None:
         """End the simulation, and remove all files."""
-        for machine in (*self.own_machines.values(), self.clients):
+        for machine in (*self.machines.values(), self.clients):
             machine.kill()
         self._left.close()
         super().destroy()

@@ -1,13 +1,14 @@
-"""A simulated machine for programs of the user. Faults use it as they use `sim.machine.Machine`."""
+"""A simulated machine for programs of the user."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labrys.checkers.run.logs import ENDED
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.kernel.disk_condition import DiskCondition
 from labrys.control.sim.kernel.files import Files
-from labrys.control.sim.kernel.tcp import Connection, OwnNetwork
+from labrys.control.sim.kernel.sockets import Sockets
+from labrys.control.sim.kernel.tcp import OwnNetwork
 from labrys.control.sim.own.process import OwnProcess
 from labrys.control.sim.own.zygote import PLACE, Zygote
 from labrys.control.sim.simulator import World
@@ -65,16 +66,10 @@ class OwnMachine(BaseMachine[OwnProcess]):
         """Only the program of the clients answers calls; see `labrys.control.sim.own.clients`."""
         raise NotImplementedError
 
-    # ---- the network --------------------------------------------------------------------------
-
-    def connections(self) -> Iterable[Connection]:
-        """Return the connections of the process."""
-        return () if self.process is None else tuple(self.process.connections.values())
-
-    def take_datagram(self, port: int, data: bytes, sender: tuple[str, int]) -> None:
-        """Give a datagram to the process, if it takes any on this port."""
-        if self.process is not None and port in self.process.takers:
-            self.process.add_event("received", self.process.takers[port], (data, sender))
+    @property
+    def sockets(self) -> Sockets | None:
+        """See `Host`."""
+        return None if self.process is None else self.process.sockets
 
     # ---- the disk -----------------------------------------------------------------------------
 

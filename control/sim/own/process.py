@@ -3,7 +3,7 @@
 It is a real process that stands still most of the time. When events have come for it, or the time
 has come until which it waits, it gets them and computes until it waits again; meanwhile no
 simulated time passes. Then its requests are carried out: for each of their words there is a method
-`_on_WORD`.
+of its `Sockets`, or `_on_WORD`.
 """
 
 import marshal
@@ -14,20 +14,20 @@ import struct
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from errno import ECONNREFUSED, EIO, ETIMEDOUT
+from errno import EIO
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
 from labrys.checkers.run.logs import STARTED
 from labrys.control.errors import ClusterError
+from labrys.control.sim.base_machine import Hold
 from labrys.control.sim.cpu import Cpu
+from labrys.control.sim.disk_fault import Crash
 from labrys.control.sim.kernel.disk_condition import FLUSH, OPERATIONS, DiskCondition
-from labrys.control.sim.kernel.tcp import SYN_TRIES_MAX, Connection
+from labrys.control.sim.kernel.sockets import Sockets
 from labrys.control.sim.own.zygote import BUSY_S, ONE_THREAD, PLACE
-from labrys.control.sim.raftkv.disk import Crash
-from labrys.control.sim.raftkv.inbox import Hold
-from labrys.control.sim.simulator import MS_NS, SECOND_NS
+from labrys.control.sim.simulator import MS_NS
 
 if TYPE_CHECKING:
     from labrys.control.sim.own.machine import OwnMachine
@@ -36,7 +36,6 @@ START_NS: Final = (50 * MS_NS, 250 * MS_NS)
 """How long a program takes to start."""
 FLUSH_NS: Final = (200_000, 1_500_000)
 """How long a flush takes; one in a hundred takes 30 times as long."""
-_LOOPBACK: Final = "127.0.0.1"
 _LEAST_WAIT_NS: Final = 1000
 NEVER_NS: Final = 1 << 63
 _FILE_AND_MORE: Final = struct.Struct("=qq")
@@ -62,17 +61,10 @@ class OwnProcess:
         self.name = machine.name
         self.is_alive = True
         self.holds: set[Hold] = set()
-        self.connections: dict[int, Connection] = {}
-        """By the number that the process has for each."""
-        self.listeners: dict[int, int] = {}
-        """By port: the number of the socket that accepts connections."""
-        self.takers: dict[int, int] = {}
-        """By port: the number of the socket that takes datagrams."""
+        self.sockets = Sockets(self, machine, machine.network)
         self._machine = machine
-        self._network = machine.network
         self._world = machine.world
         self._rng = self._world.stream(f"process/{self.name}/{life}")
-        self._links = 0
         self._events: list[tuple[Any, ...]] = []
         self._is_waiting = False
         """Whether it waits for events; otherwise it starts, or waits for a flush."""
@@ -145,9 +137,7 @@ class OwnProcess:
             while os.read(self._file, _READ_BYTES):
                 pass
         os.close(self._file)
-        if not self._machine.has_no_power:
-            for link, connection in self.connections.items():
-                connection.send((self, link), "ended")
+        self.sockets.abandon(has_power=not self._machine.has_no_power)
 
     def _unless_held(self, call: Callable[[], None]) -> None:
         if self.holds:
@@ -202,7 +192,7 @@ class OwnProcess:
         elif self._is_waiting:
             until_ns, requests = marshal.loads(frame[1:])
             for word, *args in requests:
-                getattr(self, f"_on_{word}")(*args)
+                (getattr(self.sockets, word, None) or getattr(self, f"_on_{word}"))(*args)
             self._due_ns = NEVER_NS
             if until_ns >= 0:
                 clock = self._machine.clock
@@ -246,72 +236,6 @@ class OwnProcess:
 
     def _on_answer(self, call: int, answer: bytes) -> None:
         self._machine.take_answer(call, answer)
-
-    def _on_listen(self, link: int, port: int) -> None:
-        self.listeners[port] = link
-
-    def _on_take(self, link: int, port: int) -> None:
-        self.takers[port] = link
-
-    def _on_send_datagram(self, from_port: int, host: str, port: int, data: bytes) -> None:
-        target = self._target(host)
-        if target is not None and not self._network.is_lost(self.name, target.name):
-            due_ns = self._network.arrival_ns(self.name, target.name, len(data))
-            sender = self._address_for(host), from_port
-            self._world.call_at(due_ns, target.take_datagram, port, data, sender)
-
-    def _on_connect(self, link: int, host: str, port: int, from_port: int, tries: int = 1) -> None:
-        if not self.is_alive:
-            return
-        target, network = self._target(host), self._network
-        name = host if target is None else target.name
-        if target is not None and not (
-            network.drops(self.name, name) or network.drops(name, self.name)
-        ):
-            due_ns = network.arrival_ns(self.name, name)
-            self._world.call_at(due_ns, self._meet, target, link, host, port, from_port)
-        elif tries < SYN_TRIES_MAX:
-            due_ns = self._world.now_ns + SECOND_NS
-            self._world.call_at(due_ns, self._on_connect, link, host, port, from_port, tries + 1)
-        else:
-            self.add_event("connected", link, ETIMEDOUT)
-
-    def _meet(self, target: "OwnMachine", link: int, host: str, port: int, from_port: int) -> None:
-        """Make a connection, if somebody accepts it."""
-        due_ns, other = self._network.arrival_ns(target.name, self.name), target.process
-        if not self.is_alive:
-            return
-        if other is None or port not in other.listeners:
-            self._world.call_at(due_ns, self.add_event, "connected", link, ECONNREFUSED)
-            return
-        other._links += 2
-        connection = Connection(self._network, (self, link), (other, other._links))
-        self.connections[link] = other.connections[other._links] = connection
-        self._world.call_at(due_ns, self.add_event, "connected", link, 0)
-        peer = self._address_for(host), from_port
-        other.add_event("accepted", other.listeners[port], other._links, host, peer)
-
-    def _target(self, host: str) -> "OwnMachine | None":
-        return self._machine if host == _LOOPBACK else self._network.by_host.get(host)
-
-    def _address_for(self, host: str) -> str:
-        """Return its own address, as `host` sees it."""
-        return _LOOPBACK if host == _LOOPBACK else self._machine.host
-
-    def _on_send(self, link: int, data: bytes) -> None:
-        if link in self.connections:
-            self.connections[link].send((self, link), "received", data)
-
-    def _on_end(self, link: int) -> None:
-        if link in self.connections:
-            self.connections[link].send((self, link), "ended")
-
-    def _on_close(self, link: int) -> None:
-        for ports in (self.listeners, self.takers):
-            for port in [port for port, number in ports.items() if number == link]:
-                del ports[port]
-        if link in self.connections:
-            self.connections.pop(link).send((self, link), "ended")
 
     # ---- the disk -----------------------------------------------------------------------------
 

@@ -80,7 +80,7 @@ class _OnSimulatedMachines(ProcessSystem):
             name, _, environ[name] = words.pop(0).partition("=")
         self._assert_is_python(words)
         self.env.awake(node)
-        machine = self.env.own_machines[node]
+        machine = self.env.machines[node]
         if isinstance(self, KeepsData):
             machine.data_dir = self.data_dir(node)
         machine.start(words[1:], environ)

@@ -7,7 +7,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.nemesis.storage import damage
 from labrys.control.nemesis.storage.corrupt import Corrupt
 from labrys.control.nemesis.storage.corrupt_plan import CorruptOptions
-from labrys.control.sim.raftkv.environment import simulated
+from labrys.control.sim.raftkv.environment import SimEnvironment
 from labrys.control.systems.base import FileSystem
 
 
@@ -21,7 +21,8 @@ class SimCorrupt(Corrupt):
     def _change_file(
         self, node: str, patterns: Sequence[str], plan: Mapping[str, Any], within: float
     ) -> dict[str, Any] | None:
-        machine = simulated(self.env).awake(node)
+        assert isinstance(self.env, SimEnvironment), f"{self.env} has no disks in memory"
+        machine = self.env.awake(node)
         disk = machine.disk
         paths = disk.matching(patterns)
         if not paths:

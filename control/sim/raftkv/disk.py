@@ -16,12 +16,9 @@ from pathlib import Path
 from typing import Any
 
 from labrys.control.disks import volume
+from labrys.control.sim.disk_fault import Crash
 
 SECTOR_BYTES = 512
-
-
-class Crash(Exception):
-    """The machine lost its power."""
 
 
 def sound(what: object) -> None:

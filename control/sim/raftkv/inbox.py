@@ -11,23 +11,13 @@ the disk, nothing else happens in the process.
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable
-from enum import Enum, auto
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from labrys.control.sim.base_machine import Hold
+
 if TYPE_CHECKING:
     from labrys.control.sim.raftkv.machine import Machine
-
-
-class Hold(Enum):
-    """Reasons why a process handles no events."""
-
-    PAUSE = auto()
-    FREEZE = auto()
-    CPU = auto()
-    """The last step is not over yet."""
-    DISK = auto()
-    """The engine waits for the disk."""
 
 
 _DISK_ALONE: Final = {Hold.DISK}

@@ -7,7 +7,7 @@ same with its sockets (its constants are used).
 
 from typing import TYPE_CHECKING
 
-from labrys.control.sim.network import RESEND_NS, STALL_NS, Network
+from labrys.control.sim.raftkv.network import RESEND_NS, STALL_NS, Network
 from labrys.node.raft.messages import Message, encode_message
 
 if TYPE_CHECKING:

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
-from labrys.control.sim.network import Network
 from labrys.control.sim.raftkv.link import Link
+from labrys.control.sim.raftkv.network import Network
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.node.peers import DIAL_TIMEOUT_S, LAST_WORD_S, NON_MEMBERS_MAX, REDIAL_S
 from labrys.node.raft.messages import Message, NodeId

@@ -8,10 +8,10 @@ from labrys.control.sim.base_machine import HOG_NS_PER_MIB as HOG_NS_PER_MIB
 from labrys.control.sim.base_machine import MIB as MIB
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.disk_fault import Condition
-from labrys.control.sim.network import Network
 from labrys.control.sim.raftkv.disk import SimDisk, sound
 from labrys.control.sim.raftkv.invariants.violation import Violation
 from labrys.control.sim.raftkv.invariants.watch import Watch
+from labrys.control.sim.raftkv.network import Network
 from labrys.control.sim.raftkv.process import Process
 from labrys.control.sim.simulator import SECOND_NS, World
 from labrys.node.errors import MachineError
@@ -183,7 +183,7 @@ class Machine(BaseMachine[Process]):
             self.say(event="violation", what=violation)
         self.watch.tell(violation)
 
-    def has_exited(self, code: int) -> None:
+    def has_exited(self, code: int = 0) -> None:
         """Handle the end of a process that exited by itself."""
         self.process = None
         if code == MachineError.exit_code and self.is_intact and self.condition is None:

@@ -11,7 +11,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from labrys.control.disks import fuse
-from labrys.control.sim.raftkv.disk import Crash, sound
+from labrys.control.sim.disk_fault import Crash
+from labrys.control.sim.raftkv.disk import sound
 from labrys.control.sim.raftkv.inbox import Inbox
 from labrys.control.sim.raftkv.invariants.violation import Violation
 from labrys.control.sim.raftkv.links import Links

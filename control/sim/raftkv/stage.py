@@ -1,28 +1,26 @@
-"""The backend of a simulated run; see `labrys.control.run.stage`."""
+"""The backend of a simulated run of raftkv; see `labrys.control.run.stage`."""
 
 import gc
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from datetime import UTC, datetime
+from functools import partial
 from typing import Final
 
 import requests
 
-from labrys.control.clients.worker import Crew
-from labrys.control.environments.base import Environment, rule_addresses, side_by_side
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.nemesis import build_packages
-from labrys.control.sim._fence import fenced
-from labrys.control.sim.faults.registry import SIM_PACKAGES
+from labrys.control.nemesis.package import FaultPackage
+from labrys.control.sim.base_stage import BaseStage
+from labrys.control.sim.faults.registry import SIM_FAULTS
+from labrys.control.sim.raftkv.corrupt_fault import SimCorrupt
 from labrys.control.sim.raftkv.environment import SimEnvironment
 from labrys.control.sim.raftkv.guard import guarded
 from labrys.control.sim.raftkv.http import SimSession
 from labrys.control.sim.raftkv.invariants.violation import Violation
 from labrys.control.sim.raftkv.invariants.watch import Unwatched, Watch
 from labrys.control.sim.raftkv.system import SimRaftKv
-from labrys.control.sim.simulator import SECOND_NS, World
-from labrys.control.sim.worker_pool import GreenletCrew
+from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.spec.spec import Spec
 
 COLLECT_EVERY: Final = 100_000
@@ -32,12 +30,12 @@ LIVENESS_S: Final = 20.0
 """How much more time a cluster gets that did not recover, without any fault in force, and nodes
 that have work left after the last operation."""
 REST_POLL_S: Final = 0.1
+SIM_PACKAGES: Final[Mapping[str, type[FaultPackage]]] = {**SIM_FAULTS, SimCorrupt.kind: SimCorrupt}
+"""The faults by kind; the files of these nodes are in memory."""
 
 
-class SimStage:
-    """Simulated nodes, greenlets, and virtual time."""
-
-    is_real = False
+class SimStage(BaseStage):
+    """Simulated nodes of raftkv, whose invariants are watched."""
 
     def __init__(
         self,
@@ -49,23 +47,18 @@ class SimStage:
 
         `stop` is called when an invariant was violated, since there is nothing more to find out.
         """
-        assert spec.seed is not None, "only a resolved spec can be run"
-        now = datetime.now(UTC)
-        # Logs have milliseconds; without microseconds their times match the run's clock exactly.
-        self.started_at = now.replace(microsecond=now.microsecond // 1000 * 1000)
-        self.world = World(spec.seed)
-        self._say = say
+        super().__init__(spec, say)
         self._stop = stop
         self._watch = (Unwatched if spec.no_invariants else Watch)(
             self._break_off,
             lambda: all(machine.clock.is_even for machine in self._sim.machines.values()),
         )
         self._sim = SimEnvironment(self.world, spec.node_names, self.started_at, self._watch)
-        self.env: Environment = self._sim
+        self.env = self._sim
         self.system = SimRaftKv(
             self._sim,
             self._session,
-            seed=spec.seed,
+            seed=self.world.seed,
             bug=spec.bug,
             options=spec.system_options,
         )
@@ -76,31 +69,15 @@ class SimStage:
     @contextmanager
     def entered(self) -> Iterator[None]:
         """See `Stage`."""
-        began_s = time.perf_counter()
-        token = side_by_side.set(self.world.all_of)
         threshold = gc.get_threshold()
         gc.set_threshold(COLLECT_EVERY, *threshold[1:])
         try:
-            with guarded(), fenced(self.world, rule_addresses(self.env)):
+            with super().entered(), guarded():
                 yield
         finally:
             gc.set_threshold(*threshold)
-            side_by_side.reset(token)
-        self._say(self.world.pace(time.perf_counter() - began_s))
 
-    def clock_ns(self) -> int:
-        """See `Stage`."""
-        return self.world.now_ns
-
-    def sleep(self, seconds: float) -> None:
-        """See `Stage`."""
-        self.world.sleep(seconds)
-
-    def crew(self) -> Crew:
-        """See `Stage`."""
-        return GreenletCrew(self.world)
-
-    def has_not_recovered(self, try_again: Callable[[], object]) -> None:
+    def has_not_recovered(self, try_again: Callable[[], object] | None = None) -> None:
         """See `Stage`: a cluster that has not recovered now, with every process running, never
         will."""
         if isinstance(self._watch, Unwatched):
@@ -110,7 +87,7 @@ class SimStage:
             self.system.start(node)
         self.world.sleep(LIVENESS_S)
         try:
-            try_again()
+            (try_again or partial(self.system.await_healthy, 0.0, give_up=bool))()
         except* ClusterError as errors:
             error, _, _ = str(errors.exceptions[0]).partition("\n")
             told = "; ".join(machine.told() for machine in machines.values())

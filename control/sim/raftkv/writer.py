@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from labrys.control.sim.raftkv.disk import Crash
+from labrys.control.sim.disk_fault import Crash
 from labrys.control.sim.raftkv.invariants.violation import Violation
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.node.errors import DiskFull, NodeError

@@ -19,10 +19,14 @@ from labrys.checkers.run.raft_log import RaftLog
 from labrys.control.choices import check_choice
 from labrys.control.environments.base import Environment, check, on_nodes
 from labrys.control.errors import ClusterError, UsageError
+from labrys.control.systems.aim import Aim
 from labrys.control.systems.base import DataFiles
+from labrys.control.systems.builtin.raftkv_aims import AIMS
+from labrys.control.systems.builtin.raftkv_swarm import LIMITS, SYSTEM_OPTIONS
 from labrys.control.systems.process_system import Access, Option, ProcessSystem
 from labrys.node import limits
 from labrys.node.bugs import BUGS
+from labrys.node.probes import Probe
 from labrys.workloads.http_store import KvClient
 from labrys.workloads.session_client import SessionClient
 from labrys.workloads.store import OPERATIONS
@@ -70,6 +74,21 @@ class RaftKv(ProcessSystem):
     def bugs(cls) -> Mapping[str, str]:
         """Return the deliberate bugs of this system, by name, with descriptions."""
         return {name: bug.description for name, bug in BUGS.items()}
+
+    @classmethod
+    def probes(cls) -> Sequence[str]:
+        """See `ProcessSystem`."""
+        return tuple(probe.label for probe in Probe)
+
+    @classmethod
+    def aims(cls) -> Mapping[str, Aim]:
+        """See `ProcessSystem`."""
+        return AIMS
+
+    @classmethod
+    def swarm_options(cls, *, with_limits: bool) -> Mapping[str, tuple[Option, ...]]:
+        """See `ProcessSystem`."""
+        return {**SYSTEM_OPTIONS, **LIMITS} if with_limits else SYSTEM_OPTIONS
 
     @classmethod
     def option_names(cls) -> Sequence[str]:

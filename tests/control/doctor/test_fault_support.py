@@ -19,7 +19,7 @@ from labrys.control.nemesis.network.delay import Delay
 from labrys.control.nemesis.network.reset import Reset
 from labrys.control.nemesis.storage.disk import Disk
 from labrys.control.nemesis.storage.power import Power
-from labrys.control.sim.faults.registry import SIM_PACKAGES
+from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 
 _REASON = layer.obstacle("netns")
 

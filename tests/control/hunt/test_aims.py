@@ -5,10 +5,11 @@ from pathlib import Path
 import pytest
 
 from labrys.control.hunt import swarm
-from labrys.control.hunt.aims import AIMS
 from labrys.control.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
+from labrys.control.systems.builtin.raftkv import RaftKv
+from labrys.control.systems.builtin.raftkv_aims import AIMS
 
 SEEDS_MAX = 40
 FIELDS = {"env": "sim", "seed": 1, "time_limit": 6.0, "nodes": 5, "rate": 200.0, "concurrency": 10}
@@ -26,7 +27,7 @@ _LATE = ("short-isolation", "late-messages", "isolation-during-change")
 def test_an_aim_reaches_its_rarest_state(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(swarm, "AIMS", {name: AIMS[name]})
+    monkeypatch.setattr(RaftKv, "aims", lambda: {name: AIMS[name]})
     monkeypatch.setattr(swarm, "AIMED", 1.0)
     rarest = AIMS[name].probes[0].label
     for seed in range(SEEDS_MAX):

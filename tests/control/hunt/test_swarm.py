@@ -2,18 +2,11 @@
 
 import msgspec
 
-from labrys.control.hunt.swarm import (
-    LIMITS,
-    NODES,
-    OPERATIONS_MAX,
-    SYSTEM_OPTIONS,
-    TIMES,
-    WORKLOAD_OPTIONS,
-    vary,
-)
+from labrys.control.hunt.swarm import NODES, OPERATIONS_MAX, TIMES, WORKLOAD_OPTIONS, vary
 from labrys.control.nemesis.schedule import Rounds, Timetable
-from labrys.control.sim.faults.registry import SIM_PACKAGES
+from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 from labrys.control.spec.spec import resolve
+from labrys.control.systems.builtin.raftkv_swarm import LIMITS, SYSTEM_OPTIONS
 
 PLAIN = resolve({"env": "sim", "seed": 1})
 

@@ -12,7 +12,7 @@ import pytest
 
 from labrys.control.nemesis.nemesis import PACKAGES
 from labrys.control.report.data.build import report_data
-from labrys.control.sim.faults.registry import SIM_PACKAGES
+from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 from labrys.control.store.run_files import read_run
 
 LABRYS = Path(sys.executable).with_name("labrys")

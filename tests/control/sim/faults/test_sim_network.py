@@ -7,8 +7,8 @@ import pytest
 from tests.control.sim.sim_rig import running
 
 from labrys.control.sim.faults.network import Flapper
-from labrys.control.sim.network import STALL_NS, Network
 from labrys.control.sim.raftkv.links import Links
+from labrys.control.sim.raftkv.network import STALL_NS, Network
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, Timer, World
 from labrys.control.sim.slow_link import HEADERS_BYTES, Line
 from labrys.node.raft.messages import Message, TimeoutNow, encode_message

@@ -29,11 +29,11 @@ class SimulatedProgram:
         self.env.destroy()
 
     def machine(self, node: str = "n1") -> OwnMachine:
-        return self.env.own_machines[node]
+        return self.env.machines[node]
 
     def start(self) -> None:
         self.env.begin([])
-        for machine in self.env.own_machines.values():
+        for machine in self.env.machines.values():
             machine.start([PROGRAM, machine.name], {})
 
     def output(self, node: str = "n1") -> list[str]:

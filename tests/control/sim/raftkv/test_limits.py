@@ -8,8 +8,8 @@ import pytest
 from tests.control.sim.raftkv.limits import REACHED_BY
 from tests.control.sim.sim_rig import Rig, running
 
-from labrys.control.hunt.swarm import LIMITS, SYSTEM_OPTIONS
 from labrys.control.systems.builtin.raftkv import RaftKv
+from labrys.control.systems.builtin.raftkv_swarm import LIMITS, SYSTEM_OPTIONS
 
 WITH = {
     "chunk-kib": {"trailing-entries": 0},

@@ -7,28 +7,10 @@ everything else to the seed. `labrys.node.probes` describes the states.
 """
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
-import msgspec
-
+from labrys.control.systems.aim import Aim
 from labrys.node.probes import Probe
-
-
-class Aim(msgspec.Struct, frozen=True):
-    """Fields of a spec that make some states likely."""
-
-    probes: tuple[Probe, ...]
-    """The states, the rarest first."""
-    faults: Mapping[str, Mapping[str, Any]]
-    interval_s: tuple[float, float]
-    """The length of a fault: at least and at most."""
-    quiet_s: tuple[float, float]
-    """The pause after it."""
-    options: Mapping[str, int] = {}
-    """Settings of the nodes."""
-    workload_options: Mapping[str, int] = {}
-    """Settings of the workload, if it has them."""
-
 
 AIMS: Final[Mapping[str, Aim]] = {
     # A leader goes on for a moment behind a partition, and comes back before its links break: so

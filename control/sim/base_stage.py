@@ -1,0 +1,59 @@
+"""What the backends of simulated runs share: virtual time and greenlets; see `run.stage`."""
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
+
+from labrys.control.clients.worker import Crew
+from labrys.control.environments.base import Environment, side_by_side
+from labrys.control.sim._fence import fenced
+from labrys.control.sim.simulator import World
+from labrys.control.sim.worker_pool import GreenletCrew
+from labrys.control.spec.spec import Spec
+
+
+class BaseStage:
+    """Implements `Stage`, once a subclass has added environment, system and faults."""
+
+    env: Environment
+    is_real = False
+
+    def __init__(self, spec: Spec, say: Callable[[str], None]) -> None:
+        """Create and enter it in the same greenlet."""
+        assert spec.seed is not None, "only a resolved spec can be run"
+        now = datetime.now(UTC)
+        # Logs have milliseconds; without microseconds their times match the run's clock exactly.
+        self.started_at = now.replace(microsecond=now.microsecond // 1000 * 1000)
+        self.world = World(spec.seed)
+        self._say = say
+
+    @contextmanager
+    def entered(self) -> Iterator[None]:
+        """See `Stage`."""
+        began_s = time.perf_counter()
+        token = side_by_side.set(self.world.all_of)
+        try:
+            with fenced(self.world, {node: self.env.address(node) for node in self.env.nodes}):
+                yield
+        finally:
+            side_by_side.reset(token)
+        self._say(self.world.pace(time.perf_counter() - began_s))
+
+    def clock_ns(self) -> int:
+        """See `Stage`."""
+        return self.world.now_ns
+
+    def sleep(self, seconds: float) -> None:
+        """See `Stage`."""
+        self.world.sleep(seconds)
+
+    def crew(self) -> Crew:
+        """See `Stage`."""
+        return GreenletCrew(self.world)
+
+    def has_not_recovered(self, try_again: Callable[[], object] | None = None) -> None:
+        """See `Stage`: by default only the program knows why."""
+
+    def await_rest(self) -> None:
+        """See `Stage`: by default the program does not tell."""

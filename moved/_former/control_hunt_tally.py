@@ -1,0 +1,5 @@
+"""What `labrys.control.hunt.tally` had."""
+
+from labrys.control.systems.builtin.raftkv import RaftKv
+
+PROBES = RaftKv.probes()

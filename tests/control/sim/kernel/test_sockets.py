@@ -1,0 +1,87 @@
+"""The sockets of simulated programs under faults, with guests that only take notes."""
+
+from errno import ETIMEDOUT
+
+import pytest
+
+from labrys.control.sim.kernel.sockets import Sockets
+from labrys.control.sim.kernel.tcp import OwnNetwork
+from labrys.control.sim.simulator import World
+from labrys.control.sim.slow_link import Line
+
+
+class Node:
+    """Machine and guest in one; it has TCP and UDP on port 80."""
+
+    is_alive = True
+
+    def __init__(self, name, network):
+        self.name = self.host = name
+        self.events = []
+        self.sockets = Sockets(self, self, network)
+        self.sockets.listen(1, 80)
+        self.sockets.take(3, 80)
+
+    def add_event(self, *event):
+        self.events.append(event)
+
+    def received(self):
+        return [event[2] for event in self.events if event[0] == "received"]
+
+
+@pytest.fixture
+def network():
+    """Two nodes; link 5 of `a` is connected to `b`."""
+    network = OwnNetwork(World(1), {"a": "a", "b": "b"})
+    network.by_host = {name: Node(name, network) for name in "ab"}
+    network.by_host["a"].sockets.connect(5, "b", 80, 1000)
+    network.world.sleep(1)
+    return network
+
+
+def test_total_loss_delivers_nothing_until_it_ends(network):
+    a, b = network.by_host.values()
+    network.loss = {"b": 1.0}
+    b.events.clear()
+    a.sockets.send(5, b"stream")
+    a.sockets.send_datagram(80, "b", 80, b"datagram")
+    a.sockets.connect(7, "b", 80, 1001)
+    network.world.sleep(20)
+    assert b.events == []
+    assert a.events[-1] == ("connected", 7, ETIMEDOUT)
+    network.loss = {}
+    network.world.sleep(2)
+    assert b.received() == [b"stream"]
+
+
+def test_under_some_loss_a_stream_arrives_whole_and_in_order(network):
+    a, b = network.by_host.values()
+    network.loss = {"b": 0.5}
+    sent = [bytes([number]) for number in range(100)]
+    for data in sent:
+        a.sockets.send(5, data)
+        network.world.sleep(0.05)
+    network.world.sleep(20)
+    assert network.loss_counts["b"]["a"] > 0
+    assert b.received() == sent
+
+
+def test_a_slow_link_carries_no_more_than_its_rate(network):
+    a, b = network.by_host.values()
+    network.lines = {"b": Line(bits_s=8000)}
+    sent = [bytes([number]) * 930 for number in range(50)]  # a second each
+    for data in sent:
+        a.sockets.send(5, data)
+    network.world.sleep(10.5)
+    assert b.received() == sent[:10]
+    network.lines = {}
+    network.world.sleep(3)
+    assert b.received() == sent
+
+
+def test_faults_spare_what_a_node_sends_to_itself(network):
+    a = network.by_host["a"]
+    network.loss, network.flapped = {"a": 1.0}, {"a"}
+    a.sockets.send_datagram(80, "127.0.0.1", 80, b"me")
+    network.world.sleep(1)
+    assert a.received() == [(b"me", ("127.0.0.1", 80))]
