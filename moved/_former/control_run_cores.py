@@ -1,5 +1,9 @@
 """What `labrys.control.run.cores` had."""
 
-from labrys.control.judging.cores import T, apart, spread
+from typing import TypeVar
+
+from labrys.control.forking import apart, spread
 
 __all__ = ["T", "apart", "spread"]
+
+T = TypeVar("T")
