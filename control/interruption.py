@@ -63,3 +63,25 @@ class Interruption:
         if self._eager:
             self._eager = False
             raise Interrupted
+
+
+@contextmanager
+def _sigterm_as_ctrl_c() -> Iterator[None]:
+    """Have SIGTERM raise KeyboardInterrupt, so that a command cleans up wherever it is."""
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    before = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGTERM, before)
+
+
+@contextmanager
+def _unless_interrupted(interruption: Interruption) -> Iterator[None]:
+    """Like `Interruption.raised`, but also for a signal that came before the block."""
+    with interruption.raised():
+        if interruption.count:
+            raise Interrupted
+        yield

@@ -32,13 +32,14 @@ import select
 import shutil
 import signal
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import InternalError, MachineError
-from labrys.control.forking import forking
+from labrys.control.forking import Died, _Child, _flush, _Pipe, _ready
+from labrys.control.forking import end_with_parent as end_with_parent
+from labrys.control.interruption import Interruption
 
 # The programs that faults and namespaces need, and their Debian packages.
 TOOLS = {
@@ -57,7 +58,6 @@ _CLONE_NEWUSER, _CLONE_NEWPID, _CLONE_NEWNET = 1 << 28, 1 << 29, 1 << 30
 _MS_NOSUID, _MS_NODEV, _MS_NOEXEC = 2, 4, 8
 _MS_BIND, _MS_REC, _MS_PRIVATE = 1 << 12, 1 << 14, 1 << 18
 _MNT_DETACH = 2
-_PR_SET_PDEATHSIG = 1
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _libc.mount.argtypes = (
@@ -67,7 +67,6 @@ _libc.mount.argtypes = (
     ctypes.c_ulong,
     ctypes.c_char_p,
 )
-_libc.prctl.argtypes = (ctypes.c_int, *[ctypes.c_ulong] * 4)
 
 _KEPT = ("media", "user", "host", "current-system")
 """What stays visible of the host's /run: removable disks, users' temporary files, the host's files
@@ -119,35 +118,25 @@ def attempt(inside: Callable[[], None], *, timeout_s: float) -> str | None:
 
     The caller itself stays outside.
     """
-    read, write = os.pipe()
-    _flush()
-    with forking():
-        child = os.fork()
-    if child == 0:
+
+    def answer(pipe: _Pipe, interruption: Interruption) -> None:
+        said = None
         try:
             enter()
             inside()
         except BaseException as error:  # any error is the answer
-            os.write(write, (str(error) or repr(error)).encode()[:4000])
-        finally:
-            os._exit(0)
-    os.close(write)
-    with open(read, "rb") as answer:
-        # All three processes have the write end open: end of file means that they have ended.
-        if select.select([answer], [], [], timeout_s)[0]:
-            said = answer.read().decode(errors="replace")
-        else:
-            said = f"no answer within {timeout_s:g} s"
-            os.kill(child, signal.SIGKILL)
-    code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
-    if code != 0 and not said:
-        return f"it exited with code {code} without any output"
-    return said or None
+            said = (str(error) or repr(error))[:4000]
+        pipe.send(said)
 
-
-def end_with_parent(number: signal.Signals) -> None:
-    """Have this process get a signal when its parent ends, for whatever reason."""
-    _must(_libc.prctl(_PR_SET_PDEATHSIG, number, 0, 0, 0))
+    child = _Child(answer)
+    try:
+        if not _ready([child], timeout_s):
+            return f"no answer within {timeout_s:g} s"
+        said: str | Died[None] | None = child.answer(None)
+        code = child.join()
+    finally:
+        child.kill()
+    return f"it exited with code {code} without any output" if isinstance(said, Died) else said
 
 
 def unmount(folder: str) -> None:
@@ -282,9 +271,3 @@ def _must(result: int, path: str | None = None) -> None:
     if result != 0:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number), path)
-
-
-def _flush() -> None:
-    """Empty the buffers that a fork would duplicate."""
-    sys.stdout.flush()
-    sys.stderr.flush()

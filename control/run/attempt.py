@@ -1,23 +1,20 @@
 """One attempt at a run, in its own process, so that the suite survives any failure."""
 
-import contextlib
-import multiprocessing
 import os
 import signal
 import time
 import traceback
 from collections.abc import Callable, Sequence
-from multiprocessing import connection
+from functools import partial
 from pathlib import Path
-from typing import Any, Final, Protocol
+from typing import Final, Protocol
 
 import msgspec
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.environments.namespaces import end_with_parent
 from labrys.control.errors import LabrysError
-from labrys.control.forking import forking
-from labrys.control.interruption import Interruption
+from labrys.control.forking import Died, _Child, _Pipe, _ready
+from labrys.control.interruption import Interrupted, Interruption, _unless_interrupted
 from labrys.control.report import text
 from labrys.control.report.labels import one_line
 from labrys.control.run.lifecycle import run_test
@@ -26,7 +23,6 @@ from labrys.control.store.run_directory import RESULTS, RunDirectory
 
 TOLD_CHARS_MAX: Final = 8_000
 _POLL_S: Final = 0.2
-_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 class Ended(msgspec.Struct, frozen=True):
@@ -70,39 +66,23 @@ class Forked:
         self._spec = spec
         self._runs_dir = runs_dir
         self._began_s = time.monotonic()
-        self.reader, writer = multiprocessing.Pipe(duplex=False)
-        # A signal before the child installs its handlers would run a copy of the parent's handlers.
-        before = signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS)
-        try:
-            self._process = multiprocessing.get_context("fork").Process(
-                target=_child, args=(spec, runs_dir, keep, to_the_end, writer, before)
-            )
-            with forking():
-                self._process.start()
-        finally:
-            signal.pthread_sigmask(signal.SIG_SETMASK, before)
-        writer.close()
+        run = partial(_child, spec, runs_dir, keep, to_the_end)
+        self._process = _Child(run, when_orphaned=signal.SIGTERM)
+        self.reader = self._process.pipe
 
     def interrupt(self) -> None:
         """See `Attempt`."""
-        if self._process.pid is not None and self._process.exitcode is None:
-            os.kill(self._process.pid, signal.SIGINT)
+        self._process.interrupt()
 
     def ended(self) -> Ended:
         """See `Attempt`."""
-        try:
-            ended = msgspec.msgpack.decode(self.reader.recv_bytes(), type=Ended)
-        except EOFError:
-            self._process.join()
-            ended = self._died()
+        answer: Ended | Died[Spec] = self._process.answer(self._spec)
         self._process.join()
-        self.reader.close()
+        ended = self._died(answer) if isinstance(answer, Died) else answer
         return msgspec.structs.replace(ended, seconds=round(time.monotonic() - self._began_s, 3))
 
-    def _died(self) -> Ended:
-        code = self._process.exitcode or 0
-        how = f"signal {signal.Signals(-code).name}" if code < 0 else f"exit code {code}"
-        why = f"the process of the run died: {how}"
+    def _died(self, died: Died[Spec]) -> Ended:
+        why = f"the process of the run died: {died}"
         left = _unfinished(self._runs_dir, self._spec)
         if left is None:
             return Ended(Verdict.ERROR, why, why)
@@ -111,8 +91,8 @@ class Forked:
 
 def wait_forked(attempts: Sequence[Forked], seconds: float) -> Sequence[Forked]:
     """Return the attempts that have ended, or an empty list after `seconds`."""
-    ready = connection.wait([attempt.reader for attempt in attempts], seconds)
-    return [attempt for attempt in attempts if attempt.reader in ready]
+    ready = _ready([attempt._process for attempt in attempts], seconds)
+    return [attempt for attempt in attempts if attempt._process in ready]
 
 
 def run_forked(
@@ -140,29 +120,29 @@ def _child(
     runs_dir: Path,
     keep: Callable[[Verdict], bool],
     to_the_end: bool,
-    writer: "connection.Connection[Any, Any]",
-    mask: set[int],
+    pipe: _Pipe,
+    interruption: Interruption,
 ) -> None:
     """Run the test and send the result. Ctrl-C reaches only the parent, which tells the child."""
     os.setsid()
-    end_with_parent(signal.SIGTERM)
     try:
-        fetch_for(spec)
+        with _unless_interrupted(interruption):
+            fetch_for(spec)
         if spec.env == "netns":
             from labrys.control.environments.netns import enter
 
             enter()  # from here on this is another process, inside
-        with Interruption().installed() as interruption:
-            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
-            ended = _run(spec, runs_dir, keep, to_the_end, interruption)
+        ended = _run(spec, runs_dir, keep, to_the_end, interruption)
+    except Interrupted:
+        why = "interrupted before the run began"
+        ended = Ended(Verdict.UNKNOWN, why, why, interrupted=True)
     except LabrysError as error:
         why = one_line(str(error))
         ended = Ended(Verdict.ERROR, why, why)
     except Exception as error:
         why = one_line(f"internal error: {type(error).__name__}: {error}")
         ended = Ended(Verdict.ERROR, why, f"{why}\n\n{traceback.format_exc()}")
-    with contextlib.suppress(OSError):  # the parent has ended
-        writer.send_bytes(msgspec.msgpack.encode(ended))
+    pipe.send(ended)
 
 
 def _run(

@@ -8,11 +8,10 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict, combine
 from labrys.control.environments import registry as environments
-from labrys.control.errors import UsageError
+from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.interruption import Interruption
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.run.attempt import run_forked
-from labrys.control.run.lifecycle import EXIT_INTERRUPTED
 from labrys.control.run.replay import ended_early, recorded_for
 from labrys.control.store.run_directory import RunDirectory, find_run
 

@@ -11,6 +11,7 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict, combine
 from labrys.control.environments import registry as environments
+from labrys.control.errors import EXIT_INTERRUPTED
 from labrys.control.interruption import Interruption
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.run.attempt import Ended, run_forked
@@ -18,7 +19,6 @@ from labrys.control.run.command import without_impossible
 from labrys.control.spec.faults_notation import in_one_line
 from labrys.control.spec.spec import Spec, resolve
 
-EXIT_INTERRUPTED: Final = 130
 _CONVINCING: Final = 0.05
 
 

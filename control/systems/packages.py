@@ -17,6 +17,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from labrys.control.errors import MachineError
+from labrys.control.forking import _kill_tree
 
 _BARE: Final = ("apt", "base-files", "bash", "coreutils", "dpkg", "perl-base", "tar", "util-linux")
 """What every Debian has. Above all its C library must not be replaced."""
@@ -219,20 +220,19 @@ def _conda_tool(what: str, otherwise: str) -> str:
 
 def _call(command: Sequence[str], folder: Path, what: str, otherwise: str) -> str:
     """Return what a program printed. Raises MachineError if it failed."""
-    try:
-        done = subprocess.run(
-            command,
-            cwd=folder,
-            capture_output=True,
-            text=True,
-            stdin=subprocess.DEVNULL,
-            timeout=_FETCHED_WITHIN_S,
-            check=False,
-        )
-        said = done.stderr.strip() or done.stdout.strip() or f"exit {done.returncode}"
-    except subprocess.TimeoutExpired:
-        said = f"not finished after {_FETCHED_WITHIN_S:g} s"
-    else:
-        if done.returncode == 0:
-            return done.stdout
+    with subprocess.Popen(
+        command, cwd=folder, text=True,
+        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+    ) as program:  # fmt: skip
+        try:
+            out, err = program.communicate(timeout=_FETCHED_WITHIN_S)
+            if program.returncode == 0:
+                return out
+            said = err.strip() or out.strip() or f"exit {program.returncode}"
+        except subprocess.TimeoutExpired:
+            said = f"not finished after {_FETCHED_WITHIN_S:g} s"
+        finally:
+            if program.poll() is None:
+                _kill_tree(program.pid)
+                program.wait()
     raise MachineError(f"cannot download {what}: {said[-_SAID_AT_MOST:]}; {otherwise}")
