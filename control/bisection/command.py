@@ -14,8 +14,8 @@ from labrys.control.bisection.commits import commits
 from labrys.control.bisection.progress import Conclusion, Progress, Revision
 from labrys.control.bisection.revisions import Releases, Revisions
 from labrys.control.environments import registry as environments
-from labrys.control.errors import LabrysError
-from labrys.control.interruption import Interruption
+from labrys.control.errors import EXIT_INTERRUPTED, LabrysError
+from labrys.control.interruption import Interrupted, Interruption, _unless_interrupted
 from labrys.control.report import text
 from labrys.control.report.labels import one_line
 from labrys.control.run.attempt import Ended, run_forked
@@ -23,7 +23,6 @@ from labrys.control.run.command import without_impossible
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.store.run_directory import RunDirectory
 
-EXIT_INTERRUPTED: Final = 130
 _NAME_CHARS_MAX: Final = 80
 
 
@@ -104,7 +103,10 @@ def _run(
     """Run a revision once and add the result; return None if it is skipped. Only runs that are not
     valid are kept."""
     try:
-        prepared = revisions.prepare(revision.name, spec)
+        with _unless_interrupted(interruption):
+            prepared = revisions.prepare(revision.name, spec)
+    except Interrupted:
+        return None
     except LabrysError as error:
         if not interruption.count:  # which ends downloads and builds, too
             revision.skipped = one_line(str(error))

@@ -1,22 +1,29 @@
 """Commits of a user's repository, each built in a git worktree of its own."""
 
 import os
-import signal
+import re
+import shlex
+import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from labrys.control.bisection._build import run_build
 from labrys.control.bisection.revisions import ends
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.interruption import Interruption
 from labrys.control.spec.spec import Spec
+from labrys.control.stored_file import is_locked
 from labrys.control.temporary import temporary_folder
 
 BUILD: Final = "LABRYS_BUILD"
 """The environment variable with the folder of the commit under test, for the system's file."""
-_POLL_S: Final = 0.2
+_WORKTREE: Final = re.compile(
+    r"^worktree (.*/labrys-bisect-[0-9a-f]{8}\w+\.tmp/[0-9a-f]{10,})$", re.MULTILINE
+)
+"""How git lists the worktree of any bisect: a commit in a `temporary_folder`."""
 _SAID_AT_MOST: Final = 300  # characters of a failed program's output in a message
 
 
@@ -55,20 +62,31 @@ class Commits:
         it only once."""
         place = self._folder / name
         if not place.exists():
-            self._git("worktree", "add", "--quiet", "--detach", str(place), name)
+            # Like a build: hooks and filters may take as long, and have children.
+            add = ["git", "worktree", "add", "--quiet", "--detach", str(place), name]
+            self._run("git worktree add", shlex.join(add), self._repository)
             if self._build is not None:
-                self._run_build(self._build, place)
+                self._run("--build", self._build, place)
         link = Path(os.environ[BUILD])
         link.unlink(missing_ok=True)
         link.symlink_to(place)
         return spec
 
     def remove(self) -> None:
-        """Remove all worktrees."""
-        for name in self.names:
-            if (self._folder / name).exists():
-                with suppress(UsageError):  # the folder is removed in any case
-                    self._git("worktree", "remove", "--force", "--force", str(self._folder / name))
+        """Remove its worktrees, and those that a killed bisect left in this repository."""
+        with suppress(UsageError):  # the repository is gone
+            for place in map(Path, _WORKTREE.findall(self._git("worktree", "list", "--porcelain"))):
+                if place.parent == self._folder.resolve():
+                    self._remove(place, place)
+                elif _is_left(place.parent):
+                    self._remove(place, place.parent)
+
+    def _remove(self, worktree: Path, folder: Path) -> None:
+        # The files first: git refuses a worktree that is only half there.
+        shutil.rmtree(folder, ignore_errors=True)
+        # Not `git worktree prune`, which also forgets those of the user on a disk that is away.
+        with suppress(UsageError):  # another bisect was faster
+            self._git("worktree", "remove", "--force", "--force", str(worktree))
 
     def _git(self, *words: str) -> str:
         try:
@@ -82,25 +100,12 @@ class Commits:
             raise UsageError(f"--git {self._repository}: {_end_of(done.stderr)}")
         return done.stdout.strip()
 
-    def _run_build(self, command: str, place: Path) -> None:
-        log = self._folder / f"{place.name}.log"
-        with log.open("wb") as output:
-            building = subprocess.Popen(
-                command, shell=True, cwd=place, stdin=subprocess.DEVNULL,
-                stdout=output, stderr=subprocess.STDOUT, start_new_session=True,
-            )  # fmt: skip
-            while True:
-                with suppress(subprocess.TimeoutExpired):
-                    building.wait(_POLL_S)
-                    break
-                if self._interruption.count:
-                    is_late = self._interruption.impatient
-                    os.killpg(building.pid, signal.SIGKILL if is_late else signal.SIGTERM)
-        if building.returncode:
+    def _run(self, what: str, command: str, place: Path) -> None:
+        log = self._folder / "log"
+        log.touch()
+        if code := run_build(command, place, log, self._interruption):
             said = _end_of(log.read_text(errors="replace"))
-            raise MachineError(
-                f"--build ended with exit code {building.returncode}{said and ': '}{said}"
-            )
+            raise MachineError(f"{what} ended with exit code {code}{said and ': '}{said}")
 
 
 @contextmanager
@@ -110,12 +115,21 @@ def commits(
     """Yield the commits of GOOD..BAD; their worktrees end with the block. Raises UsageError."""
     with temporary_folder("bisect") as folder:
         found = Commits(repository, span, build, folder, interruption)
+        found.remove()
         os.environ[BUILD] = str(folder / "build")
         try:
             yield found
         finally:
             found.remove()
             del os.environ[BUILD]
+
+
+def _is_left(folder: Path) -> bool:
+    """Whether the bisect that made this folder was this user's, and has ended."""
+    try:
+        return folder.stat().st_uid == os.getuid() and not is_locked(folder)
+    except OSError as error:
+        return isinstance(error, FileNotFoundError)  # `labrys heal` or a reboot has removed it
 
 
 def _end_of(text: str) -> str:

@@ -2,16 +2,23 @@
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 from pathlib import Path
 
 import pytest
+from tests.control.process_table import Endless, is_running
+from tests.whole_runs import eventually
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.bisection import command
+from labrys.control.bisection.commits import commits
 from labrys.control.commands.cli import main
+from labrys.control.interruption import Interruption
+from labrys.control.run import lifecycle
 from labrys.control.run.attempt import Ended
+from labrys.control.spec.spec import Spec
 from labrys.control.systems import packages
 from labrys.control.systems.builtin.pysyncobj import PySyncObj
 
@@ -191,3 +198,49 @@ def test_wrong_flags_are_refused(bisect, releases, words, said):
     code, _, err = bisect(*words)
     assert code == 2
     assert said in err
+
+
+def test_a_run_whose_process_dies_is_said(bisect, repository, monkeypatch):
+    monkeypatch.setattr(lifecycle, "create_run", lambda *args, **flags: os._exit(7))
+    code, out, _ = bisect("--git", str(repository), "v0..v7")
+    assert code == 4
+    assert "the last one: the process of the run died: exit code 7" in out
+
+
+def worktrees(repository):
+    return {Path(line.split()[0]) for line in git(repository, "worktree", "list").splitlines()}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_no_process_of_a_stubborn_build_outlives_it(bisect, repository, tmp_path, number):
+    build = f"trap '' TERM INT; (setsid sleep inf & echo $! >{tmp_path}/daemon)"
+    build += f"; touch {tmp_path}/begun; sleep inf"
+    words = ("--git", str(repository), "v0..v7", "--build")
+    with Endless(tmp_path, "bisect", "--env", "sim", *words, build) as running:
+        running.await_file("begun")
+        running.end(number)
+    eventually(lambda: not is_running(int(Path("daemon").read_text())), "the end of the daemon")
+    if number == signal.SIGKILL:
+        assert len(worktrees(repository)) == 2
+        bisect(*words, "false")
+    assert worktrees(repository) == {repository}
+    assert not list(tmp_path.glob("labrys-*"))
+
+
+def test_only_the_worktrees_of_dead_bisects_are_cleared(bisect, repository, tmp_path):
+    names = ("mine", "unmounted", "labrys-bisect-mine.tmp")
+    dead = ("labrys-bisect-0123abcdleft0000.tmp", "labrys-bisect-0123abcdhealed00.tmp")
+    for name in (*names, *dead):
+        git(repository, "worktree", "add", "--detach", str(tmp_path / name / "0123456789"))
+    shutil.rmtree("unmounted")
+    shutil.rmtree(dead[1])
+    with commits(repository, "v0..v7", None, Interruption()) as running:
+        running.prepare(running.names[0], Spec())
+        link = os.environ["LABRYS_BUILD"]
+        bisect("--git", str(repository), "v0..v7", "--build", "false")
+        os.environ["LABRYS_BUILD"] = link
+        users = {tmp_path / name / "0123456789" for name in names}
+        assert worktrees(repository) == {repository, Path(link).resolve(), *users}
+        assert Path(link, "state").exists()
+    assert not Path(dead[0]).exists()
