@@ -51,17 +51,20 @@ class Runs:
         self._runs_dir = runs_dir
         self._interruption = interruption
         self.failed: RunDirectory | None = None
+        self.errors: list[str] = []
+        """Why each try that has no results ended."""
 
     def attempt(self, spec: Spec) -> Sighting | None:
         """Run a test; return the failure if it is the same. Raises Over when interrupted."""
-        path = run_forked(spec, self._runs_dir, self._interruption, to_the_end=False).path
-        run = None if path is None else RunDirectory(Path(path))
+        ended = run_forked(spec, self._runs_dir, self._interruption, to_the_end=False)
+        run = None if ended.path is None else RunDirectory(Path(ended.path))
         results = None if run is None else run.read_results()
         if self._interruption.count:
             if run is not None and results is not None:
                 run.remove()
             raise Over
         if run is None or results is None:
+            self.errors.append(ended.why)
             return None  # its process died: what it left is for `labrys heal`
         sighting = sighting_of(self._failure, run, results)
         if sighting is None:

@@ -1,7 +1,6 @@
 """What a killed process leaves behind, and what it does not."""
 
 import fcntl
-import multiprocessing
 import os
 import signal
 import subprocess
@@ -11,8 +10,6 @@ from pathlib import Path
 
 from tests.whole_runs import eventually
 
-from labrys.control.forking import forking
-from labrys.control.hunt import pool
 from labrys.control.temporary import remove_left_folders, temporary_folder
 
 LABRYS = str(Path(sys.executable).with_name("labrys"))
@@ -43,18 +40,6 @@ def test_a_folder_that_is_not_locked_yet_is_not_taken_for_left(tmp_path, monkeyp
     monkeypatch.setattr(fcntl, "flock", late)
     with temporary_folder("shrink") as folder:
         assert folder.is_dir()
-
-
-def test_a_worker_whose_parent_is_gone_already_ends_at_once():
-    def work():
-        pool._leave_signals(parent=0)
-        os._exit(0)
-
-    worker = multiprocessing.get_context("fork").Process(target=work)
-    with forking():
-        worker.start()
-    worker.join()
-    assert worker.exitcode == 1
 
 
 def test_workers_of_a_killed_hunt_end(tmp_path):

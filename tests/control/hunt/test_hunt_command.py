@@ -11,7 +11,6 @@ import pytest
 import yaml
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.hunt.pool import as_they_end
 from labrys.control.hunt.tally import Tally
 from labrys.control.hunt.trial import Hunted
 from labrys.control.nemesis.nemesis import ALL
@@ -167,15 +166,6 @@ def test_most_frequent_reason_for_unknown_is_told_once() -> None:
     assert list(tally.unknown_lines()) == [
         "most frequent reason for unknown (2 of 3): seed 2: failed at op 2 with TypeError"
     ]
-
-
-def _cores(_: int) -> set[int]:
-    return os.sched_getaffinity(0)
-
-
-def test_processes_can_stay_on_cores_of_their_own() -> None:
-    with as_they_end(2, on_own_cores=True) as call:
-        assert {len(cores) for cores in call(_cores, range(8))} == {1}
 
 
 def test_the_line_counts_verdicts_and_simulated_time() -> None:

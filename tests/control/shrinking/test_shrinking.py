@@ -18,8 +18,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.control.report.report_runs import make_run
 
-from labrys.control.errors import UsageError
+from labrys.control.errors import MachineError, UsageError
 from labrys.control.interruption import Interruption
+from labrys.control.run import lifecycle
 from labrys.control.run.lifecycle import run_test
 from labrys.control.shrinking import smaller
 from labrys.control.shrinking.command import _in_yaml, shrink_and_print
@@ -458,27 +459,43 @@ def test_a_signal_keeps_the_smallest_so_far(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    count = 0
+    parent, set_up, begun = os.getpid(), lifecycle._Run.set_up, tmp_path / "begun"
 
-    def interrupting(failure: Failure, folder: Path) -> Attempt:
-        attempt = simulated(failure, folder)
+    def second_is_endless(run: Any) -> None:
+        with begun.open("a") as file:
+            file.write("x")
+        if begun.read_text() == "xx":
+            os.kill(parent, signal.SIGINT)
+            signal.pause()
+        set_up(run)
 
-        def interrupted(spec: Spec) -> Sighting | None:
-            nonlocal count
-            count += 1
-            if count == 2:
-                os.kill(os.getpid(), signal.SIGINT)
-            return attempt(spec)
-
-        return interrupted
-
-    monkeypatch.setattr("labrys.control.shrinking.command.simulated", interrupting)
+    monkeypatch.setattr(lifecycle._Run, "set_up", second_is_endless)
     code = shrink_and_print(str(torn[0].path), tmp_path, tries=3, seconds=60, jobs=1, as_json=False)
     assert code == 130
-    assert count == 2
+    assert begun.read_text() == "xx"
+    assert [*tmp_path.glob("*/*Z-*")] == [(tmp_path / "latest").resolve()]
     assert "2 tries" in (told := capsys.readouterr().out)
     assert "interrupted: this is the smallest test so far" in told
     assert len(list(tmp_path.glob("*/*Z-*/shrunk.yaml"))) == 1
+
+
+@pytest.mark.parametrize("env", ["sim", "netns"])
+def test_tries_whose_processes_die_are_told(
+    torn: tuple[RunDirectory, dict[str, Any]],
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+    monkeypatch: pytest.MonkeyPatch,
+    env: str,
+) -> None:
+    spec = msgspec.structs.replace(torn[0].spec(), env=env)
+    monkeypatch.setattr(RunDirectory, "spec", lambda run: spec)
+    monkeypatch.setattr("labrys.control.run.attempt.fetch_for", lambda spec: os._exit(7))
+    monkeypatch.setattr(lifecycle._Run, "set_up", lambda run: os._exit(7))
+    with pytest.raises(MachineError, match="no try came to a verdict"):
+        shrink_and_print(str(torn[0].path), tmp_path, tries=6, seconds=600, jobs=2, as_json=False)
+    told = capsys.readouterr().err
+    assert "6 tries without a verdict: the process of the run died: exit code 7" in told
+    assert not [*tmp_path.glob("*/*Z-*")]
 
 
 def test_a_run_that_does_not_fail_again_is_told(

@@ -1,0 +1,65 @@
+"""The tries of a search in the simulation, in forked workers."""
+
+from collections.abc import Sequence
+from pathlib import Path
+from threading import Event
+
+from labrys.control.forking import Died, _Pool
+from labrys.control.hunt._own_errors import told_by_line
+from labrys.control.hunt._unfinished import remove_runs, taken
+from labrys.control.shrinking.failure import Failure, Sighting
+from labrys.control.shrinking.trials import Over, _simulate
+from labrys.control.spec.spec import Spec
+from labrys.control.store.run_directory import RunDirectory
+
+
+class SimulatedRuns:
+    """Runs tests, and keeps the directory of the last that failed, as `real.Runs` does.
+
+    So the run of the smallest test is there at any moment, and Ctrl-C need not wait for another.
+    """
+
+    def __init__(
+        self, failure: Failure, runs_dir: Path, begun: Path, *, jobs: int, stop: Event
+    ) -> None:
+        """`begun` is the folder of `unfinished_runs`."""
+        self._failure = failure
+        self._runs_dir = runs_dir
+        self._begun = begun
+        self._failed = begun / "failed"
+        self._stop = stop
+        self._pool = _Pool(self.attempt, jobs)
+        self.errors: list[str] = []
+        """What ended each try whose process died."""
+
+    def attempt(self, spec: Spec) -> Sighting | None:
+        """Run a test in this process; return the failure if it is the same."""
+        with told_by_line():
+            return _simulate(self._failure, self._runs_dir, spec, self._link(spec))
+
+    def attempt_all(self, specs: Sequence[Spec]) -> list[Sighting | None]:
+        """Do so in the workers, for tests with different seeds. Raises Over when stopped."""
+        results = list(self._pool.map(specs, stop=self._stop))
+        if len(results) < len(specs):
+            raise Over
+        self.errors += [
+            f"the process of the run died: {each}" for each in results if isinstance(each, Died)
+        ]
+        sightings = [None if isinstance(each, Died) else each for each in results]
+        failed = [spec for spec, seen in zip(specs, sightings, strict=True) if seen is not None]
+        kept = self._link(failed[0]) if failed else self._failed
+        remove_runs(self._begun, but=kept)
+        if failed:
+            kept.rename(self._failed)
+        return sightings
+
+    def take_failed(self) -> RunDirectory | None:
+        """Return the run of the last test that failed, which then stays."""
+        return taken(self._failed)
+
+    def close(self) -> None:
+        """End the workers."""
+        self._pool.close()
+
+    def _link(self, spec: Spec) -> Path:
+        return self._begun / str(spec.seed)
