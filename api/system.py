@@ -9,6 +9,7 @@ from labrys.checkers.models.model import Model
 from labrys.checkers.op import Op, OpType
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import ClusterError, MachineError, UsageError
+from labrys.control.systems.aim import Aim
 from labrys.control.systems.as_installed import AsInstalled
 from labrys.control.systems.base import DataFiles
 from labrys.control.systems.own_fault import Fault
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Access",
+    "Aim",
     "AnsweringKeyValue",
     "AsInstalled",
     "Broker",

@@ -10,7 +10,7 @@ import msgspec
 class Aim(msgspec.Struct, frozen=True):
     """Fields of a spec that make some states likely."""
 
-    probes: tuple[Enum, ...]
+    probes: tuple[Enum | str, ...]
     """The states, the rarest first."""
     faults: Mapping[str, Mapping[str, Any]]
     interval_s: tuple[float, float]

@@ -63,6 +63,13 @@ class Program:
             self.container.wait(timeout=KILL_TIMEOUT_S)
         self.state()
 
+    def stop(self) -> None:
+        """End it in order, or kill it if that takes too long."""
+        if self.state() is not State.DEAD:
+            self._was_killed = True
+            with self._asked("stopping"):
+                self.container.stop(timeout=int(KILL_TIMEOUT_S))
+
     def pause(self) -> None:
         """Stop all its processes for a while."""
         with self._asked("pausing"):

@@ -29,7 +29,7 @@ import requests
 from docker.errors import APIError, DockerException, NotFound
 from docker.models.containers import Container
 from docker.models.networks import Network
-from docker.types import IPAMConfig, IPAMPool
+from docker.types import IPAMConfig, IPAMPool, Mount
 
 from labrys.control.environments.archives import pack, unpack_logs
 from labrys.control.environments.base import Output, check, on_nodes, output
@@ -93,6 +93,8 @@ class ContainerNodes:
         self._containers: dict[str, Container] = {}
         self._shells: dict[str, Shell] = {}
         self._gate = Gate()
+        self._mounts: dict[str, list[Mount]] = {}
+        """By node: volumes for its container."""
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -178,7 +180,9 @@ class ContainerNodes:
             command=["sleep", "infinity"],
             name=name,
             volumes=[_HOME],
-            host_config=api.create_host_config(init=True, tmpfs={"/run": "exec,mode=755"}, **host),
+            host_config=api.create_host_config(
+                init=True, tmpfs={"/run": "exec,mode=755"}, mounts=self._mounts.get(node), **host
+            ),
             **{"labels": engine.labels(self._run_dir, node), **more},
         )
         api.start(made["Id"])

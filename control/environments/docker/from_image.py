@@ -10,18 +10,26 @@ import shutil
 import subprocess
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from secrets import token_hex
 from typing import Final
 
 from docker.models.containers import Container
+from docker.types import DriverConfig, Mount
 
 from labrys.control.environments.archives import pack
 from labrys.control.environments.base import check
 from labrys.control.environments.docker import engine, graft
-from labrys.control.environments.docker.container import Program, Programs
+from labrys.control.environments.docker._supervisor import (
+    LOG_VOLUME,
+    ContainerSupervisor,
+    put_assertions_aside,
+)
+from labrys.control.environments.docker.container import Program, Programs, variables
 from labrys.control.environments.docker.discovery import obstacle
-from labrys.control.environments.docker.environment import DockerEnvironment
+from labrys.control.environments.docker.environment import ContainerNodes, DockerEnvironment
 from labrys.control.environments.docker.node_image import Say
 from labrys.control.environments.process import State
+from labrys.control.environments.supervisor import Launch, Origin
 from labrys.control.errors import MachineError, UsageError
 
 _GATE: Final = "/labrys-gate"
@@ -42,6 +50,13 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         super().__init__(nodes, run_dir, say)
         self._programs: dict[str, Program] = {}
         self._build_gate = build_gate
+        self.supervisor = ContainerSupervisor(Origin.IMAGE, self, self._programs, self._launch)
+        labels, driver = engine.labels(self._run_dir), DriverConfig("local", LOG_VOLUME)
+        self._volumes = {node: f"labrys-{token_hex(4)}-{node}" for node in nodes}
+        self._mounts = {
+            node: [Mount(self.log_dir(node), volume, labels=labels, driver_config=driver)]
+            for node, volume in self._volumes.items()
+        }
 
     def require(self, needs: frozenset[str]) -> None:
         """See `DockerEnvironment`; a disk is placed from outside, which needs `ptrace`."""
@@ -58,10 +73,22 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         if node not in self._programs:
             self._programs[node] = Program(node, self._made(node, options, command))
         was_dead = self.state(node) is State.DEAD
+        if was_dead:
+            put_assertions_aside(self, node)
         self.start(node)
         if was_dead and "fuse" in self._needs and data_dir is not None:
             script = f"python3 {_GRAFT} {_GATE} {shlex.quote(data_dir)}"
             check(node, "placing its disk", self.run(node, script, timeout_s=30))
+
+    def collect_logs(self, node: str, into: Path) -> None:
+        """Write the output and the assertions of the database to `into`."""
+        super().collect_logs(node, into)
+        ContainerNodes.collect_logs(self, node, into)
+
+    def _launch(self, node: str, launch: Launch) -> None:
+        options = [f"--env={name}={value}" for name, value in variables(launch.environ).items()]
+        options += [f"--volume={self._volumes[node]}:{self.log_dir(node)}", *launch.options]
+        self.start_first(node, options, launch.argv, launch.data_dir)
 
     def _made(self, node: str, options: Sequence[str], command: Sequence[str]) -> Container:
         container = self._created(node, [*options, *command])

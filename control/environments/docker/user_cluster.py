@@ -21,15 +21,22 @@ from typing import Final
 import requests
 from docker.errors import DockerException, NotFound
 from docker.models.containers import Container
+from docker.types import Mount
 
 from labrys.control.environments import process
 from labrys.control.environments.base import Output, check, on_nodes
 from labrys.control.environments.docker import compose, discovery, engine
+from labrys.control.environments.docker._supervisor import (
+    LOG_VOLUME,
+    ContainerSupervisor,
+    put_assertions_aside,
+)
 from labrys.control.environments.docker.container import Program, Programs, variables
 from labrys.control.environments.docker.discovery import ATTACHED, Cluster
 from labrys.control.environments.docker.environment import UNREACHED, ContainerNodes, is_near, join
 from labrys.control.environments.docker.node_image import ensure_image
 from labrys.control.environments.process import State
+from labrys.control.environments.supervisor import Origin, assertion_variables
 from labrys.control.errors import ClusterError, MachineError, UsageError
 from labrys.workloads.client import UnavailableError
 
@@ -92,6 +99,9 @@ class ContainersEnvironment(Programs, ContainerNodes):
         self._locks = {node: threading.RLock() for node in nodes}
         """Held while a sidecar moves: scripts have to wait."""
         self._moving = threading.Lock()
+        self.supervisor = ContainerSupervisor(
+            Origin.GIVEN, self, self._programs, lambda node, launch: self.start(node)
+        )
 
     @property
     def name(self) -> str:
@@ -148,6 +158,8 @@ class ContainersEnvironment(Programs, ContainerNodes):
         """Start the database, unless it is running or paused; the faults of its network stay."""
         program = self._programs[node]
         with self._locks[node]:
+            if program.state() is State.DEAD:
+                put_assertions_aside(self, node)
             program.start()
             if _started_at(program) == self._joined[node]:
                 return
@@ -173,6 +185,11 @@ class ContainersEnvironment(Programs, ContainerNodes):
             super().resume(node)
             self.run(node, f"rm -f {_PAUSED}")
 
+    def collect_logs(self, node: str, into: Path) -> None:
+        """Write the output and the assertions of the database to `into`."""
+        super().collect_logs(node, into)
+        ContainerNodes.collect_logs(self, node, into)
+
     def destroy(self) -> None:
         """Remove what was started for the run, and restore everything else."""
         try:
@@ -185,6 +202,9 @@ class ContainersEnvironment(Programs, ContainerNodes):
         """Return the container of each node; start the cluster before if it is not running."""
         cluster, client = self._cluster, self._engine()
         if cluster.model is None or cluster.folder is None:
+            self._say(
+                "attach: assertions of an Antithesis SDK are not checked; --compose does that"
+            )
             return discovery.attachable(client, cluster)
         self._say(f"compose: starting the cluster in {cluster.folder}")
         model = self._prepared(cluster.model, image)
@@ -200,18 +220,22 @@ class ContainersEnvironment(Programs, ContainerNodes):
         return found
 
     def _prepared(self, model: compose.Model, image: str) -> compose.Model:
-        """Return the model with labels for the nodes, and what faults need in the databases."""
+        """Return the model with labels for the nodes, and what faults and assertions need."""
         if "ptrace" in self._needs:
             on_nodes(self._nodes, lambda node: self._keep_processes(node, image))
-        services = dict(model["services"])
+        services, volumes = dict(model["services"]), dict(model.get("volumes") or {})
         for node, name in zip(self._nodes, self._cluster.services, strict=True):
             service = services[name] = dict(services[name])
             service["labels"] = {**(service.get("labels") or {}), engine.DATABASE: node}
+            logs, volume = self.log_dir(node), f"labrys-{node}"
+            volumes[volume] = {"driver_opts": LOG_VOLUME}
+            service["volumes"] = [*(service.get("volumes") or ()), f"{volume}:{logs}"]
+            own = assertion_variables(logs, 0)
             if node in self._processes:
-                own = variables(self._environ(node))
-                service["environment"] = {**(service.get("environment") or {}), **own}
+                own |= variables(self._environ(node))
                 service["pid"] = self._processes[node]
-        return {**model, "services": services}
+            service["environment"] = {**(service.get("environment") or {}), **own}
+        return {**model, "services": services, "volumes": volumes}
 
     def _keep_processes(self, node: str, image: str) -> None:
         """Start a container whose processes the database and its sidecar will share.
@@ -227,6 +251,10 @@ class ContainersEnvironment(Programs, ContainerNodes):
         labels = engine.labels(self._run_dir, node)
         if self._cluster.model is None:
             labels[ATTACHED] = str(container.id)
+        else:
+            logs = self.log_dir(node)
+            mounts = (each for each in container.attrs["Mounts"] if each["Destination"] == logs)
+            self._mounts[node] = [Mount(logs, each["Name"]) for each in mounts]
         host = {"network_mode": f"container:{container.id}", "cap_add": ["NET_ADMIN"]}
         if node in self._processes:
             host |= {"pid_mode": self._processes[node], "cap_add": ["NET_ADMIN", "SYS_PTRACE"]}

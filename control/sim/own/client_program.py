@@ -50,6 +50,7 @@ class _Place:
         self.address = hosts.__getitem__
         self.home = homes.__getitem__
         self.run = partial(_call_labrys, "env.run")
+        self.log_dir = partial(_call_labrys, "env.log_dir")
         self.upload = partial(_call_labrys, "env.upload")
 
     def python(self, node: str) -> str:

@@ -1,6 +1,7 @@
 """The simulated environment for programs of the user."""
 
 import hashlib
+import shutil
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack
@@ -9,6 +10,8 @@ from pathlib import Path
 from typing import Final
 
 from labrys.control.environments.base import Output, output
+from labrys.control.environments.supervisor import Launch
+from labrys.control.errors import UsageError
 from labrys.control.sim.base_environment import BaseEnvironment, nodes_by_host
 from labrys.control.sim.kernel.tcp import CLIENTS, OwnNetwork
 from labrys.control.sim.own.clients import ClientMachine
@@ -16,8 +19,11 @@ from labrys.control.sim.own.imports import imported_by
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.own.zygote import PLACE, lent_zygote, one_core
 from labrys.control.sim.simulator import World
+from labrys.control.sim.supervisor import SimSupervisor
 
-_ONLY_FILES: Final = "with --env sim a script has the files of its node, but no network"
+_ONLY_FILES: Final = (
+    "with --env sim a script has the files of its node, but no network or processes"
+)
 
 
 class OwnEnvironment(BaseEnvironment[OwnMachine]):
@@ -46,6 +52,7 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
         self.clients = ClientMachine(world, network, CLIENTS, hosts, zygote)
         every = (*self.machines.values(), self.clients)
         network.by_host = {machine.host: machine for machine in every}
+        self.supervisor = SimSupervisor(self, _start_python)
 
     def begin(self, modules: Sequence[str], system_file: Path | None = None) -> None:
         """Let programs start, once they are installed. What they and the user's file import, and
@@ -61,8 +68,8 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
         return f"{PLACE}/{node}"
 
     def log_dir(self, node: str) -> str:
-        """See `Environment`: labrys has the logs; this is only a name."""
-        return f"{PLACE}/{node}/log"
+        """See `Environment`: it lies outside the home, so that no fault reaches it."""
+        return f"{PLACE}/{self.machines[node].logs.name}"
 
     def python(self, node: str) -> str:
         """See `Environment`: the interpreter that runs labrys."""
@@ -85,12 +92,34 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
         """See `Environment`."""
         self.machines[node].files.upload(files)
 
+    def collect_logs(self, node: str, into: Path) -> None:
+        """Write the output of the program, and copy the files of `log_dir`."""
+        shutil.copytree(self.machines[node].logs, into, dirs_exist_ok=True)
+        super().collect_logs(node, into)
+
     def destroy(self) -> None:
         """End the simulation, and remove all files."""
         for machine in (*self.machines.values(), self.clients):
             machine.kill()
         self._left.close()
         super().destroy()
+
+
+def _start_python(machine: OwnMachine, launch: Launch) -> None:
+    """Start a Python program. Raises UsageError for any other."""
+    words, environ = list(launch.argv), dict(launch.environ)
+    if words[:1] == ["env"]:
+        del words[0]
+    while words and "=" in words[0]:
+        name, _, environ[name] = words.pop(0).partition("=")
+    if not words or words[0] not in (sys.executable, "python3", "python"):
+        program = Path(words[0]).name if words else "nothing"
+        raise UsageError(
+            f"--env sim: the start command begins with {program}; only Python programs can be "
+            "simulated, started with self.python(node); test others with --env netns or docker"
+        )
+    machine.data_dir = launch.data_dir or ""
+    machine.start(words[1:], environ)
 
 
 def _checksum(folders: Iterable[Path]) -> str:

@@ -36,6 +36,8 @@ class OwnMachine(BaseMachine[OwnProcess]):
         """The folder where its process starts: the home, as the process sees it."""
         self.temporary = zygote.root / f"{name}.tmp"
         self.temporary.mkdir()
+        self.logs = zygote.root / f"{name}.logs"
+        self.logs.mkdir()
         self.files = Files(self.home)
         self.data_dir = ""
         """The folder whose disk can be faulty, as the process sees it."""

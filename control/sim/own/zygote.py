@@ -214,10 +214,15 @@ class Zygote:
         return pid, ours.detach()
 
     def run(self, script: str, timeout_s: float, *, has_network: bool = True) -> Ended:
-        """Run a shell script that sees the same files as the processes."""
+        """Run a shell script that sees the same files as the processes.
+
+        Without the network of this machine it does not see its processes either.
+        """
         user = () if self._is_root else ("--user", "--preserve-credentials")
         within = ("nsenter", f"--target={self._process.pid}", "--mount", *user)
-        offline = () if has_network else ("unshare", "--net")
+        offline = (
+            () if has_network else ("unshare", "--net", "--pid", "--kill-child", "--mount-proc")
+        )
         return run_script(script, timeout_s, (*within, *offline))
 
     def tidy_up(self) -> None:

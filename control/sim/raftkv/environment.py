@@ -4,12 +4,15 @@ from collections.abc import Mapping
 from datetime import datetime
 
 from labrys.control.environments.base import Output
+from labrys.control.environments.supervisor import Launch
 from labrys.control.errors import InternalError
 from labrys.control.sim.base_environment import BaseEnvironment, nodes_by_host
 from labrys.control.sim.raftkv.invariants.watch import Watch
 from labrys.control.sim.raftkv.machine import Machine
 from labrys.control.sim.raftkv.network import Network
 from labrys.control.sim.simulator import World
+from labrys.control.sim.supervisor import SimSupervisor
+from labrys.node import cli
 
 
 class SimEnvironment(BaseEnvironment[Machine]):
@@ -23,6 +26,7 @@ class SimEnvironment(BaseEnvironment[Machine]):
             world, nodes, started_at, network, lambda node: Machine(world, network, node, watch)
         )
         self.by_host = {host: self.machines[node] for host, node in network.nodes.items()}
+        self.supervisor = SimSupervisor(self, _start_engine)
 
     def home(self, node: str) -> str:
         """See `Environment`."""
@@ -44,3 +48,8 @@ class SimEnvironment(BaseEnvironment[Machine]):
 
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:
         """Nothing to do: the node runs in this process."""
+
+
+def _start_engine(machine: Machine, launch: Launch) -> None:
+    flags = launch.argv[launch.argv.index(cli.__name__) + 1 :]
+    machine.start(cli.parse(flags))

@@ -1,0 +1,68 @@
+"""Supervises databases that are containers.
+
+Such a container shares its folder for logs with the container of labrys beside it, as a volume.
+That gives it a place for assertions whatever its image and its user are.
+"""
+
+from collections.abc import Callable, Mapping
+from signal import SIGCONT, SIGSTOP, SIGTERM, Signals
+from typing import Final
+
+from labrys.checkers.run.properties import VARIABLE
+from labrys.control.environments.base import Environment, check
+from labrys.control.environments.docker.container import Program, Programs
+from labrys.control.environments.process import State
+from labrys.control.environments.supervisor import (
+    Launch,
+    Origin,
+    Supervisor,
+    assertion_variables,
+    excerpt,
+)
+
+LOG_VOLUME: Final = {"type": "tmpfs", "device": "tmpfs", "o": "mode=1777"}
+"""The options of that volume."""
+
+
+class ContainerSupervisor(Supervisor):
+    """See `Supervisor`."""
+
+    def __init__(
+        self,
+        origin: Origin,
+        env: Programs,
+        programs: Mapping[str, Program],
+        start: Callable[[str, Launch], None],
+    ) -> None:
+        """`programs` are those of `env`, by node, as soon as they exist."""
+        self.origin = origin
+        self._env = env
+        self._programs = programs
+        self._start = start
+
+    def start(self, node: str, launch: Launch) -> None:
+        self._start(node, launch)
+
+    def signal(self, node: str, signal: Signals) -> None:
+        if signal is SIGTERM and node in self._programs:
+            self._programs[node].stop()
+        {SIGSTOP: self._env.pause, SIGCONT: self._env.resume}.get(signal, self._env.kill)(node)
+
+    def state(self, node: str) -> State:
+        return self._env.state(node)
+
+    def log_end(self, node: str) -> int:
+        return len(self._programs[node].log().splitlines())
+
+    def log(self, node: str, lines: int, since: int | None = None) -> tuple[str, ...]:
+        if since is None:
+            return self._env.log_tail(node, lines)
+        return excerpt(self._programs[node].log().splitlines(), lines, since)
+
+
+def put_assertions_aside(env: Environment, node: str) -> None:
+    """Save those of a dead container: it keeps its variables, and would overwrite the file."""
+    folder = env.log_dir(node)
+    file = assertion_variables(folder, 0)[VARIABLE]
+    script = f"[ ! -e {file} ] || mv {file} {file}.$(ls {folder} | wc -l)"
+    check(node, "saving its assertions", env.run(node, script))
