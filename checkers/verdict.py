@@ -1,6 +1,6 @@
 """The four verdicts and the one function that combines them."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from enum import StrEnum
 from typing import Any, Final
 
@@ -74,6 +74,12 @@ class CheckResult(msgspec.Struct, frozen=True, omit_defaults=True):
     def reason(self) -> str:
         """Why the verdict is what it is, in a line."""
         return reason_of(self.verdict, self.summary, [one.message for one in self.findings[:1]])
+
+
+def conclude_verdict(checkers: Mapping[str, CheckResult], *, failed: bool) -> Verdict:
+    """Combine the results of the checkers with errors of labrys or the machine."""
+    verdicts = [result.verdict for result in checkers.values()]
+    return combine([*verdicts, Verdict.ERROR] if failed else verdicts)
 
 
 def reason_of(verdict: Verdict, summary: str, messages: Sequence[str]) -> str:

@@ -129,16 +129,14 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     except (Exception, pytest.fail.Exception) as error:
         if made is None:
             raise
-        made.end()
-        judged = made.judge()
+        judged = made.conclude()
         if judged.verdict == "invalid":
             # The verdict matters more than the error of the test function that it caused.
             _fail(judged, f"The test failed, too: {type(error).__name__}: {error}")
         item.add_report_section("call", "labrys", judged.told)
         raise
     if made is not None:
-        made.end()
-        judged = made.judge()
+        judged = made.conclude()
         if not (made.failures and judged.verdict == "error"):  # the fixture reports those
             _conclude(item, judged)
 

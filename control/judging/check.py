@@ -4,6 +4,7 @@ import math
 import os
 import re
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -29,6 +30,7 @@ from labrys.control.judging import judge, memory
 from labrys.control.judging.check_file import Checked, Reading, check_file, check_in_pieces
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report import text
+from labrys.control.store.results import Results
 from labrys.control.systems.file_names import is_file
 
 if TYPE_CHECKING:
@@ -282,13 +284,11 @@ def _recorded_by_jepsen(folder: Path) -> Path | None:
 
 
 def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
-    from labrys.control.nemesis.ledger import read_ledger
-    from labrys.control.store.run_files import wall_time
-
     if not run.has_spec:
-        if reading.model is None and (recheck := (run.read_results() or {}).get("recheck")):
+        if reading.model is not None or not (recheck := run.stored_results().recheck):
+            return check_file(str(run.history), reading)
+        if not run.is_of_cluster:  # earlier releases kept nothing of its spec
             raise UsageError(f"{run.path}: this test is code; to check its history: {recheck}")
-        return check_file(str(run.history), reading)
     if reading.model is not None:
         raise UsageError(
             f"{run.path}: a run is checked with the model of its workload; to check its history "
@@ -297,24 +297,42 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
     spec = run.spec_as_it_was()
     if reading.level is not None:
         spec = _at_level(spec, reading.level)
-    results = run.read_results() or {}
-    try:
-        checkers = judge.judge_run(
-            spec,
-            run.stored_history(),
-            faults=read_ledger(run.ledger),
-            logs=run.node_logs(),
-            end_states=results.get("end_states", {}),
-            budget=judge.limits(reading.seconds, reading.memory_mib, reading.moves),
-            started_at=wall_time(str(results.get("started_at"))),
+    results = run.stored_results()
+    if results.model is not None and reading.level is not None:
+        raise UsageError(
+            f"--level: this test has a model of its own: labrys check {run.history} "
+            f"--model {results.model} --level {reading.level}"
         )
+    budget = judge.limits(reading.seconds, reading.memory_mib, reading.moves)
+    try:
+        checkers = _judged_again(run, spec, results, budget)
     except HistoryError as error:  # of a long history, which is read only now
         raise UsageError(str(error)) from error
-    if results.get("ended_at_violation"):
-        checkers = judge.ended_early(checkers, judge.main_checker(spec))
-    errors = tuple(results.get("errors", ()))
-    verdict = judge.conclude_verdict(checkers, failed=bool(errors))
-    return Checked(str(run.path), verdict, {"workload": spec.workload}, checkers, errors)
+    verdict = judge.conclude_verdict(checkers, failed=bool(results.errors))
+    how = {"workload": spec.workload} if results.model is None else {"model": results.model}
+    return Checked(str(run.path), verdict, how, checkers, results.errors)
+
+
+def _judged_again(
+    run: "RunDirectory", spec: "Spec", results: Results, budget: Limits
+) -> dict[str, CheckResult]:
+    from labrys.control.nemesis.ledger import read_ledger
+    from labrys.control.store.run_files import wall_time
+
+    main = judge.main_checker(spec, results.model)
+    by_evidence = (
+        partial(judge.judge_test, spec, main, run.read_history())
+        if run.is_of_cluster
+        else partial(judge.judge_run, spec, run.stored_history())
+    )
+    checkers = by_evidence(
+        faults=read_ledger(run.ledger),
+        logs=run.node_logs(),
+        end_states=results.end_states,
+        budget=budget,
+        started_at=wall_time(results.started_at or ""),
+    )
+    return judge.ended_early(checkers, main) if results.ended_at_violation else checkers
 
 
 def _at_level(spec: "Spec", level: str) -> "Spec":

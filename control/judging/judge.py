@@ -13,11 +13,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Checker, DataChecker, Evidence, Limits, run_checker
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import History
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Verdict, combine
+from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import conclude_verdict as conclude_verdict
+from labrys.control.errors import UsageError
 from labrys.control.judging.cores import spread
 from labrys.control.judging.memory import resident_mib
 
@@ -77,10 +80,8 @@ def judge_run(
 
     `started_at` is the wall clock time at time 0 of the history, to place log lines.
     """
-    from labrys.checkers.run.agreement import Agreement
     from labrys.checkers.run.damage import damage_hint
     from labrys.checkers.run.power import power_hint
-    from labrys.checkers.run.properties import Properties, has_properties
 
     evidence = Evidence(
         faults=faults,
@@ -92,10 +93,7 @@ def judge_run(
     )
     checkers = checkers_of(spec)
     if not spec.no_invariants:
-        if has_properties(logs):
-            checkers.append(Properties())
-        if len(end_states) > 1 and all(checker.name != Agreement.name for checker in checkers):
-            checkers.append(Agreement())
+        checkers += _called_for(evidence, checkers)
     if isinstance(history, History):
         results = _judge(checkers, history, evidence)
     else:
@@ -175,21 +173,39 @@ def judge_test(
     budget: Limits,
     faults: Sequence[FaultEvent] = (),
     started_at: datetime | None = None,
+    end_states: Mapping[str, Mapping[str, Any] | None] | None = None,
 ) -> dict[str, CheckResult]:
-    """Check a test that injected its faults itself, so without the coverage checker.
+    """Check a test that injected its faults itself, so without the checkers of load and faults.
 
-    Its history by `main`, if there are client operations; and the logs of the nodes.
+    Its history by `main`, if there are client operations; and the nodes as in every run.
     """
     from labrys.checkers.run.agreement import Agreement
     from labrys.control.systems.registry import find_system
 
-    evidence = Evidence(logs=logs, limits=budget, spread=spread)
+    evidence = Evidence(
+        faults=faults, logs=logs, end_states=end_states or {}, limits=budget, spread=spread
+    )
     checkers: list[Checker] = [main] if history.operations else []
-    by_logs = [
-        checker for checker in find_system(spec.system).checkers() if checker.name != Agreement.name
+    checkers += [
+        checker
+        for checker in find_system(spec.system).checkers()
+        if checker.name != Agreement.name or len(evidence.end_states) > 1
     ]
-    results = _judge([*checkers, *by_logs], history, evidence)
-    return _with_faults(results, history, faults, logs, started_at)
+    checkers += _called_for(evidence, checkers)
+    return _with_faults(_judge(checkers, history, evidence), history, faults, logs, started_at)
+
+
+def _called_for(evidence: Evidence, checkers: Sequence[Checker]) -> list[Checker]:
+    """Return the checkers for what the nodes left behind, if they are not among `checkers`."""
+    from labrys.checkers.run.agreement import Agreement
+    from labrys.checkers.run.properties import Properties, has_properties
+
+    more: list[Checker] = []
+    if has_properties(evidence.logs):
+        more.append(Properties())
+    if len(evidence.end_states) > 1:
+        more.append(Agreement())
+    return [one for one in more if all(one.name != checker.name for checker in checkers)]
 
 
 def _with_faults(
@@ -249,12 +265,6 @@ def _with_hint(results: Mapping[str, CheckResult], hint: str) -> dict[str, Check
     }
 
 
-def conclude_verdict(checkers: dict[str, CheckResult], *, failed: bool) -> Verdict:
-    """Combine the results of the checkers with errors of labrys or the machine."""
-    verdicts = [result.verdict for result in checkers.values()]
-    return combine([*verdicts, Verdict.ERROR] if failed else verdicts)
-
-
 def _judge(
     checkers: Sequence[Checker], history: History, evidence: Evidence
 ) -> dict[str, CheckResult]:
@@ -262,8 +272,16 @@ def _judge(
         return {checker.name: run_checker(checker, history, evidence) for checker in checkers}
 
 
-def main_checker(spec: "Spec") -> DataChecker:
-    """Return the checker of the clients' history of a test."""
+def main_checker(spec: "Spec", model: str | None = None) -> DataChecker:
+    """Return the checker of the clients' history of a test: of its workload, or of this `model`.
+
+    Raises UsageError for an unknown model.
+    """
+    if model is not None:
+        try:
+            return checker_for(model)
+        except ValueError as error:
+            raise UsageError(f"model: {error}") from error
     workload, options = _workload_of(spec)
     return workload.checker(options)
 

@@ -10,8 +10,10 @@ import msgspec
 
 from labrys.checkers.history import encode_op
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.report import text
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory, all_runs, find_run
 
 _AROUND_NS = 500_000_000
@@ -35,22 +37,22 @@ def list_runs(runs_dir: Path, *, limit: int, as_json: bool) -> None:
 
 
 def _facts(number: int, run: RunDirectory) -> dict[str, Any]:
+    verdict: str | None
     try:
-        results = run.read_results() or {}
+        results = run.stored_results()
+        verdict = None if results.verdict is None else results.verdict.value
     except UsageError as error:
-        results = {"verdict": "damaged", "errors": [str(error)]}
-    verdict = results.get("verdict")
-    checkers = results.get("checkers", {})
-    reasons = [c["summary"] for c in checkers.values() if c.get("verdict") == verdict]
-    if verdict in ("error", "damaged") and results.get("errors"):
-        reasons = results["errors"]
+        results, verdict = Results(Verdict.ERROR, errors=(str(error),)), "damaged"
+    reasons = [one.summary for one in results.checkers.values() if one.verdict is results.verdict]
+    if results.verdict is Verdict.ERROR:
+        reasons = [*results.errors, *reasons]
     return {
         "number": number,
         "path": str(run.path),
         "verdict": verdict,
-        "summary": reasons[0] if reasons and verdict != "valid" else "",
-        "seed": results.get("seed"),
-        "started_at": results.get("started_at"),
+        "summary": reasons[0] if reasons and results.verdict is not Verdict.VALID else "",
+        "seed": results.seed,
+        "started_at": results.started_at,
     }
 
 

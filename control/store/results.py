@@ -1,14 +1,23 @@
-"""What `results.json` says, read as leniently as everything that is only looked at."""
+"""`results.json`: how a run ended."""
 
-from typing import Any
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import CheckResult, Verdict, conclude_verdict
+from labrys.node.storage.version import RELEASE
+
+if TYPE_CHECKING:
+    from labrys.control.spec.spec import Spec
+
+FORMAT: Final = 1
+"""The version of the files of a run; see docs/stability.md."""
 
 
 class Results(msgspec.Struct, frozen=True):
-    """`results.json`, every part optional."""
+    """`results.json`. Every part is optional, for runs of earlier releases and damaged ones."""
 
     verdict: Verdict | None = None
     interrupted: bool = False
@@ -30,3 +39,58 @@ class Results(msgspec.Struct, frozen=True):
     timings: dict[str, Any] = {}
     errors: tuple[Any, ...] = ()
     checkers: dict[str, CheckResult] = {}
+    version: int = FORMAT
+    release: str | None = None
+    system: str | None = None
+    model: str | None = None
+    """What a test with a cluster chose instead of the model of its workload."""
+    ended_at_violation: bool = False
+    first_seen_by: str | None = None
+    """What showed first that the run is invalid: `history` or `invariants`."""
+    versions: dict[str, str] = {}
+    """Of all that the same seed depends on."""
+    end_states: dict[str, Any] = {}
+    """What each node said of itself after recovery; None: it did not answer."""
+    probes: dict[str, int] = {}
+    """How often nodes reached rare states."""
+
+    @classmethod
+    def of(
+        cls,
+        spec: "Spec",
+        checkers: Mapping[str, CheckResult],
+        *,
+        started_at: datetime,
+        duration_ns: int,
+        errors: Sequence[str],
+        **fields: Any,
+    ) -> "Results":
+        """Return the results of a run of this labrys, with the verdict of `checkers` and `errors`.
+
+        `fields` are those that do not follow from the spec.
+        """
+        from labrys.control.fingerprint import fingerprint  # which a reader has no need of
+
+        return cls(
+            verdict=conclude_verdict(checkers, failed=bool(errors)),
+            seed=spec.seed,
+            name=spec.name,
+            started_at=started_at.isoformat(timespec="microseconds").replace("+00:00", "Z"),
+            duration_s=round(duration_ns / 1e9, 3),
+            environment=spec.env,
+            nodes=tuple(spec.node_names),
+            workload=spec.workload,
+            bug=spec.bug,
+            revision=fingerprint(),
+            errors=tuple(errors),
+            checkers=dict(checkers),
+            release=RELEASE,
+            system=spec.system,
+            **fields,
+        )
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return the content of the file, as JSON values."""
+        content: dict[str, Any] = msgspec.json.decode(msgspec.json.encode(self))
+        content["checkers"] = content.pop("checkers")  # the long part last
+        return content

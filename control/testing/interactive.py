@@ -22,7 +22,7 @@ def run_test(*, runs_dir: Path | str = "runs", **fields: Any) -> Run:
 def cluster(*, runs_dir: Path | str = "runs", **fields: Any) -> Iterator[Cluster]:
     """Return a running cluster for the block, whose faults and operations are up to you.
 
-    After the block its `judged` has the verdict on what its clients saw.
+    After the block its `judged` has the verdict on its nodes and on what its clients saw.
     """
     wishes = Wishes(Path(runs_dir), where="labrys.cluster")
     spec, model = cluster_spec("cluster", fields, wishes)
@@ -31,6 +31,6 @@ def cluster(*, runs_dir: Path | str = "runs", **fields: Any) -> Iterator[Cluster
     try:
         made.begin()
         yield made
+        made.conclude()
     finally:
         made.end()
-    made.judge()

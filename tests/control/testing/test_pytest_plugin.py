@@ -217,7 +217,7 @@ def test_a_cluster_is_hurt_by_hand_and_what_it_did_is_judged(
     assert found["verdict"] == "valid"
     assert found["environment"] == env
     assert found["faults"] == ["kill", "partition", "pause"]
-    assert set(found["checkers"]) == {"linearizable", "raft", "logs"}
+    assert set(found["checkers"]) == {"linearizable", "agreement", "raft", "logs"}
     (ledger,) = pytester.path.glob("runs/*/*Z-*/faults.jsonl")
     events = [json.loads(line) for line in ledger.read_text().splitlines()]
     planned = [event["id"] for event in events if event["stage"] == "planned"]
@@ -238,6 +238,8 @@ def test_a_run_of_a_cluster_is_listed_and_shown_like_others(
     shown = run_page(listed.path)
     assert "re-run     pytest " in shown
     assert "notice" not in shown
+    assert check_paths(["latest"], runs, reading(), as_json=False) == 0
+    (runs / "latest" / "cluster.yaml").unlink()  # as earlier releases left it
     assert check_paths(["latest"], runs, reading(), as_json=False) == 2
     assert "test is code; to check its history: labrys check" in capsys.readouterr().err
 
@@ -274,7 +276,7 @@ def test_a_history_that_is_wrong_fails_the_test(session: Session) -> None:
             "n1 process 0 *",
             '*key "x" is not linearizable: *',
             "re-run     pytest *::test_lies --labrys-env sim --labrys-seed 3",
-            "re-check   labrys check *history.jsonl --workload register",
+            "re-check   labrys check */runs/test_*",
         ]
     )
     assert "notice" not in outcome.stdout.str()
