@@ -26,12 +26,13 @@ from benchmarks.checkers import CORPUS, keyed_history, register_history
 
 from labrys.checkers.budget import Budget
 from labrys.checkers.checker import Limits
+from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.history import History, encode_op
 from labrys.checkers.linearizability import kernel
 from labrys.checkers.linearizability.subject_verdict import decide_subject
 from labrys.checkers.models import CasRegister
-from labrys.control.judging.in_columns import read_columns
+from labrys.control.judging.strategies import _read_columns
 
 _MODULE = "github.com/anishathalye/porcupine"
 _PROGRAM = Path(__file__).with_name("porcupine.go")
@@ -122,7 +123,7 @@ def _least(path: Path) -> tuple[float, float]:
         gc.collect()
         gc.disable()
         started = time.process_time()
-        columns, _ = read_columns(path, CasRegister())
+        columns = _read_columns(EventFile(path), CasRegister())
         read = time.process_time()
         for key in columns.keys:
             decide_subject(columns.subject(key), Budget(Limits()))

@@ -81,6 +81,11 @@ class Linearizable:
         """What every object is supposed to do."""
         return self._model
 
+    @property
+    def how(self) -> dict[str, Any]:
+        """The `name` of the model, and the options that it was made with."""
+        return {"name": self._model_name, **self._how}
+
     def assert_fits(self, history: History) -> None:
         """Raise `HistoryError` naming the first operation that the model does not know."""
         if self._model.is_register:
@@ -119,7 +124,7 @@ class Linearizable:
         findings = [one.finding for one in judged if one.finding is not None]
         findings.sort(key=_clarity)
         for finding in findings:
-            finding.data["model"] = {"name": self._model_name, **self._how}
+            finding.data["model"] = self.how
         figures = _figures(found, judged)
         errors = [s.key for s, j in zip(found, judged, strict=False) if j.verdict is Verdict.ERROR]
         summary = _summary(figures, list(dict.fromkeys(errors)))

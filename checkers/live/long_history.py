@@ -6,16 +6,16 @@ Figures take each operation once. What is judged as a whole gets portions that f
 import gc
 import tempfile
 import zlib
-from collections import deque
 from collections.abc import Collection, Iterable, Iterator
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from pathlib import Path
 from typing import IO, Final
 
 import msgspec
 
-from labrys.checkers.formats.json_events import decode_event, is_cut_off
+from labrys.checkers.formats.event_lines import EventFile
+from labrys.checkers.formats.json_events import decode_event
 from labrys.checkers.history import (
     PHASE,
     History,
@@ -25,6 +25,7 @@ from labrys.checkers.history import (
     encode_op,
     read_history,
 )
+from labrys.checkers.live._pairing import in_order, pairs
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.op import Op, OpDecoder, OpType
 
@@ -69,6 +70,7 @@ class LongHistory:
         """
         self.path = path
         self._size = path.stat().st_size
+        self.file = EventFile(path, recorded_bytes=self._size)
         self.broken = broken
         self.events = 0
         """How many lines there are."""
@@ -78,11 +80,14 @@ class LongHistory:
         """When the last event was."""
         marks: list[Op] = []
         number = 1
-        for lines in self._pieces():
+        for lines in self.file.pieces():
             if b'"phase"' in lines:
                 named = b"".join(line for line in lines.splitlines(True) if b'"phase"' in line)
                 marks += self._one_by_one(named, number, {})
-            number += lines.count(b"\n")
+            is_unended = not lines.endswith(b"\n")
+            if is_unended and lines.isspace():
+                break
+            number += lines.count(b"\n") + is_unended
             self.memory_bytes += _bytes_in_memory(lines)
             last = lines
         self.events = number - 1
@@ -98,13 +103,17 @@ class LongHistory:
         """Yield the events. Raises HistoryError for a line that is none."""
         decode = OpDecoder().decode_lines
         number = 1
-        for lines in self._pieces():
+
+        def events_of(lines: bytes) -> list[Op]:
+            nonlocal number
             try:
                 ops = decode(lines)
             except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
                 ops = self._one_by_one(lines, number, self.broken)
-            yield from ops
             number += lines.count(b"\n")
+            return ops
+
+        return chain.from_iterable(self.file.batches(events_of))
 
     @property
     def ops(self) -> Iterable[Op]:
@@ -169,23 +178,6 @@ class LongHistory:
                 broken[place] = str(error)
         return ops
 
-    def _pieces(self) -> Iterator[bytes]:
-        """Yield whole lines, many at a time. Half a line at the end is left out.
-
-        What was written after the first look at the file is, too.
-        """
-        rest, left = b"", self._size
-        with self.path.open("rb") as file:
-            while piece := file.read(min(_PIECE_BYTES, left)):
-                left -= len(piece)
-                end = piece.rfind(b"\n") + 1
-                if end:
-                    yield rest + piece[:end]
-                    rest = b""
-                rest += piece[end:]
-        if rest.strip() and not is_cut_off(rest):
-            yield rest + b"\n"
-
 
 def paired(ops: Iterable[Op]) -> Iterator[Operation]:
     """Yield the clients' operations of a history, in order of invocation.
@@ -193,29 +185,7 @@ def paired(ops: Iterable[Op]) -> Iterator[Operation]:
     One is held back until all earlier ones have ended. Raises HistoryError for what no run can have
     produced.
     """
-    waiting: deque[list[Op]] = deque()
-    open_: dict[int | str, list[Op]] = {}
-    for op in ops:
-        process = op.process
-        if not op.is_client:
-            continue
-        if op.type is OpType.INVOKE:
-            if process in open_:
-                raise HistoryError(f"op {op.index}: process {process} invokes {op.f} while busy")
-            operation = open_[process] = [op]
-            waiting.append(operation)
-            continue
-        begun = open_.pop(process, None)
-        if begun is None or begun[0].f != op.f:
-            raise HistoryError(
-                f"op {op.index}: process {process} completes {op.f} without having invoked it"
-            )
-        begun.append(op)
-        while waiting and len(waiting[0]) == 2:
-            invoke, completion = waiting.popleft()
-            yield Operation(invoke, completion)
-    for operation in waiting:
-        yield Operation(operation[0], operation[1] if len(operation) == 2 else None)
+    return in_order(pairs(ops), Operation)
 
 
 class _Divided:

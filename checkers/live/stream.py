@@ -6,7 +6,9 @@ from collections.abc import Mapping
 from typing import Any, Final, cast
 
 from labrys.checkers.catalogue import Kind
+from labrys.checkers.checker import DataChecker
 from labrys.checkers.history import FOREVER, HistoryError
+from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live.register import LiveRegister, Rest, Unfit
 from labrys.checkers.models import MODELS
 from labrys.checkers.models.registers import CasRegister
@@ -178,9 +180,18 @@ def stream_for(
     return Stream(functions, initial, nil_any=nil_read == "any", resting_max=resting_max)
 
 
-def stream_of_run(model: Kind, initial: Any) -> Stream:
-    """Return the same for a run, however long: its workload leaves old keys alone."""
-    return stream_for(model, initial, resting_max=_RESTING_MAX)
+def stream_of(checker: DataChecker, *, of_run: bool = False) -> Stream:
+    """Return the same in place of a checker. Raises Unfit for most.
+
+    That `of_run` needs no more memory however long it takes: a workload leaves old keys alone.
+    """
+    if not isinstance(checker, Linearizable) or type(checker.model) not in MODELS.values():
+        raise Unfit("only registers can be judged in pieces")
+    how = checker.how
+    resting_max = _RESTING_MAX if of_run else None
+    return stream_for(
+        how["name"], how.get("initial"), how.get("nil_read"), how.get("failed_cas"), resting_max
+    )
 
 
 def _plain(value: Any) -> Any:

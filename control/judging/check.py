@@ -4,6 +4,7 @@ import math
 import os
 import re
 from collections.abc import Sequence
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -84,20 +85,12 @@ def check_paths(
 
 
 def _check_within(path: str, runs_dir: Path, reading: Reading) -> Checked:
-    """Check a path within the memory limit; a file that is too large for that in pieces."""
+    """Check a path within the memory limit."""
     try:
-        with judge.no_collection(), memory.limited(reading.memory_mib):
+        with judge.no_collection():
             return _check(path, runs_dir, reading)
     except memory.OutOfMemory as error:
         exhausted = CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint)
-    # Only now is the memory free again, which the error kept.
-    if Path(path).is_file():
-        try:
-            return check_in_pieces(path, reading)
-        except Unfit as error:
-            exhausted = msgspec.structs.replace(
-                exhausted, hint=f"{exhausted.hint}; it cannot be judged in pieces: {error}"
-            )
     return Checked(path, exhausted.verdict, {}, {"memory": exhausted})
 
 
@@ -209,7 +202,8 @@ def _check(path: str, runs_dir: Path, reading: Reading) -> Checked:
     from labrys.checkers.etcd.report import is_report
 
     if is_report(Path(path)):
-        return _check_report(path, reading)
+        with memory.limited(reading.memory_mib):
+            return _check_report(path, reading)
     from labrys.control.store.run_directory import find_run, is_run
 
     if Path(path).is_dir() and not is_run(Path(path)):
@@ -241,7 +235,9 @@ def _check_report(path: str, reading: Reading) -> Checked:
 def _check_given(name: str, file: Path, reading: Reading) -> Checked:
     """Check a file or pipe, and call it as the user does."""
     try:
-        with rereadable(file) as path:
+        with ExitStack() as stack:
+            with memory.limited(reading.memory_mib):
+                path = stack.enter_context(rereadable(file))
             try:
                 return msgspec.structs.replace(check_file(str(path), reading), path=name)
             except UsageError as error:
@@ -305,7 +301,8 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
         )
     budget = judge.limits(reading.seconds, reading.memory_mib, reading.moves)
     try:
-        checkers = _judged_again(run, spec, results, budget)
+        with memory.limited(reading.memory_mib):
+            checkers = _judged_again(run, spec, results, budget)
     except HistoryError as error:  # of a long history, which is read only now
         raise UsageError(str(error)) from error
     verdict = judge.conclude_verdict(checkers, failed=bool(results.errors))

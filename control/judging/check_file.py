@@ -1,8 +1,8 @@
-"""Checks a history file without a run: as columns, as a whole, or event by event."""
+"""Checks a history file without a run, and says how it was read."""
 
-from collections.abc import Callable
-from pathlib import Path
-from typing import Any, Final
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any
 
 import msgspec
 
@@ -16,20 +16,17 @@ from labrys.checkers.catalogue import (
     name_of,
     names,
 )
-from labrys.checkers.checker import DataChecker, Limits
-from labrys.checkers.formats.read import AUTO, INITIAL, detect, read_any, with_line
+from labrys.checkers.checker import DataChecker, Evidence, Limits
+from labrys.checkers.formats.event_lines import EventFile
+from labrys.checkers.formats.read import AUTO, INITIAL, detect
 from labrys.checkers.history import History, HistoryError
-from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.wording import UNWRITTEN
 from labrys.control.errors import UsageError
 from labrys.control.judging import judge, memory
-from labrys.control.judging.in_columns import judge_in_columns
-from labrys.control.judging.in_pieces import HowRead, judge_in_pieces
-
-_IN_PIECES: Final = "jsonl"
-"""The format of histories that need not be read as a whole."""
+from labrys.control.judging.cores import spread
+from labrys.control.judging.strategies import judge_events
 
 
 class Checked(msgspec.Struct, frozen=True):
@@ -61,91 +58,57 @@ class Reading(msgspec.Struct, frozen=True):
 
 
 def check_file(path: str, reading: Reading) -> Checked:
-    """Check a file. Raises UsageError if it is no history of this kind."""
-    try:
+    """Check a file. Raises UsageError if it is no history of this kind, and OutOfMemory."""
+    with _refusing(path):
         file_format = detect(path) if reading.file_format == AUTO else reading.file_format
         if reading.model is None:
             raise UsageError(
                 f"{path}: the model of this history is not known: "
                 f"add --workload, or --model with one of {', '.join(names())}"
             )
-        how = msgspec.structs.replace(
-            reading,
-            file_format=file_format,
-            nil_read=reading.nil_read or default_nil_read(reading.model, file_format),
-            failed_cas=reading.failed_cas or default_failed_cas(reading.model),
-        )
-        return _in_columns(path, how) or _as_a_whole(path, how)
-    except HistoryError as error:
-        raise UsageError(str(error)) from error
-    except OSError as error:
-        raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
-
-
-def _in_columns(path: str, how: Reading) -> Checked | None:
-    """Check a file without keeping its operations; None if it is no plain history of registers."""
-    main = _checker(how)
-    if how.file_format != _IN_PIECES or how.keyed or how.nil_read == "any":
-        return None  # what a read of null does not say is told with its operations
-    if not isinstance(main, Linearizable):
-        return None
-    try:
-        with judge.no_collection():
-            found = judge_in_columns(Path(path), main, _budget(how))
-    except Unfit:
-        return None
-    return _checked(path, how, {"torn": found.torn}, {main.name: found.result})
-
-
-def _as_a_whole(path: str, how: Reading) -> Checked:
-    memory.assert_fits(Path(path))
-    history = read_any(path, how.file_format, keyed=how.keyed)
-    if how.initial is None and how.model == "kv" and not _reads_null(history):
-        how = msgspec.structs.replace(how, initial=INITIAL.get(how.file_format))
-    main = _checker(how)
-    try:
-        main.assert_fits(history)
-    except HistoryError as error:
-        raise with_line(path, how.file_format, history, error) from error
-    except RecursionError as error:
-        raise HistoryError(f"{path}: a value is nested too deeply") from error
-    except Exception as error:
-        if isinstance(how.model, str):
-            raise
-        from labrys.control.systems.own_file import in_words
-
-        raise UsageError(f"{in_words(error)}, of {path}") from error
-    checkers = judge.judge_history(main, history, _budget(how))
-    return _checked(path, how, {"torn": history.torn, **history.readings}, checkers)
+        events = EventFile(path, file_format, keyed=reading.keyed)
+        if reading.initial is None and reading.model == "kv" and file_format in INITIAL:
+            with memory.limited(reading.memory_mib):
+                memory.assert_fits(events.path)
+                if not _reads_null(events.whole(keep=True)):
+                    reading = msgspec.structs.replace(reading, initial=INITIAL[file_format])
+        return _check(events, reading)
 
 
 def check_in_pieces(
     path: str, reading: Reading, more: Callable[[], bool] = lambda: False
 ) -> Checked:
     """Check a file event by event. Raises Unfit if that is impossible."""
-    if reading.model is None or reading.keyed:
-        raise Unfit("only registers can be, with the key of each event in its field")
-    how = HowRead(
-        reading.model,
-        reading.initial,
-        reading.nil_read or default_nil_read(reading.model, _IN_PIECES),
-        reading.failed_cas,
-    )
+    if reading.model is None:
+        raise Unfit("its model is not known")
+    with _refusing(path):
+        return _check(EventFile(path, keyed=reading.keyed, more=more), reading)
+
+
+@contextmanager
+def _refusing(path: str) -> Iterator[None]:
+    """Raise UsageError for what is wrong with the file."""
     try:
-        with judge.no_collection():
-            result = judge_in_pieces(Path(path), how, reading.seconds, more)
+        yield
     except HistoryError as error:
-        raise UsageError(f"{path}: {error}") from error
+        raise UsageError(str(error)) from error
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
-    readings = {
-        "format": _IN_PIECES,
-        "model": name_of(reading.model),
-        "initial": reading.initial,
-        "nil_read": how.nil_read,
-        "in_pieces": True,
-    }
-    return Checked(path, result.verdict, readings, {Linearizable.name: result})
+
+
+def _check(events: EventFile, reading: Reading) -> Checked:
+    assert reading.model is not None, "the caller has looked"
+    how = msgspec.structs.replace(
+        reading,
+        file_format=events.form,
+        nil_read=reading.nil_read or default_nil_read(reading.model, events.form),
+        failed_cas=reading.failed_cas or default_failed_cas(reading.model),
+    )
+    main = _checker(how)
+    limits = judge.limits(how.seconds, how.memory_mib, how.moves)
+    with judge.no_collection():
+        result = judge_events(main, events, Evidence(limits=limits, spread=spread))
+    return _checked(events.name, how, events.readings, {main.name: result})
 
 
 def _checker(how: Reading) -> DataChecker:
@@ -158,10 +121,6 @@ def _checker(how: Reading) -> DataChecker:
         level=how.level,
         all_keys=how.all_keys,
     )
-
-
-def _budget(how: Reading) -> Limits:
-    return judge.limits(how.seconds, how.memory_mib, how.moves)
 
 
 def _checked(

@@ -27,7 +27,6 @@ from labrys.control.judging.memory import resident_mib
 if TYPE_CHECKING:
     from labrys.checkers.live.long_history import LongHistory
     from labrys.control.spec.spec import Spec
-    from labrys.workloads.workload import Workload
 
 # What only runs need is imported where it is used: it would double the time for a small file.
 
@@ -97,13 +96,10 @@ def judge_run(
     if isinstance(history, History):
         results = _judge(checkers, history, evidence)
     else:
-        from labrys.control.judging.in_pieces import HowRead
-        from labrys.control.judging.long_run import judge_long, with_named
+        from labrys.control.judging._long_run import judge_long, with_named
 
-        workload, options = _workload_of(spec)
-        how = HowRead(workload.model, workload.initial(options), None, None)
         with no_collection():
-            results = judge_long(workload.checker(options), checkers[1:], how, history, evidence)
+            results = judge_long(main_checker(spec), checkers[1:], history, evidence)
         history = with_named(results, history)
     if spec.regression:
         results = as_regression(results, spec)
@@ -282,17 +278,12 @@ def main_checker(spec: "Spec", model: str | None = None) -> DataChecker:
             return checker_for(model)
         except ValueError as error:
             raise UsageError(f"model: {error}") from error
-    workload, options = _workload_of(spec)
-    return workload.checker(options)
-
-
-def _workload_of(spec: "Spec") -> "tuple[Workload[Any], Any]":
-    """Return the workload of a test, and its options."""
     from labrys.control.systems.registry import find_workload
     from labrys.workloads.workload import parse_options
 
     workload = find_workload(spec.workload, spec.system)
-    return workload, parse_options(workload, spec.workload_options, concurrency=spec.concurrency)
+    options = parse_options(workload, spec.workload_options, concurrency=spec.concurrency)
+    return workload.checker(options)
 
 
 def checkers_of(spec: "Spec") -> list[Checker]:

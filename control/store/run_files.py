@@ -17,6 +17,7 @@ import yaml
 
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.formats.text_file import pieces_of
+from labrys.checkers.live._pairing import numbered
 from labrys.checkers.live.long_history import LongHistory, is_long
 from labrys.checkers.op import Op, OpDecoder
 from labrys.checkers.verdict import Verdict
@@ -113,8 +114,8 @@ def _read_ops(path: Path, notices: list[str]) -> Sequence[Op] | LongHistory:
         text = read_stored(path)
         if text.endswith(b"\n"):
             decode = OpDecoder().decode_lines
-            return _numbered([op for piece in pieces_of(text) for op in decode(piece)])
-    return _numbered(list(_decoded_lines(path, Op, notices)))  # which tells what is wrong
+            return tuple(numbered(op for piece in pieces_of(text) for op in decode(piece)))
+    return tuple(numbered(_decoded_lines(path, Op, notices)))  # which tells what is wrong
 
 
 def _read_results(path: Path, goes_on: bool, notices: list[str]) -> Results:
@@ -202,13 +203,6 @@ def broken_lines(name: str, count: int, first: str, made_by: str = "") -> str:
 
 def _versions(path: Path) -> str:
     return versions(run_state.made_by(path.parent))
-
-
-def _numbered(ops: Sequence[Op]) -> tuple[Op, ...]:
-    return tuple(
-        op if op.index >= 0 else msgspec.structs.replace(op, index=place)
-        for place, op in enumerate(ops)
-    )
 
 
 def _read_logs(

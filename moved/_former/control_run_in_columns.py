@@ -1,5 +1,39 @@
 """What `labrys.control.run.in_columns` had."""
 
-from labrys.control.judging.in_columns import InColumns, judge_in_columns, read_columns
+from pathlib import Path
+from typing import NamedTuple
 
-__all__ = ["InColumns", "judge_in_columns", "read_columns"]
+from labrys.checkers.checker import Evidence, Limits
+from labrys.checkers.formats.event_lines import EventFile
+from labrys.checkers.linearizability.checker import Linearizable
+from labrys.checkers.live.columns import Columns
+from labrys.checkers.models.model import Model
+from labrys.checkers.verdict import CheckResult
+from labrys.control.judging.cores import spread
+from labrys.control.judging.strategies import _judge_columns, _read_columns
+
+
+class InColumns(NamedTuple):
+    """What was found, and whether half a line at the end of the file was left out."""
+
+    result: CheckResult
+    torn: bool
+
+
+def judge_in_columns(path: Path, main: Linearizable, budget: Limits) -> InColumns:
+    """Judge the registers of a file of JSON lines.
+
+    Raises Unfit if this history has to be read as a whole, and OSError.
+    """
+    events = EventFile(path)
+    result = _judge_columns(main, events, Evidence(limits=budget, spread=spread))
+    return InColumns(result, events.readings["torn"])
+
+
+def read_columns(path: Path, model: Model) -> tuple[Columns, bool]:
+    """Read a file of JSON lines, and say whether half a line at its end was left out.
+
+    Raises Unfit and OSError.
+    """
+    events = EventFile(path)
+    return _read_columns(events, model), events.readings["torn"]

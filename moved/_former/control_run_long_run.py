@@ -1,5 +1,22 @@
 """What `labrys.control.run.long_run` had."""
 
-from labrys.control.judging.long_run import judge_long, with_named
+from collections.abc import Sequence
 
-__all__ = ["judge_long", "with_named"]
+from labrys.checkers.checker import Checker, DataChecker, Evidence
+from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.verdict import CheckResult
+from labrys.control.judging import _long_run
+from labrys.moved._former.control_run_in_pieces import HowRead
+
+with_named = _long_run.with_named
+
+
+def judge_long(
+    main: DataChecker,
+    others: Sequence[Checker],
+    how: HowRead,
+    history: LongHistory,
+    evidence: Evidence,
+) -> dict[str, CheckResult]:
+    """Return the results of all checkers by name; `main` knows `how` to read the events."""
+    return _long_run.judge_long(main, others, history, evidence)

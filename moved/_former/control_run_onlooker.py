@@ -1,5 +1,5 @@
 """What `labrys.control.run.onlooker` had."""
 
-from labrys.control.judging.onlooker import Onlooker
+from labrys.control.judging.live import Onlooker
 
 __all__ = ["Onlooker"]

@@ -4,12 +4,12 @@ Checkers refuse a history that cannot have happened. A page must show it all the
 in here forgives: an invocation that is overtaken by the next one of its process stays open.
 """
 
-from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.live._pairing import in_order, pairs
 from labrys.checkers.op import Op, OpType
 from labrys.control.report.labels import op_label
 from labrys.control.report.schema import FAIL, INFO, OK, OPEN
@@ -108,32 +108,7 @@ class Pairing:
 
     def __iter__(self) -> Iterator[Operation]:
         self.unmatched = 0
-        waiting: deque[_Begun] = deque()
-        begun: dict[int | str, _Begun] = {}
-        for op in self._ops:
-            if not op.is_client:
-                continue
-            if op.type is OpType.INVOKE:
-                if (overtaken := begun.get(op.process)) is not None:
-                    overtaken.is_over = True
-                    self.unmatched += 1
-                begun[op.process] = _Begun(op)
-                waiting.append(begun[op.process])
-            elif op.process in begun:
-                ended = begun.pop(op.process)
-                ended.completion, ended.is_over = op, True
-            else:
-                self.unmatched += 1
-            while waiting and waiting[0].is_over:
-                first = waiting.popleft()
-                yield Operation(first.invoke, first.completion)
-        for one in waiting:
-            yield Operation(one.invoke, one.completion)
+        return in_order(pairs(self._ops, self._forgive), Operation)
 
-
-class _Begun(msgspec.Struct):
-    """An operation that later ones wait for, to keep their order."""
-
-    invoke: Op
-    completion: Op | None = None
-    is_over: bool = False
+    def _forgive(self) -> None:
+        self.unmatched += 1

@@ -8,7 +8,7 @@ import pytest
 from tests.whole_runs import eventually
 
 from labrys.checkers.op import Op, OpType
-from labrys.control.judging.beside import Beside
+from labrys.control.judging.live import Beside
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import Recorder, create_run
 

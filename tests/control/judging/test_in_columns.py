@@ -10,13 +10,15 @@ import pytest
 from tests.checkers.generate import as_history, interleaved, messy, simulated
 from tests.control.judging.flags import reading
 
-from labrys.checkers.checker import Limits
+from labrys.checkers.checker import Evidence
+from labrys.checkers.formats import event_lines
+from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.history import encode_op
 from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live import columns
 from labrys.checkers.live.register import Unfit
-from labrys.control.judging import check_file, event_lines, in_columns
-from labrys.control.judging.in_columns import judge_in_columns
+from labrys.checkers.verdict import CheckResult
+from labrys.control.judging import check_file, strategies
 
 
 def event(kind: str, f: str, value: Any = None, process: Any = 0, **more: Any) -> dict[str, Any]:
@@ -36,17 +38,21 @@ def written(path: Path, events: list[dict[str, Any]]) -> Path:
     return path
 
 
-def as_a_whole(path: Path, monkeypatch: pytest.MonkeyPatch, how: check_file.Reading) -> bytes:
-    with monkeypatch.context() as patched:
-        patched.setattr(check_file, "_in_columns", lambda *_: None)
-        return msgspec.json.encode(check_file.check_file(str(path), how))
+def checked_by(strategy: Any, path: Path, how: check_file.Reading) -> check_file.Checked:
+    with pytest.MonkeyPatch.context() as patched:
+        patched.setattr(strategies, "strategies", lambda checker, _: [strategy(checker)])
+        return check_file.check_file(str(path), how)
+
+
+def in_columns(events: EventFile, model: str) -> CheckResult:
+    return strategies._InColumns(Linearizable(model)).judge(events, Evidence())
 
 
 @pytest.mark.parametrize("spread_min", [0, 250_000])
 def test_the_answer_is_that_for_the_whole_history(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, spread_min: int
 ) -> None:
-    monkeypatch.setattr(in_columns, "_SPREAD_MIN", spread_min)
+    monkeypatch.setattr(strategies, "_SPREAD_MIN", spread_min)
     monkeypatch.setattr(event_lines, "_PIECE_BYTES", 500)
     path = tmp_path / "history.jsonl"
     how = reading(model="cas-register", file_format="jsonl", failed_cas="dropped", all_keys=True)
@@ -57,10 +63,10 @@ def test_the_answer_is_that_for_the_whole_history(
         acts = {**good, "d": messy(rng)} if seed % 2 else good
         history = interleaved(rng, {key: as_history(some).ops for key, some in acts.items()})
         path.write_bytes(b"".join(encode_op(op) + b"\n" for op in history.ops))
-        checked = check_file._in_columns(str(path), how)
-        assert checked is not None
+        checked = checked_by(strategies._InColumns, path, how)
+        whole = checked_by(strategies._Whole, path, how)
         verdicts.add(checked.verdict.value)
-        assert msgspec.json.encode(checked) == as_a_whole(path, monkeypatch, how)
+        assert msgspec.json.encode(checked) == msgspec.json.encode(whole)
     assert verdicts == {"valid", "invalid"}
 
 
@@ -88,7 +94,7 @@ def test_what_can_be_read_in_two_ways_is_read_as_a_whole(
 ) -> None:
     path = written(tmp_path / "history.jsonl", events)
     with pytest.raises(Unfit, match=reason):
-        judge_in_columns(path, Linearizable("cas-register"), Limits())
+        in_columns(EventFile(path), "cas-register")
 
 
 def test_distinct_values_are_left_to_the_check_without_a_search(
@@ -98,15 +104,16 @@ def test_distinct_values_are_left_to_the_check_without_a_search(
     events = [event(kind, "write", value) for value in range(9) for kind in ("invoke", "ok")]
     path = written(tmp_path / "history.jsonl", events + PLAIN[2:])
     with pytest.raises(Unfit, match="distinct"):
-        judge_in_columns(path, Linearizable("register"), Limits())
+        in_columns(EventFile(path), "register")
 
 
 def test_half_a_line_at_the_end_is_left_out_and_told(tmp_path: Path) -> None:
     path = written(tmp_path / "history.jsonl", PLAIN)
-    main = Linearizable("register")
-    assert not judge_in_columns(path, main, Limits()).torn
+    events = EventFile(path)
+    in_columns(events, "register")
+    assert not events.readings["torn"]
     with path.open("a") as file:
         file.write('{"type":"inv')
-    found = judge_in_columns(path, main, Limits())
-    assert found.torn
-    assert found.result.summary == "linearizable: 2 operations on one object"
+    found = in_columns(events, "register")
+    assert events.readings["torn"]
+    assert found.summary == "linearizable: 2 operations on one object"

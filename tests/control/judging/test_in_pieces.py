@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 from tests.control.judging.flags import reading
 
+from labrys.checkers.formats import event_lines
 from labrys.checkers.live import columns
-from labrys.control.judging import event_lines, follow, in_pieces, memory
+from labrys.control.judging import follow, memory, strategies
 from labrys.control.judging.check import check_paths
 
 WRITES = "".join(
@@ -46,7 +47,7 @@ def test_registers_that_do_not_fit_are_judged_in_pieces(
 ) -> None:
     monkeypatch.setattr(columns, "_CLASSES_MIN", 10)
     monkeypatch.setattr(event_lines, "_PIECE_BYTES", 100)
-    monkeypatch.setattr(in_pieces, "_EXPLAINED_MAX", explained_max)
+    monkeypatch.setattr(strategies, "_EXPLAINED_MAX", explained_max)
     path = tmp_path / "history.jsonl"
     text = (WRITES + READ % found).encode()
     path.write_bytes(gzip.compress(text) if is_packed else text)

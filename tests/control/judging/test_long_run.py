@@ -20,7 +20,7 @@ from labrys.checkers.live.stream import Stream
 from labrys.checkers.run.quantiles import SHARES, Sample, quantile
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.interruption import Interruption
-from labrys.control.judging import judge, long_run, memory
+from labrys.control.judging import _long_run, judge, memory, strategies
 from labrys.control.judging.check import check_paths
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import run_test
@@ -42,7 +42,7 @@ def judged(run: RunDirectory, *, as_long: bool) -> dict[str, CheckResult]:
     )
 
 
-def unfit(*args: Any) -> Stream:
+def unfit(*args: Any, **how: Any) -> Stream:
     raise Unfit("not event by event")
 
 
@@ -71,7 +71,8 @@ def test_long_run_is_judged_as_a_short_one(
     run = RunDirectory(path)
     whole = judged(run, as_long=False)
     if way != "stream":
-        monkeypatch.setattr(long_run, "stream_of_run", unfit)
+        monkeypatch.setattr(_long_run, "stream_of", unfit)
+        monkeypatch.setattr(strategies, "stream_of", unfit)
         monkeypatch.setattr(long_history, "_PORTION_BYTES", 30_000)
     if way == "whole":
         monkeypatch.setattr(long_history, "LONG_BYTES", 0)
@@ -90,7 +91,7 @@ def test_wrong_register_with_most_of_a_long_history_is_convicted(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(long_history, "LONG_BYTES", 0)
-    monkeypatch.setattr(long_run, "apart", unfit)  # it would not fit into memory
+    monkeypatch.setattr(strategies, "apart", unfit)  # it would not fit into memory
     (path,) = (path for path in RUNS if path.parent.name == "lost-write")
     found = judged(RunDirectory(path), as_long=True)["linearizable"]
     assert found.verdict is Verdict.INVALID

@@ -1,0 +1,127 @@
+"""Reads the events of a file: JSON lines in pieces, so that they need not fit into memory."""
+
+import gzip
+import sys
+import zlib
+from collections.abc import Callable, Iterator
+from itertools import chain
+from pathlib import Path
+from typing import IO, Any, Final, cast
+
+import msgspec
+
+from labrys.checkers.formats.json_events import is_cut_off
+from labrys.checkers.formats.read import read_any
+from labrys.checkers.formats.text_file import GZIP
+from labrys.checkers.history import History, HistoryError
+from labrys.checkers.live.register import Unfit
+from labrys.checkers.op import Op, OpDecoder
+
+_PIECE_BYTES: Final = 1 << 18
+_LINE_BYTES_MAX: Final = 1 << 24
+
+
+class EventFile:
+    """A history file, which may be packed with gzip, and can be read again and again.
+
+    Whatever does not read it `whole` gets its events from `batches`. Methods raise OSError, and
+    HistoryError for a damaged file.
+    """
+
+    def __init__(
+        self,
+        path: Path | str,
+        form: str = "jsonl",
+        *,
+        keyed: bool | None = None,
+        more: Callable[[], bool] | None = None,
+        recorded_bytes: int | None = None,
+    ) -> None:
+        """See `read_any` for `form` and `keyed`.
+
+        At the end of a file that grows, `more` says whether to look for further lines. Of the
+        history of a run, only the `recorded_bytes` count that it had at the first look.
+        """
+        self.path = Path(path)
+        self.name = str(path)
+        """The path as it was given, for messages."""
+        self.form = form
+        self.keyed = keyed
+        self.more = more
+        self.recorded_bytes = recorded_bytes
+        self.readings: dict[str, Any] = {}
+        """What was noticed when it was last read, such as a `torn` last line."""
+        self._kept: History | None = None
+
+    def whole(self, *, keep: bool = False) -> History:
+        """Return all of it in memory; with `keep`, the next call need not read it again."""
+        history = self._kept
+        if history is None:
+            history = read_any(self.name, self.form, keyed=self.keyed)
+        self._kept = history if keep else None
+        self.readings = {"torn": history.torn, **history.readings}
+        return history
+
+    def __iter__(self) -> Iterator[Op]:
+        """Yield the events. Raises Unfit as `batches` does."""
+        return chain.from_iterable(self.batches())
+
+    def batches(self, decode: Callable[[bytes], list[Op]] | None = None) -> Iterator[list[Op]]:
+        """Yield the events, many at a time. Raises Unfit if it can only be read `whole`."""
+        if self.keyed:
+            raise Unfit("only registers can be, with the key of each event in its field")
+        if self.form != "jsonl":
+            raise Unfit(f"its format is {self.form}, not jsonl")
+        decode = decode or OpDecoder().decode_lines
+        for lines in self.pieces():
+            yield _decoded(lines, decode)
+
+    def pieces(self) -> Iterator[bytes]:
+        """Yield whole lines, many at a time. Half a line at the end is left out."""
+        is_given = self.recorded_bytes is None
+        taken = 0
+        with _opened(self.path) if is_given else self.path.open("rb") as file:
+            for lines in _whole_lines(file, self.more, self.recorded_bytes):
+                taken += len(lines)
+                yield lines
+            self.readings = {"torn": taken < file.tell()}
+
+
+def _opened(path: Path) -> IO[bytes]:
+    """Open a file that may be packed with gzip. Raises OSError."""
+    with path.open("rb") as file:
+        is_packed = file.read(len(GZIP)) == GZIP
+    return cast(IO[bytes], gzip.open(path)) if is_packed else path.open("rb")
+
+
+def _whole_lines(
+    file: IO[bytes], more: Callable[[], bool] | None, size_bytes: int | None = None
+) -> Iterator[bytes]:
+    rest, left = b"", sys.maxsize if size_bytes is None else size_bytes
+    while (piece := _read(file, min(_PIECE_BYTES, left))) or (more is not None and more()):
+        left -= len(piece)
+        end = piece.rfind(b"\n") + 1
+        if end:
+            yield rest + piece[:end]
+            rest = b""
+        rest += piece[end:]
+        if size_bytes is None and len(rest) > _LINE_BYTES_MAX:
+            raise Unfit(f"a line is longer than {_LINE_BYTES_MAX >> 20} MiB")
+    if rest and not is_cut_off(rest):
+        yield rest
+
+
+def _read(file: IO[bytes], size_bytes: int) -> bytes:
+    try:
+        return file.read(size_bytes)
+    except (EOFError, zlib.error, gzip.BadGzipFile) as error:
+        why = f"the gzip file is damaged or cut off: {error}"
+        raise HistoryError(f"{file.name}:1: {why}") from None
+
+
+def _decoded(lines: bytes, decode: Callable[[bytes], list[Op]]) -> list[Op]:
+    """Return the events that stand on these lines. Raises Unfit if one is none."""
+    try:
+        return decode(lines)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise Unfit(f"its lines are not all events: {error}") from None

@@ -1,0 +1,198 @@
+"""Judges a run while it goes on, so that it can end at the first violation.
+
+`python -m labrys.control.judging.live RUN` follows its history file, prints the first violation
+that no later operation can repair, and ends.
+"""
+
+import os
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, Final, Protocol
+
+from labrys.checkers.checker import DataChecker
+from labrys.checkers.formats.event_lines import EventFile
+from labrys.checkers.history import HistoryError
+from labrys.checkers.live.again import ChangedKeys
+from labrys.checkers.live.register import Unfit, Violated
+from labrys.checkers.live.stream import Stream, stream_of
+from labrys.checkers.op import Op
+from labrys.checkers.verdict import Finding
+from labrys.checkers.wording import key_name
+from labrys.control.environments.namespaces import end_with_parent
+from labrys.control.judging.judge import main_checker
+from labrys.control.store.run_directory import RunDirectory
+from labrys.workloads.workload import Workload
+
+_PAUSE_S: Final = 0.5
+"""How long to wait for more operations."""
+_NICENESS: Final = 10
+
+
+class Monitor(Protocol):
+    """Judges a history event by event."""
+
+    def see(self, op: Op) -> Finding | None:
+        """Take one more event, and return a violation that no later one can repair.
+
+        Raises Unfit or HistoryError if it cannot go on.
+        """
+
+
+class Onlooker:
+    """Sees every operation of a run.
+
+    Registers are judged at once, event by event; other data by a process beside the run. In the
+    simulation this process does it, after a certain number of events: each seed has to end at the
+    same one every time.
+    """
+
+    def __init__(
+        self,
+        workload: Workload[Any],
+        options: Any,
+        run: Path | None,
+        found: Callable[[str], None],
+        say: Callable[[str], None],
+    ) -> None:
+        """Look at the `run` of a workload with these `options`; None: it is simulated.
+
+        `found` is called with the first violation that no later operation can repair, perhaps from
+        another thread.
+        """
+        self._run = run
+        self._found = found
+        self._say = say
+        self.violation: str | None = None
+        """What was wrong first."""
+        self._monitor = _monitor(workload.checker(options), may_pause=run is None)
+        self._beside: Beside | None = None
+
+    def begin(self) -> None:
+        """Start before the nodes do: a process needs a moment until it can judge."""
+        if self._monitor is None and self._run is not None:
+            self._beside = Beside(self._run, self._convict, self._say)
+
+    def close(self) -> None:
+        """Stop looking."""
+        if self._beside is not None:
+            self._beside.close()
+
+    def see(self, op: Op) -> None:
+        """Take one more event."""
+        if self._monitor is None:
+            return
+        try:
+            finding = self._monitor.see(op)
+        except (Unfit, HistoryError):  # the check at the end tells what is wrong
+            self._monitor = None
+        except Exception as crash:  # a bug here must not end a run, which is judged at its end too
+            self._monitor = None
+            self._say(f"no early end: {type(crash).__name__}: {crash}; this is a bug in labrys")
+        else:
+            if finding is not None:
+                self._monitor = None
+                self._convict(finding.message.partition("\n")[0])
+
+    def _convict(self, violation: str) -> None:
+        self.violation = violation
+        self._found(violation)
+
+
+def _monitor(checker: DataChecker, *, may_pause: bool) -> Monitor | None:
+    """Return what judges in this process. Unless it `may_pause` the run, it has to be quick."""
+    try:
+        return _Registers(stream_of(checker, of_run=True))
+    except Unfit:
+        return _InTurn(ChangedKeys(checker)) if may_pause else None
+
+
+class _Registers:
+    """Judges each event at once."""
+
+    def __init__(self, stream: Stream) -> None:
+        self._stream = stream
+
+    def see(self, op: Op) -> Finding | None:
+        try:
+            self._stream.see(op)
+        except Violated as violated:
+            key = self._stream.key
+            where = "" if key is None else f"{key_name(key)}: "
+            return Finding(f"{where}{violated}", ops=violated.ops, key=key)
+        return None
+
+
+class _InTurn:
+    """Judges the keys that have changed, whenever enough events are new."""
+
+    def __init__(self, keys: ChangedKeys) -> None:
+        self._keys = keys
+
+    def see(self, op: Op) -> Finding | None:
+        self._keys.see(op)
+        return self._keys.judge_in_turn()
+
+
+class Beside:
+    """A process beside a run that judges it: clients feel nothing of it."""
+
+    def __init__(self, run: Path, found: Callable[[str], None], say: Callable[[str], None]) -> None:
+        """Judge the `run`. `found` is called from another thread, with the first violation."""
+        self._found = found
+        self._say = say
+        self._is_over = False
+        self._process = subprocess.Popen(
+            [sys.executable, "-m", __name__, str(run)],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            start_new_session=True,  # Ctrl-C is for the run, which ends this process
+        )
+        self._listener = threading.Thread(target=self._listen, name="beside", daemon=True)
+        self._listener.start()
+
+    def close(self) -> None:
+        """End the process."""
+        self._is_over = True
+        self._process.kill()
+        self._listener.join()
+
+    def _listen(self) -> None:
+        violation, errors = self._process.communicate()
+        if self._is_over:
+            return
+        if self._process.returncode == 0:
+            self._found(violation.strip())
+        else:  # the run is judged at its end, too
+            why = errors.strip().rpartition("\n")[2] or f"exit code {self._process.returncode}"
+            self._say(f"no early end: {why}; this is a bug in labrys")
+
+
+def print_first_violation(run: RunDirectory) -> None:
+    """Follow the history of a run that goes on, until there is a violation."""
+    keys = ChangedKeys(main_checker(run.spec()))
+    for batch in EventFile(run.history, more=_wait).batches():
+        for op in batch:
+            keys.see(op)
+        began = time.monotonic()
+        if finding := keys.judge():
+            print(finding.message.partition("\n")[0])
+            return
+        time.sleep(time.monotonic() - began)  # it never uses more than half a core
+
+
+def _wait() -> bool:
+    time.sleep(_PAUSE_S)
+    return True
+
+
+if __name__ == "__main__":
+    end_with_parent(signal.SIGKILL)
+    os.nice(_NICENESS)
+    print_first_violation(RunDirectory(Path(sys.argv[1])))
