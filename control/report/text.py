@@ -30,8 +30,6 @@ FINDINGS_PRINTED_MAX: Final = 3
 LINES_PRINTED_MAX: Final = 40
 """Lines printed of one finding."""
 _REST: Final = "all in results.json"
-USUAL_SYSTEM: Final = "raftkv"
-"""Goes without saying."""
 
 _COLOR: Final = {
     Verdict.VALID: "green",
@@ -58,7 +56,11 @@ def first_line(spec: Mapping[str, Any]) -> str:
     """Return the line that opens the output of a test, from its resolved spec or its results.
 
     `labrys: seed 8817  register  partition,kill  60 s  5 nodes  netns`
+
+    The default system goes without saying.
     """
+    from labrys.control.spec.spec import Spec
+
     faults = ",".join(planned_kinds(spec)) or "no faults"
     nodes = spec.get("nodes", "?")
     system = str(spec.get("system") or "")
@@ -66,7 +68,7 @@ def first_line(spec: Mapping[str, Any]) -> str:
     seconds = spec.get("time_limit", spec.get("duration_s"))
     words = [
         f"labrys: seed {spec.get('seed', '?')}",
-        *([short_name(system)] if system not in ("", USUAL_SYSTEM) else []),
+        *([short_name(system)] if system not in ("", Spec().system) else []),
         short_name(str(spec.get("workload") or "?")),
         *([f"bug {spec['bug']}"] if spec.get("bug") else []),
         faults,
