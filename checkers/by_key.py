@@ -12,7 +12,7 @@ from labrys.checkers.models.model import known_function
 from labrys.checkers.proof import Fact
 from labrys.checkers.text import counted, json_text
 from labrys.checkers.together import hints
-from labrys.checkers.verdict import CheckResult, Finding, Verdict, combine, vacuous
+from labrys.checkers.verdict import NOTHING_TRIED, CheckResult, Finding, Verdict, combine, vacuous
 from labrys.checkers.wording import key_name
 
 TOLD_MAX: Final = 10
@@ -94,7 +94,7 @@ class ByKey:
                     # The figures of a key are listed if there is no other, or if it is not valid.
                     results[key] = _VALID if is_plain and results else result
         if not results:
-            return vacuous(next(iter(missing.values()), "no operation at all"))
+            return vacuous(next(iter(missing.values()), NOTHING_TRIED))
         if len(results) == 1 and not missing:
             ((key, result),) = results.items()
             return msgspec.structs.replace(result, findings=of_key(key, result.findings))
@@ -184,12 +184,14 @@ class Tally:
         proof: Iterable[Fact] = (),
         *,
         moment: int | None = None,
+        precisely: str | None = None,
         **data: Any,
     ) -> None:
         """Add a finding about a few operations: they are its core, and their span its window.
 
         `message` says in a sentence what is wrong, and `moment` is the event that matters most.
         `proof` is looked at only if the finding is listed: a generator costs nothing else.
+        It is counted under `kind`, even if its own kind can be named more `precisely`.
         """
         self.counts[kind] += 1
         if moment is not None:
@@ -204,7 +206,9 @@ class Tally:
             facts["proof"] = known
         if core:
             message += f"\nsee op{'s' if len(core) > 1 else ''} {', '.join(map(str, core))}"
-        self._findings.append(Finding(message, ops=tuple(core), data=facts, moment=moment))
+        self._findings.append(
+            Finding(message, ops=tuple(core), data=facts, moment=moment, kind=precisely or kind)
+        )
 
     def findings(self, kinds: Iterable[str]) -> tuple[Finding, ...]:
         """Return the findings of these kinds, or all where there are none of these."""

@@ -62,11 +62,13 @@ class HistoryError(ValueError):
     """A history that cannot be judged: says where it is broken and why.
 
     `position` is the place of the offending event among the events given, counted from 0.
+    `op_index` is the index of the operation that a checker cannot take.
     """
 
-    def __init__(self, message: str, position: int = 0) -> None:
+    def __init__(self, message: str, position: int = 0, *, op_index: int | None = None) -> None:
         super().__init__(message)
         self.position = position
+        self.op_index = op_index
 
 
 class Operation(msgspec.Struct, frozen=True, gc=False):
@@ -424,6 +426,7 @@ def without_effect(end: Op, position: int = 0) -> HistoryError:
     return HistoryError(
         f"op {end.index}: {end.f} ended ok with false: if it had no effect, its type is fail",
         position,
+        op_index=end.index,
     )
 
 

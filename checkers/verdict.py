@@ -24,7 +24,6 @@ class Verdict(StrEnum):
         raise TypeError(f"a verdict is not a bool: compare with Verdict.VALID, not {self.value!r}")
 
 
-_VACUOUS = "vacuous"
 # Worst first: a proven violation is never masked by a check that could not run.
 _PRECEDENCE = (Verdict.INVALID, Verdict.ERROR, Verdict.UNKNOWN, Verdict.VALID)
 
@@ -51,6 +50,12 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     moment: int | None = None
     """Index of the event that matters most: a wrong answer, or the acknowledgement of what is lost.
     """
+    kind: str = ""
+    """What is wrong, for programs; see `kinds`. By default the `anomaly` of its data."""
+
+    def __post_init__(self) -> None:
+        if not self.kind and isinstance(anomaly := self.data.get("anomaly"), str):
+            msgspec.structs.force_setattr(self, "kind", anomaly)
 
 
 class CheckResult(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -64,11 +69,13 @@ class CheckResult(msgspec.Struct, frozen=True, omit_defaults=True):
     findings: tuple[Finding, ...] = ()
     data: dict[str, Any] = {}
     """Figures of this checker, as JSON values."""
+    saw_too_little: bool = False
+    """Whether that is why it is `unknown`, and not a limit or a doubt."""
 
     @property
     def is_vacuous(self) -> bool:
         """Whether too little was seen."""
-        return self.verdict is Verdict.UNKNOWN and self.summary.startswith(_VACUOUS)
+        return self.verdict is Verdict.UNKNOWN and self.saw_too_little
 
     @property
     def reason(self) -> str:
@@ -102,7 +109,8 @@ def vacuous(what: str, data: dict[str, Any] | None = None) -> CheckResult:
     """Return the answer for a history in which a wrong object could have gone unseen: `what`."""
     return CheckResult(
         Verdict.UNKNOWN,
-        f"{_VACUOUS}: {what}",
+        f"vacuous: {what}",
         hint=HINTS.get(what, "a longer run, a higher rate, or fewer faults at a time"),
         data=data or {},
+        saw_too_little=True,
     )

@@ -6,6 +6,7 @@ Where a history does not say which node a client talked to, the process is named
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from labrys.checkers import kinds
 from labrys.checkers.history import Operation
 from labrys.checkers.op import Op
 from labrys.checkers.text import as_key, json_text
@@ -97,6 +98,11 @@ def unwritten(done: str, found: str, failed: Operation | None) -> str:
         f"Failed {failed.f} took effect: {found}, but its {failed.f} was reported as failed "
         f"{by(failed)}{because}."
     )
+
+
+def unwritten_kind(failed: Operation | None) -> str:
+    """Return the kind of the finding that `unwritten` tells."""
+    return kinds.UNWRITTEN if failed is None else kinds.FAILED_WRITE
 
 
 def before_it_began(found: str, cause: Operation, done: str) -> str:

@@ -8,6 +8,7 @@ isolation allows that (Sovran et al., SOSP 2011), snapshot isolation does not.
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from labrys.checkers import kinds
 from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.history import History, HistoryError, Operation
 from labrys.checkers.models.model import wanted
@@ -132,7 +133,8 @@ def _writes(operations: Sequence[Operation]) -> dict[Any, Operation]:
             if other is not operation:
                 raise HistoryError(
                     f"op {operation.call}: {told(as_key(key))} was written by op {other.call} "
-                    "already, but each key must be written only once"
+                    "already, but each key must be written only once",
+                    op_index=operation.call,
                 )
     return writes
 
@@ -153,7 +155,14 @@ def _look_for_unexpected(read: Operation, writes: dict[Any, Operation], tally: T
             fact = ended(read, f"read {where}, which was never written there")
             found = f"{shortened(told(as_key(value[0])))} in {shortened(told(as_key(key)))}"
             message = f"Value that was never written: {answered(read, found)}."
-            tally.tell("unexpected", message, [read.call], [fact], moment=read.ret)
+            tally.tell(
+                "unexpected",
+                message,
+                [read.call],
+                [fact],
+                moment=read.ret,
+                precisely=kinds.UNWRITTEN,
+            )
         elif write is not None and write.call > (read.ret or 0):
             found = f"{shortened(told(as_key(value[0])))} in {shortened(told(as_key(key)))}"
             found = f"Read too early: {answered(read, found)}"
@@ -163,4 +172,6 @@ def _look_for_unexpected(read: Operation, writes: dict[Any, Operation], tally: T
                 began(write, f"began to write {told(as_key(key))} only now"),
             ]
             ops = [read.call, write.call]
-            tally.tell("unexpected", message, ops, facts, moment=read.ret)
+            tally.tell(
+                "unexpected", message, ops, facts, moment=read.ret, precisely=kinds.TOO_EARLY
+            )

@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from labrys.checkers import kinds
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.model import wanted
@@ -24,6 +25,7 @@ from labrys.checkers.wording import (
     failed_writes,
     shortened,
     unwritten,
+    unwritten_kind,
 )
 
 EVENTUAL: Final = "eventual"
@@ -239,7 +241,14 @@ def _look(
             message = unwritten("added", answered(read, _name(value)), add)
             fact = ended(read, f"read {told(value)}, which was never added")
             moment = (add or read).ret
-            tally.tell("unexpected", message, [read.call], [fact], moment=moment)
+            tally.tell(
+                "unexpected",
+                message,
+                [read.call],
+                [fact],
+                moment=moment,
+                precisely=unwritten_kind(add),
+            )
             continue
         early = element.adds[0].call
         if early > completion.index:
@@ -249,7 +258,14 @@ def _look(
                 ended(read, f"had read {told(value)}"),
                 began(element.adds[0], f"began to add {told(value)} only now"),
             ]
-            tally.tell("unexpected", message, [read.call, early], facts, moment=read.ret)
+            tally.tell(
+                "unexpected",
+                message,
+                [read.call, early],
+                facts,
+                moment=read.ret,
+                precisely=kinds.TOO_EARLY,
+            )
         element.note(read)
         if element.last_seen is None or completion.index > (element.last_seen.ret or 0):
             element.last_seen = read

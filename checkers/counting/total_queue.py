@@ -10,6 +10,7 @@ import bisect
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from labrys.checkers import kinds
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.model import wanted
@@ -26,6 +27,7 @@ from labrys.checkers.wording import (
     failed_writes,
     shortened,
     unwritten,
+    unwritten_kind,
 )
 
 AT_LEAST_ONCE: Final = "at-least-once"
@@ -180,6 +182,7 @@ def _look_at_takes(key: Any, value: _Value, failed: Mapping[Any, Operation], tal
                 [take.call],
                 [ended(take, f"took {told(key)} out, which was never put in")],
                 moment=(put or take).ret,
+                precisely=unwritten_kind(put),
             )
         return
     early = value.puts[0].call
@@ -196,6 +199,7 @@ def _look_at_takes(key: Any, value: _Value, failed: Mapping[Any, Operation], tal
                     began(value.puts[0], f"began to put {told(key)} in only now"),
                 ],
                 moment=take.ret,
+                precisely=kinds.TOO_EARLY,
             )
     puts, takes = _first_surplus(value)
     if takes:

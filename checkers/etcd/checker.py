@@ -5,6 +5,7 @@ from heapq import merge
 from pathlib import Path
 from typing import Final
 
+from labrys.checkers import kinds
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Limits
 from labrys.checkers.etcd.report import Undecided, clients, read_operations, read_watches
@@ -39,7 +40,7 @@ def check_report(folder: Path, limits: Limits) -> CheckResult:
         return CheckResult(
             Verdict.INVALID,
             f"not linearizable: {_summary(revisions, watches, len(found))}",
-            findings=(Finding(f"{wrong}."),),
+            findings=(Finding(f"{wrong}.", kind=kinds.NO_ORDER),),
         )
     except Undecided as undecided:
         return CheckResult(Verdict.UNKNOWN, str(undecided), hint=undecided.hint)

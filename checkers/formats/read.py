@@ -44,15 +44,17 @@ def read_any(path: str | Path, form: str = AUTO, *, keyed: bool | None = None) -
 def with_line(path: str | Path, form: str, history: History, error: HistoryError) -> HistoryError:
     """Return `error` with path and line of the op that it is about.
 
-    `history` was read from there. Errors about an op begin with `op` and its index.
+    `history` was read from there.
     """
-    named = re.match(r"op (\d+):", str(error))
-    if named is None:
+    index = error.op_index
+    # Before there was that field, models of users could name the op only in this way.
+    if index is None and (named := re.match(r"op (\d+):", str(error))):
+        index = int(named[1])
+    if index is None:
         return HistoryError(f"{path}: {error}", error.position)
-    index = int(named[1])
     position = next(place for place, op in enumerate(history.ops) if op.index == index)
     line = _arranged(path, form, keyed=False).lines[position]
-    return HistoryError(f"{path}:{line}: {error}", position)
+    return HistoryError(f"{path}:{line}: {error}", position, op_index=index)
 
 
 def detect(path: str | Path) -> str:

@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, NamedTuple
 
+from labrys.checkers import kinds
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally, seen_since_changed
 from labrys.checkers.history import Operation
 from labrys.checkers.models.effect import assert_had_effect
@@ -23,6 +24,7 @@ from labrys.checkers.wording import (
     failed_before,
     failed_writes,
     unwritten,
+    unwritten_kind,
 )
 
 _KINDS: Final = ("phantom", "lost", "unexpected", "duplicated")
@@ -92,7 +94,14 @@ class Bookings(ByKey):
                     refused = failed_before(failed, key, read)
                     message = unwritten("requested", answered(read, told(key)), refused)
                     facts = [ended(read, f"returned the booking {told(key)}")]
-                    tally.tell("unexpected", message, [read.call], facts, moment=read.ret)
+                    tally.tell(
+                        "unexpected",
+                        message,
+                        [read.call],
+                        facts,
+                        moment=read.ret,
+                        precisely=unwritten_kind(refused),
+                    )
                 elif key not in certain or _ret(read) < _ret(certain[key].by):
                     certain[key] = _booking(book, read)
             _look_for_copies(read, tally)
@@ -122,7 +131,7 @@ def _tell_of_early(read: Operation, name: str, book: Operation, tally: Tally) ->
         began(book, f"began to book {name} only now"),
     ]
     ops = [read.call, book.call]
-    tally.tell("unexpected", message, ops, facts, moment=read.ret)
+    tally.tell("unexpected", message, ops, facts, moment=read.ret, precisely=kinds.TOO_EARLY)
 
 
 def _look_for_copies(read: Operation, tally: Tally) -> None:

@@ -15,6 +15,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Final, NamedTuple
 
+from labrys.checkers import kinds
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.effect import assert_had_effect
@@ -33,6 +34,7 @@ from labrys.checkers.wording import (
     failed_writes,
     shortened,
     unwritten,
+    unwritten_kind,
 )
 
 KINDS: Final = (
@@ -226,7 +228,8 @@ def _tell_of_unexpected(
 ) -> None:
     name = shortened(told(value))
     if send is None or send.is_fail:
-        message = unwritten("sent", answered(answer, name), failed_before(failed, value, answer))
+        refused = failed_before(failed, value, answer)
+        kind, message = unwritten_kind(refused), unwritten("sent", answered(answer, name), refused)
         facts = [ended(answer, f"returned {told(value)}, which was never sent")]
         ops = [answer.call]
         if send is not None:
@@ -234,13 +237,13 @@ def _tell_of_unexpected(
             ops.append(send.call)
     else:
         found = f"Read too early: {answered(answer, name)}"
-        message = before_it_began(found, send, "send it")
+        kind, message = kinds.TOO_EARLY, before_it_began(found, send, "send it")
         facts = [
             ended(answer, f"had returned {told(value)}"),
             began(send, f"began to send {told(value)} only now"),
         ]
         ops = [answer.call, send.call]
-    tally.tell("unexpected", message, ops, facts, moment=answer.ret)
+    tally.tell("unexpected", message, ops, facts, moment=answer.ret, precisely=kind)
 
 
 def _look_for_gaps(

@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 from typing import Any, ClassVar, Final, NamedTuple
 
+from labrys.checkers import kinds
 from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.history import Operation
 from labrys.checkers.models.model import wanted
@@ -27,6 +28,7 @@ from labrys.checkers.wording import (
     failed_writes,
     on_node,
     unwritten,
+    unwritten_kind,
 )
 
 MONOTONIC_READS: Final = "monotonic-reads"
@@ -234,7 +236,14 @@ class _Demands:
                 message += f"and no operation writes {found}."
                 facts = [{"op": operation.call, "says": says}]
                 moment = operation.call
-                self._tally.tell("unexpected", message, [operation.call], facts, moment=moment)
+                self._tally.tell(
+                    "unexpected",
+                    message,
+                    [operation.call],
+                    facts,
+                    moment=moment,
+                    precisely=kinds.UNWRITTEN,
+                )
             if operation.is_ok:
                 self._find(operation, expected, session)
         self._write(operation, written, session)
@@ -263,6 +272,7 @@ class _Demands:
                 [operation.call],
                 [{"op": operation.call, "says": says}],
                 moment=operation.ret,
+                precisely=unwritten_kind(failed),
             )
             return
         writer = self._writers[version]
@@ -274,7 +284,9 @@ class _Demands:
                 {"event": writer, "says": f"began to write {told(as_key(value))} only now"},
             ]
             ops = [operation.call, writer]
-            self._tally.tell("unexpected", message, ops, facts, moment=operation.ret)
+            self._tally.tell(
+                "unexpected", message, ops, facts, moment=operation.ret, precisely=kinds.TOO_EARLY
+            )
         own = session.place.get(version)
         if own is None:
             if session.all_written >= 0 and session.asked_all.get(version) != session.all_written:

@@ -20,6 +20,7 @@ from typing import Any, ClassVar, Final, NamedTuple
 
 import msgspec
 
+from labrys.checkers import kinds
 from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, FOREVER, History, Operation
@@ -318,7 +319,14 @@ class _Order:
                 says = f"was told of {told(value)}, which was never written"
                 facts = [ended(watch, says)]
                 message = _sentence(UNEXPECTED, watch, says)
-                self._tally.tell(UNEXPECTED, message, [watch.call], facts, moment=watch.ret)
+                self._tally.tell(
+                    UNEXPECTED,
+                    message,
+                    [watch.call],
+                    facts,
+                    moment=watch.ret,
+                    precisely=kinds.UNWRITTEN,
+                )
             elif write.is_fail:
                 says = f"was told of {told(value)}, whose write was reported as failed {by(write)},"
                 message = _sentence(UNEXPECTED, watch, says)
@@ -328,7 +336,9 @@ class _Order:
                     ended(watch, f"was told of {told(value)} as revision {piece.revision}"),
                 ]
                 ops = [write.call, watch.call]
-                self._tally.tell(UNEXPECTED, message, ops, facts, moment=watch.ret)
+                self._tally.tell(
+                    UNEXPECTED, message, ops, facts, moment=watch.ret, precisely=kinds.FAILED_WRITE
+                )
             elif write.call > _ret(watch):
                 says = f"was told of {told(value)}, which {client(write)} began to write only"
                 says += f"{began_at(write)},"
@@ -338,7 +348,9 @@ class _Order:
                     began(write, f"began to write {told(value)} only now"),
                 ]
                 ops = [watch.call, write.call]
-                self._tally.tell(UNEXPECTED, message, ops, facts, moment=watch.ret)
+                self._tally.tell(
+                    UNEXPECTED, message, ops, facts, moment=watch.ret, precisely=kinds.TOO_EARLY
+                )
             else:
                 writes[write.call] = write
         return list(writes.values())

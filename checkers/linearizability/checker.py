@@ -94,7 +94,7 @@ class Linearizable:
             found = subjects(self._model, history.operations_by_key(), history.operations)
             self._prepared = (history, found)
         except RecursionError:
-            raise HistoryError(_nested(self._model, history)) from None
+            raise _nested(self._model, history) from None
 
     def is_final(self, finding: Finding) -> bool:
         """Whether a history with this finding stays invalid: a right one begins with right ones."""
@@ -172,7 +172,9 @@ class Linearizable:
             try:
                 return judge(found[place], deadline.part(evidence.limits.moves))
             except RecursionError:
-                return Judged(Verdict.ERROR, Finding("a value is nested too deeply"))
+                return Judged(
+                    Verdict.ERROR, Finding("a value is nested too deeply", kind="too-deep")
+                )
 
         each: Iterable[Judged] = map(judged, range(len(found)))
         size = sum(len(subject.steps) for subject in found if subject.needs_search)
@@ -221,6 +223,7 @@ def _convicted(subject: Subject, violation: Violation, budget: Budget) -> Judged
                     f"one says {violation.message}, the other finds an order",
                     ops=violation.ops,
                     key=subject.key,
+                    kind="checks-disagree",
                 ),
             )
         if isinstance(decided, Stuck):
@@ -252,6 +255,7 @@ def _convicted(subject: Subject, violation: Violation, budget: Budget) -> Judged
                     max((r for n in numbers if (r := subject.steps.ret[n]) != FOREVER), default=0),
                 ],
             },
+            kind=head.kind,
         ),
     )
 
@@ -268,6 +272,7 @@ def _undecided(subject: Subject, gave_up: GaveUp) -> Judged:
         ops=tuple(subject.steps.call[number] for number in owed),
         key=subject.key,
         data={"key": subject.key, "event": gave_up.event, "limit": gave_up.spent.limit},
+        kind="undecided",
     )
     return Judged(Verdict.UNKNOWN, finding, gave_up.spent.hint)
 
@@ -292,6 +297,7 @@ def _blind(subject: Subject, spare: Sequence[int]) -> Judged:
         key=subject.key,
         data={"key": subject.key, "event": event, "limit": "writes with unknown outcome"},
         moment=event,
+        kind="unproven",
     )
     return Judged(
         Verdict.UNKNOWN,
@@ -366,10 +372,12 @@ def _figures(found: Sequence[Subject], judged: Sequence[Judged]) -> dict[str, An
     }
 
 
-def _nested(model: Model, history: History) -> str:
+def _nested(model: Model, history: History) -> HistoryError:
     for operation in history.operations:
         try:
             model.action(operation)
         except RecursionError:
-            return f"op {operation.call}: its value is nested too deeply"
-    return "a value is nested too deeply"
+            return HistoryError(
+                f"op {operation.call}: its value is nested too deeply", op_index=operation.call
+            )
+    return HistoryError("a value is nested too deeply")

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers import kinds
 from labrys.checkers.budget import Budget
 from labrys.checkers.linearizability.counterexample import Core, minimal_core
 from labrys.checkers.linearizability.decide import decide
@@ -57,6 +58,7 @@ def explained(
             ops=(subject.steps.call[stuck.step],),
             key=subject.key,
             data={"key": subject.key, "window": [subject.steps.call[0], stuck.event]},
+            kind=kinds.NO_ORDER,
         )
 
 
@@ -117,6 +119,7 @@ def explain(
             "core": [steps.call[number] for number in core.numbers],
             "alone": alone(subject, core.numbers, budget, sources),
         },
+        kind=head.kind,
     )
 
 

@@ -8,7 +8,7 @@ lock has one holder. Each sentence is built from the operations that prove it, a
 from collections.abc import Collection
 from typing import NamedTuple
 
-from labrys.checkers import wording
+from labrys.checkers import kinds, wording
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.linearizability.distinct.outcome import Violation
 from labrys.checkers.linearizability.object_history import Subject
@@ -24,6 +24,7 @@ class Headline(NamedTuple):
     ops: tuple[int, ...]
     """Indices of their invocations."""
     moment: int
+    kind: str = kinds.NO_ORDER
 
 
 def headline(subject: Subject, number: int, core: Collection[int] = ()) -> Headline | None:
@@ -62,7 +63,7 @@ def of_violation(subject: Subject, violation: Violation) -> Headline:
     if moment is None:
         rets = [subject.steps.ret[number] for number in numbers]
         moment = max((ret for ret in rets if ret != FOREVER), default=violation.ops[0])
-    return Headline(violation.message, violation.ops, moment)
+    return Headline(violation.message, violation.ops, moment, violation.kind)
 
 
 def numbers_of(subject: Subject, calls: Collection[int]) -> list[int]:
@@ -110,9 +111,9 @@ class _Register:
         who = f"process {operation.process}" if node is None else node
         return f"{who} replaced {value} by {left}{of_key(operation)}{ended_at(operation)}"
 
-    def _headline(self, sentence: str, *others: Operation) -> Headline:
+    def _headline(self, sentence: str, *others: Operation, kind: str) -> Headline:
         ops = {self._operation.call, *(other.call for other in others)}
-        return Headline(sentence, tuple(sorted(ops)), wording.ended(self._operation).index)
+        return Headline(sentence, tuple(sorted(ops)), wording.ended(self._operation).index, kind)
 
     def _never_written(self) -> Headline:
         """The value was not there at first, and no write of it can have taken effect."""
@@ -132,18 +133,21 @@ class _Register:
                 continue  # nobody found what it had not begun to write
             if operation.is_fail:
                 return self._headline(
-                    wording.unwritten("written", found, operation), operation
+                    wording.unwritten("written", found, operation),
+                    operation,
+                    kind=kinds.FAILED_WRITE,
                 )._replace(moment=wording.ended(operation).index)
             return self._headline(
                 wording.before_it_began(f"Read too early: {found}", operation, "write it"),
                 operation,
+                kind=kinds.TOO_EARLY,
             )
         sentence = wording.unwritten("written", found, None)
         if alike is not None:
             sentence += (
                 f" {alike} was, which is another value: does the client decode what it reads?"
             )
-        return self._headline(sentence)
+        return self._headline(sentence, kind=kinds.UNWRITTEN)
 
     def _last_written(self) -> int:
         """Return the event by which every write of the value had taken effect, or `FOREVER`."""
@@ -181,6 +185,7 @@ class _Register:
                 f"Lost write: {now}{of_key(other)}, acknowledged {by(other)}, is in no later read: "
                 f"{answered(self._operation, shortened(self._value))}.",
                 other,
+                kind=kinds.LOST,
             )._replace(moment=wording.ended(other).index)
         if was_read:
             proof = f"The newer {now} had been read before ({answered(other, now)})."
@@ -188,8 +193,9 @@ class _Register:
             action = "read" if self._is_read else "cas"
             proof = f"{shortened(self._value)} had been replaced by {now}{ended_at(other)} "
             proof += f"(acknowledged {wording.whom(other)}), before the {action} began."
-        kind = "Stale read" if self._is_read else "Impossible cas"
-        return self._headline(f"{kind}: {self._found()}. {proof}", other)
+        title = "Stale read" if self._is_read else "Impossible cas"
+        kind = kinds.STALE if self._is_read else "impossible-cas"
+        return self._headline(f"{title}: {self._found()}. {proof}", other, kind=kind)
 
     def _is_lost(self, number: int) -> bool:
         """Whether a write had to stay, for no other came after it, and nobody ever found it."""
@@ -215,6 +221,7 @@ class _Register:
                     f"once, and had been replaced by {shortened(str(left))}, acknowledged "
                     f"{by(other)}.",
                     other,
+                    kind="impossible-cas",
                 )
         return None
 
@@ -239,5 +246,6 @@ def _second_holder(subject: Subject, number: int) -> Headline | None:
             f"{by(other)}.",
             (other.call, acquire.call),
             wording.ended(acquire).index,
+            "two-holders",
         )
     return None

@@ -163,7 +163,10 @@ def known_function(operation: Operation, functions: Mapping[str, str]) -> str:
     """Return what the operation's function means. Raises `HistoryError` if it is not known."""
     f = operation.invoke.f
     if f not in functions:
-        raise HistoryError(f"op {operation.call}: {f!r} is not one of {', '.join(functions)}")
+        raise HistoryError(
+            f"op {operation.call}: {f!r} is not one of {', '.join(functions)}",
+            op_index=operation.call,
+        )
     return functions[f]
 
 
@@ -175,5 +178,6 @@ def listed(texts: Iterable[str]) -> str:
 def wanted(operation: Operation, what: str, value: Any) -> HistoryError:
     """Return the error for an operation whose value is of the wrong type."""
     return HistoryError(
-        f"op {operation.call}: {operation.f} needs {what}, not {json_text(value)[:80]}"
+        f"op {operation.call}: {operation.f} needs {what}, not {json_text(value)[:80]}",
+        op_index=operation.call,
     )

@@ -91,7 +91,8 @@ def assert_unversioned(history: History) -> None:
             if is_asked or (is_told and json_text(value) not in written):
                 raise HistoryError(
                     f"op {operation.call}: {operation.f} of {json_text(value)[:80]}: values that "
-                    "are [version, value] are judged by the model versioned-register"
+                    "are [version, value] are judged by the model versioned-register",
+                    op_index=operation.call,
                 )
 
 

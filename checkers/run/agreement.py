@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from labrys.checkers import kinds
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.proof import of_node
@@ -40,7 +41,7 @@ class Agreement:
                 )
                 + ".",
                 data={
-                    "anomaly": "divergence",
+                    "anomaly": kinds.DIVERGENCE,
                     "index": applied,
                     "hashes": hashes,
                     "proof": [

@@ -59,8 +59,8 @@ class _Ends:
     def see(self, operation: Operation) -> None:
         self._calls[1:] = [operation.call]
 
-    def finding(self, message: str) -> Finding:
-        return Finding(message, ops=tuple(self._calls))
+    def finding(self, message: str, kind: str) -> Finding:
+        return Finding(message, ops=tuple(self._calls), kind=kind)
 
 
 class _Second:
@@ -161,7 +161,7 @@ class _Availability:
         if worst is not None:
             told = f"worst second {worst.ok} ok of {worst.ops}"
             summary += f", {told}"
-            findings = (worst.ends.finding(f"{told}, from {worst.number} s on"),)
+            findings = (worst.ends.finding(f"{told}, from {worst.number} s on", kind="outage"),)
         if self._why_not_healed is not None:
             return CheckResult(
                 Verdict.UNKNOWN,
@@ -169,19 +169,23 @@ class _Availability:
                 hint="let the run come to its end: recovery is part of the test",
                 findings=findings,
                 data=data,
+                saw_too_little=True,
             )
         if self._healed_ns is None:
             return CheckResult(Verdict.VALID, summary, findings=findings, data=data)
         data["healed_at_s"] = self._healed_ns / _SECOND_NS
         if self._recovered_ns is None:
             message = f"none of {self._tried} operations after the last heal succeeded"
-            in_vain = (self._tried_ends.finding(message),) if self._tried else ()
+            in_vain = (
+                (self._tried_ends.finding(message, kind="not-recovered"),) if self._tried else ()
+            )
             return CheckResult(
                 Verdict.UNKNOWN,
                 f"vacuous: no operation succeeded after the last heal; {summary}",
                 hint="see the nodes' logs after the heal; or give the cluster longer to recover",
                 findings=(*in_vain, *findings),
                 data=data,
+                saw_too_little=True,
             )
         data["recovery_s"] = (self._recovered_ns - self._healed_ns) / _SECOND_NS
         summary += f", recovered {data['recovery_s']:.2f} s after heal"
@@ -191,7 +195,7 @@ class _Availability:
             told = f"{len(unread)} of {len(self._asked)} keys could not be read again"
             summary += f", {told}"
             named = ", ".join(unread[:_NAMED_MAX]) + ", ..." * (len(unread) > _NAMED_MAX)
-            findings += (self._asked[unread[0]].finding(f"{told}: {named}"),)
+            findings += (self._asked[unread[0]].finding(f"{told}: {named}", kind="not-read-again"),)
         return CheckResult(Verdict.VALID, summary, findings=findings, data=data)
 
 

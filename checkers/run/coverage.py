@@ -31,6 +31,7 @@ class FaultCoverage:
                 f"{kind}: {_why_not(kinds[kind])}"
                 + (f"; last error: {errors[kind]}" if kind in errors else ""),
                 data={"kind": kind, **kinds[kind]},
+                kind="no-effect",
             )
             for kind in evidence.planned_faults
             if kinds[kind]["bit"] == 0
@@ -44,6 +45,7 @@ class FaultCoverage:
                 hint="a longer time limit or a shorter fault interval; see faults.jsonl",
                 findings=missing,
                 data=data,
+                saw_too_little=True,
             )
         if not evidence.planned_faults:
             return CheckResult(Verdict.VALID, "no faults were planned", data=data)

@@ -145,4 +145,5 @@ def _finding(code: str, kind: _Kind) -> Finding:
         ops=(first.index,),
         key=first.key,
         data={"code": code, **counts},
+        kind="client-error",
     )

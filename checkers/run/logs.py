@@ -11,6 +11,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
+from labrys.checkers import kinds
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.text import counted
@@ -83,11 +84,13 @@ class LogPatterns:
             counts[node] = len(found)
             for number, text in found[:_TOLD_PER_NODE_MAX]:
                 shown = text[:_LINE_CHARS_MAX]
-                what = "Failed assertion in" if _ASSERTION.search(shown) else "Crash of"
+                is_assertion = _ASSERTION.search(shown) is not None
+                what = "Failed assertion in" if is_assertion else "Crash of"
                 findings.append(
                     Finding(
                         f"{what} {node}: {shown} (log line {number}).",
                         data={"node": node, "line": number, "text": shown},
+                        kind=kinds.ASSERTION if is_assertion else kinds.CRASH,
                     )
                 )
         total = sum(counts.values())

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
+from labrys.checkers.kinds import STATES_DIFFER, TWO_LEADERS, VIOLATION
 from labrys.checkers.proof import Fact, logged
 from labrys.checkers.run.logs import STARTED, without_time
 from labrys.checkers.text import counted
@@ -214,7 +215,7 @@ def _read(
             message = f"Broken Raft invariant ({promise}): {how.strip() or 'see the log'} "
             message += f"({node}, {where})."
             proof = [logged(node, number, lines[number - 1], what)]
-            seen.add("violation", message, proof, node=node, line=number, promise=promise)
+            seen.add(VIOLATION, message, proof, node=node, line=number, promise=promise)
 
 
 def _lead(node: str, number: int, line: str, term: int, seen: _Seen) -> None:
@@ -224,7 +225,7 @@ def _lead(node: str, number: int, line: str, term: int, seen: _Seen) -> None:
     led = logged(node, number, line, f"led in term {term}")
     if nodes:
         seen.add(
-            "two-leaders",
+            TWO_LEADERS,
             f"Two leaders: {node} led in term {term} (log line {number}), and so did "
             f"{', '.join(nodes)}.",
             [*nodes.values(), led],
@@ -246,7 +247,7 @@ def _compare(node: str, number: int, line: str, facts: Mapping[str, str], seen: 
     seen.compared += 1
     if known != state_hash:
         seen.add(
-            "states-differ",
+            STATES_DIFFER,
             f"States differ: after index {index} {node} had state {state_hash} (log line {number}) "
             f"but {other}{' before' if other == node else ''} {known}.",
             [

@@ -79,8 +79,9 @@ class _Counts:
             Verdict.UNKNOWN,
             f"vacuous: {'; '.join(missing)} in the main phase",
             hint=_hint(total, is_cut_off=is_cut_off),
-            findings=tuple(Finding(what) for what in missing),
+            findings=tuple(Finding(what, kind="too-few") for what in missing),
             data=data,
+            saw_too_little=True,
         )
 
 

@@ -20,9 +20,9 @@ from labrys.checkers.checker import DataChecker, Evidence, Limits
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.read import AUTO, INITIAL, detect
 from labrys.checkers.history import History, HistoryError
+from labrys.checkers.kinds import UNWRITTEN
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.checkers.wording import UNWRITTEN
 from labrys.control.errors import UsageError
 from labrys.control.judging import judge, memory
 from labrys.control.judging.cores import spread
@@ -148,7 +148,7 @@ def _checked(
 
 def _with_initial(result: CheckResult) -> CheckResult:
     """Add a hint if a read found a value that may be from before the history."""
-    if not any(finding.message.startswith(UNWRITTEN) for finding in result.findings):
+    if not any(finding.kind == UNWRITTEN for finding in result.findings):
         return result
     hint = "if that value was there before the history began, set it with --initial JSON"
     return msgspec.structs.replace(result, hint=hint)

@@ -1,4 +1,4 @@
-"""Says what showed first that a run is invalid: the clients' history, or the invariants of Raft."""
+"""Says what showed first that a run is invalid: the clients' history, or the nodes' invariants."""
 
 from collections.abc import Mapping
 from typing import Final

@@ -17,6 +17,7 @@ from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Checker, DataChecker, Evidence, Limits, run_checker
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import History
+from labrys.checkers.kinds import LOST, VIOLATION
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.verdict import conclude_verdict as conclude_verdict
@@ -104,7 +105,7 @@ def judge_run(
     if spec.regression:
         results = as_regression(results, spec)
     if spec.env == "sim" and _has_violation(results):
-        ended = "the run ended at a broken Raft invariant; to judge only what clients saw"
+        ended = "the run ended at a broken invariant; to judge only what clients saw"
         results = _with_hint(results, f"{ended}: --no-invariants")
     main, found = next(iter(results.items()))
     if found.verdict is Verdict.INVALID:
@@ -233,7 +234,7 @@ def ended_early(checkers: dict[str, CheckResult], main: DataChecker) -> dict[str
     found = results[main.name]
     if found.verdict is Verdict.INVALID:
         certain = tuple(filter(main.is_final, found.findings)) or found.findings
-        if any(finding.message.startswith("Lost") for finding in certain):
+        if any(finding.kind == LOST for finding in certain):
             # A node that is cut off may answer last, and the others have it.
             stale = f"what is lost here may only be missing in stale reads: {hint}"
             found = msgspec.structs.replace(
@@ -245,10 +246,7 @@ def ended_early(checkers: dict[str, CheckResult], main: DataChecker) -> dict[str
 
 def _has_violation(results: Mapping[str, CheckResult]) -> bool:
     """Whether the simulation reported a broken invariant, which ends a run at once."""
-    from labrys.checkers.run.raft_log import RaftLog
-
-    findings = results[RaftLog.name].findings if RaftLog.name in results else ()
-    return any(finding.data.get("anomaly") == "violation" for finding in findings)
+    return any(one.kind == VIOLATION for result in results.values() for one in result.findings)
 
 
 def _with_hint(results: Mapping[str, CheckResult], hint: str) -> dict[str, CheckResult]:

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final, Protocol
 
+from labrys.checkers import kinds
 from labrys.checkers.checker import DataChecker
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.history import HistoryError
@@ -123,7 +124,7 @@ class _Registers:
         except Violated as violated:
             key = self._stream.key
             where = "" if key is None else f"{key_name(key)}: "
-            return Finding(f"{where}{violated}", ops=violated.ops, key=key)
+            return Finding(f"{where}{violated}", ops=violated.ops, key=key, kind=kinds.NO_ORDER)
         return None
 
 

@@ -14,6 +14,7 @@ from typing import Any, Final, Protocol
 
 import msgspec
 
+from labrys.checkers import kinds
 from labrys.checkers.budget import Budget
 from labrys.checkers.checker import DataChecker, Evidence, KeyChecker, Limits, run_checker
 from labrys.checkers.formats.event_lines import EventFile
@@ -280,7 +281,7 @@ class _InPieces(msgspec.Struct, frozen=True):
                 *(f"  {subject.told(number)}" for number in range(len(subject.kept))),
             ]
         )
-        finding = Finding(message, ops=violated.ops, key=stream.key)
+        finding = Finding(message, ops=violated.ops, key=stream.key, kind=kinds.NO_ORDER)
         return CheckResult(Verdict.INVALID, "not linearizable", findings=(finding,))
 
 

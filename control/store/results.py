@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from labrys.checkers.verdict import CheckResult, Verdict, conclude_verdict
+from labrys.control.store._earlier import migrated
 from labrys.node.storage.version import RELEASE
 
 if TYPE_CHECKING:
@@ -53,6 +54,10 @@ class Results(msgspec.Struct, frozen=True):
     """What each node said of itself after recovery; None: it did not answer."""
     probes: dict[str, int] = {}
     """How often nodes reached rare states."""
+
+    def __post_init__(self) -> None:
+        checkers = {name: migrated(result) for name, result in self.checkers.items()}
+        msgspec.structs.force_setattr(self, "checkers", checkers)
 
     @classmethod
     def of(

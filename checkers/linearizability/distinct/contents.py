@@ -10,6 +10,7 @@ from bisect import bisect_right
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, NamedTuple, Self
 
+from labrys.checkers import kinds
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.linearizability.distinct.outcome import (
     Linearizable,
@@ -29,6 +30,7 @@ from labrys.checkers.wording import (
     failed_writes,
     shortened,
     unwritten,
+    unwritten_kind,
 )
 
 NEVER: Final = -1
@@ -184,6 +186,7 @@ def _taken_too_often(
                     f"handed out {len(ops)} times: {out}.",
                     tuple(sorted([*before, *ops])),
                     moment=ret,
+                    kind=kinds.DUPLICATED,
                 )
     return None
 
@@ -231,7 +234,10 @@ def _out_of_nowhere(contents: Contents) -> Violation | None:
             failed = failed_before(failed_writes(contents.operations), value, take)
             found = answered(take, contents.name(slot))
             return Violation(
-                unwritten("put in", found, failed), (take.call,), moment=(failed or take).ret
+                unwritten("put in", found, failed),
+                (take.call,),
+                moment=(failed or take).ret,
+                kind=unwritten_kind(failed),
             )
         if contents.take_ret[slot] < put_call:
             return _out_too_early(contents.take(slot), contents.put(slot), contents.name(slot))
@@ -243,6 +249,7 @@ def _out_too_early(take: Operation, put: Operation, name: str) -> Violation:
         before_it_began(f"Out too early: {answered(take, name)}", put, "put it in"),
         (take.call, put.call),
         moment=take.ret,
+        kind=kinds.TOO_EARLY,
     )
 
 
@@ -281,6 +288,7 @@ def falsely_empty(contents: Contents) -> Violation | None:
                 "while.",
                 tuple(sorted(ops)),
                 moment=ended(found).index,
+                kind="falsely-empty",
             )
     return None
 

@@ -75,6 +75,7 @@ def check(operations: Sequence[Operation], initial: int = 0) -> Outcome:
                     f"{count} when the read began.",
                     tuple(ops),
                     sources=tuple(sources),
+                    kind="out-of-bounds",
                 )
             goal = value
         elif number in counted:
@@ -93,6 +94,7 @@ def check(operations: Sequence[Operation], initial: int = 0) -> Outcome:
                     f"Too high: {_answer(operations, call, value)}, but the count was at most "
                     f"{count} by then.",
                     (call,),
+                    kind="out-of-bounds",
                 )
             count += 1
             settled.update(waiting.pop(count, ()))

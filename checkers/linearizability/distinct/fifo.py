@@ -12,6 +12,7 @@ eaten one value that is missing. O(n log n).
 from bisect import bisect_right
 from collections.abc import Sequence, Set
 
+from labrys.checkers import kinds
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.linearizability.distinct.contents import Contents, collect, judged
 from labrys.checkers.linearizability.distinct.outcome import Linearizable, Outcome, Violation
@@ -70,6 +71,7 @@ def _told(contents: Contents, first: int, second: int) -> Violation:
         f"(acknowledged {by(contents.put(first))}), {rest}.",
         tuple(sorted(ops)),
         moment=take.ret,
+        kind="out-of-order",
     )
 
 
@@ -100,5 +102,6 @@ def _eaten(contents: Contents) -> Violation | None:
                 f"{by(contents.take(waiting))}; the crashed dequeues are too few to have taken it.",
                 (put_call[slot], put_call[waiting], take_call[waiting]),
                 moment=put.ret,
+                kind=kinds.LOST,
             )
     return None

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import NamedTuple, TypeAlias
 
+from labrys.checkers import kinds
 from labrys.checkers.history import Operation
 
 
@@ -21,6 +22,7 @@ class Violation(NamedTuple):
     """Index of the event that matters most; None: the last answer of these operations."""
     sources: tuple[int, ...] = ()
     """Others that prove nothing, but without which `ops` would be wrong for another reason, too."""
+    kind: str = kinds.NO_ORDER
 
 
 class NotApplicable(NamedTuple):

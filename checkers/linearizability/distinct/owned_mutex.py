@@ -31,7 +31,9 @@ def check(operations: Sequence[Operation]) -> Outcome:
         if operation.f == "acquire":
             if process in holding:
                 held = holds[holding[process]][1]
-                return Violation(_second_holder(operation, held), (held.call, operation.call))
+                return Violation(
+                    _second_holder(operation, held), (held.call, operation.call), kind="two-holders"
+                )
             holding[process] = len(holds)
             holds.append((operation.ret, operation, None))
         elif process not in holding:
@@ -39,6 +41,7 @@ def check(operations: Sequence[Operation]) -> Outcome:
                 f"Not the holder: process {process} released the lock{of_key(operation)}, "
                 f"acknowledged {by(operation)}, without holding it.",
                 (operation.call,),
+                kind="not-the-holder",
             )
         else:
             place = holding.pop(process)
@@ -50,7 +53,9 @@ def check(operations: Sequence[Operation]) -> Outcome:
             _, other, before = holds[place - 1]
             if (FOREVER if before is None else before.call) > since:
                 return Violation(
-                    _second_holder(acquire, other), tuple(sorted((other.call, acquire.call)))
+                    _second_holder(acquire, other),
+                    tuple(sorted((other.call, acquire.call))),
+                    kind="two-holders",
                 )
         for one in (acquire, release):
             if one is None:
@@ -64,6 +69,7 @@ def check(operations: Sequence[Operation]) -> Outcome:
                     f"{by(one)}, before {later.f} of process {later.process} began"
                     f"{began_at(later)}, which had to come first.",
                     tuple(sorted((one.call, latest))),
+                    kind="against-real-time",
                 )
             latest = max(latest, one.call)
     return Linearizable()

@@ -16,6 +16,7 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
+from labrys.checkers import kinds
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.linearizability.distinct.outcome import (
     Linearizable,
@@ -201,7 +202,9 @@ def _collect(
             last_read[slot] >= 0 or (slot in consumer and ret[consumer[slot]] != FOREVER)
         ):
             at = last_read[slot] if last_read[slot] >= 0 else call[consumer[slot]]
-            return Violation(f"op {at} found {told(value)}, which was never written", (at,))
+            return Violation(
+                f"op {at} found {told(value)}, which was never written", (at,), kind=kinds.UNWRITTEN
+            )
     return None
 
 
@@ -261,6 +264,7 @@ def _twice(clusters: _Clusters, before: int, one: int, other: int) -> Violation:
         f"op {first} and op {second} both replaced {_value(clusters, before)}, "
         "which was written only once",
         (first, second),
+        kind="impossible-cas",
     )
 
 
@@ -299,10 +303,13 @@ def _unreached(clusters: _Clusters, consumer: dict[int, int]) -> Violation:
     if slot in path:
         ops = tuple(sorted(clusters.call[one] for one in path[path.index(slot) :]))
         named = ", ".join(f"op {op}" for op in ops[:4])
-        return Violation(f"{named}: each replaced what another of them left", ops)
+        return Violation(
+            f"{named}: each replaced what another of them left", ops, kind="impossible-cas"
+        )
     return Violation(
         f"op {clusters.call[path[-1]]} replaced {_value(clusters, slot)}, which was never written",
         ops,
+        kind=kinds.UNWRITTEN,
     )
 
 

@@ -130,4 +130,5 @@ def _told(contents: Contents, stuck: Sequence[int]) -> Violation:
         f"{', '.join(words)} can have been at the bottom of the others, though the stack was never "
         "empty in between.",
         tuple(sorted(set(ops))),
+        kind="out-of-order",
     )

@@ -10,6 +10,7 @@ from typing import Any
 
 import msgspec
 
+from labrys.checkers import kinds
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.linearizability.distinct.outcome import (
     Linearizable,
@@ -30,6 +31,7 @@ from labrys.checkers.wording import (
     of_key,
     shortened,
     unwritten,
+    unwritten_kind,
 )
 
 _encode = msgspec.json.Encoder(order="sorted").encode
@@ -71,10 +73,14 @@ class _Growth:
                 last_begun = max(begun for _, begun, _, _ in self.reads)
                 if last_begun > ret:
                     message = f"{lost}; {self.answer(last_begun)}."
-                    return Violation(message, tuple(sorted((call, last_begun))), moment=ret)
+                    return Violation(
+                        message, tuple(sorted((call, last_begun))), moment=ret, kind=kinds.LOST
+                    )
                 newer = self._put_by(latest)
                 message = f"{lost}; {self.answer(last, _name(newer))}, which was put in after that."
-                return Violation(message, tuple(sorted((call, latest, last))), moment=ret)
+                return Violation(
+                    message, tuple(sorted((call, latest, last))), moment=ret, kind=kinds.LOST
+                )
         return None
 
     def stale(self, call: int, element: Any, found: int) -> Violation | None:
@@ -89,6 +95,7 @@ class _Growth:
             f"began; {self.answer(found, _name(element))}.",
             tuple(sorted((self.calls[element], call, found))),
             moment=invoked_at(self._operations, call).ret,
+            kind=kinds.STALE,
         )
 
     def too_early(self, call: int, later: int) -> Violation:
@@ -107,6 +114,7 @@ class _Growth:
                 ),
                 ops,
                 moment=read.ret,
+                kind=kinds.TOO_EARLY,
             )
         stale = invoked_at(self._operations, later)
         known = set(map(as_key, stale.value or []))
@@ -116,6 +124,7 @@ class _Growth:
             f"({self.answer(call, newer)}).",
             ops,
             moment=stale.ret,
+            kind=kinds.STALE,
         )
 
     def _put_by(self, call: int) -> Any:
@@ -140,12 +149,12 @@ class _Growth:
         read = invoked_at(self._operations, call)
         return answered(read, what or counted(len(read.value or []), "element"))
 
-    def unwritten(self, done: str, call: int, element: Any) -> str:
-        """Say that a read has an element from nowhere, or one whose write failed."""
+    def unwritten(self, done: str, call: int, element: Any) -> Violation:
+        """Return the violation of a read of an element from nowhere, or whose write failed."""
         found = self.answer(call, _name(element))
         read = invoked_at(self._operations, call)
         failed = failed_before(failed_writes(self._operations), element, read)
-        return unwritten(done, found, failed)
+        return Violation(unwritten(done, found, failed), (call,), kind=unwritten_kind(failed))
 
     def begun(self, call: int) -> str:
         """Return who began an operation, and when."""
@@ -178,18 +187,21 @@ def _list(growth: _Growth, initial: Sequence[Any]) -> Outcome:
                 f"Reads disagree about the order: {growth.answer(call)} and "
                 f"{growth.answer(longest[1])}, but the one list is not how the other begins.",
                 tuple(sorted((call, longest[1]))),
+                kind="reads-disagree",
             )
     elements = [as_key(element) for element in longest[3]]
     if elements[: len(start)] != start and len(elements) >= len(start):
         return Violation(
             f"Lost: {growth.answer(longest[1])}, but not those that were there at the start.",
             (longest[1],),
+            kind=kinds.LOST,
         )
     latest, size = -1, len(start)
     if growth.reads[0][0] < size:
         return Violation(
             f"Lost: {growth.answer(growth.reads[0][1])}, fewer than there were at the start.",
             (growth.reads[0][1],),
+            kind=kinds.LOST,
         )
     known = set(start)
     position = 0
@@ -199,10 +211,12 @@ def _list(growth: _Growth, initial: Sequence[Any]) -> Outcome:
             name = _name(element)
             called = growth.calls.get(element)
             if called is None:
-                return Violation(growth.unwritten("appended", longest[1], element), (longest[1],))
+                return growth.unwritten("appended", longest[1], element)
             if element in known:
                 return Violation(
-                    f"Duplicate: {growth.answer(longest[1], f'{name} twice')}.", (longest[1],)
+                    f"Duplicate: {growth.answer(longest[1], f'{name} twice')}.",
+                    (longest[1],),
+                    kind=kinds.DUPLICATED,
                 )
             known.add(element)
             if growth.returns[element] <= latest:
@@ -211,6 +225,7 @@ def _list(growth: _Growth, initial: Sequence[Any]) -> Outcome:
                     f"{growth.begun(latest)} began, but {growth.answer(longest[1])} in which that "
                     "comes first.",
                     tuple(sorted({called, latest, longest[1]})),
+                    kind="against-real-time",
                 )
             latest = max(latest, called)
         begins = latest
@@ -243,7 +258,11 @@ def _set(growth: _Growth, initial: Sequence[Any]) -> Outcome:
     for size, call, ret, read in growth.reads:
         now = set(read) if set(map(type, read)) <= {int} else {as_key(e) for e in read}
         if len(now) < size:
-            return Violation(f"Duplicate: {growth.answer(call)}, one of them twice.", (call,))
+            return Violation(
+                f"Duplicate: {growth.answer(call)}, one of them twice.",
+                (call,),
+                kind=kinds.DUPLICATED,
+            )
         if now != before or is_first:
             if not before <= now:
                 missing = shortened(told(min(before - now, key=str)))
@@ -252,22 +271,25 @@ def _set(growth: _Growth, initial: Sequence[Any]) -> Outcome:
                         f"Lost: {growth.answer(call)} without {missing}, which was there at the "
                         "start.",
                         (call,),
+                        kind=kinds.LOST,
                     )
                 return Violation(
                     f"Reads disagree about the order: {growth.answer(before_call, missing)}, but "
                     f"{growth.answer(call)} without it, and with one that the first read lacks.",
                     tuple(sorted((before_call, call))),
+                    kind="reads-disagree",
                 )
             begins = latest
             for element in now - before:
                 called = calls.get(element)
                 if called is None:
-                    return Violation(growth.unwritten("added", call, element), (call,))
+                    return growth.unwritten("added", call, element)
                 if returns[element] <= begins:
                     return growth.stale(begins, element, call) or Violation(
                         f"Against real time: {growth.put_in(element)}, was there before "
                         f"{growth.begun(begins)} began, but the reads put it after that.",
                         tuple(sorted({called, begins, call, before_call} - {-1})),
+                        kind="against-real-time",
                     )
                 latest = max(latest, called)
             begins = latest

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers import kinds
 from labrys.checkers.catalogue import names
 from labrys.checkers.history import encode_op
 from labrys.checkers.verdict import Finding, Verdict
@@ -30,12 +31,12 @@ WINDOW_OPS_MAX: Final = 200
 
 
 _STRONGEST: Final = (
-    ("Lost", "Nodes disagree", "States differ", "Two leaders", "Broken Raft invariant"),
+    (kinds.LOST, kinds.DIVERGENCE, kinds.STATES_DIFFER, kinds.TWO_LEADERS, kinds.VIOLATION),
     (),  # whatever is named nowhere here
-    ("Stale read", "Read too early", "Crash", "Failed assertion"),
-    ("No valid order",),
+    (kinds.STALE, kinds.TOO_EARLY, kinds.CRASH, kinds.ASSERTION),
+    (kinds.NO_ORDER,),
 )
-"""What findings begin with, the strongest first."""
+"""Kinds of findings, the strongest first."""
 
 
 class Told(msgspec.Struct, frozen=True):
@@ -52,6 +53,7 @@ def explained(run: RunFiles, timeline: Timeline, drawn: Sequence[Operation]) -> 
     """Explain what the invalid checkers of a run found. `timeline` knows the rows of `drawn`."""
     found: list[tuple[tuple[str, int], Anomaly]] = []
     widths: list[int] = []
+    weakness: list[int] = []
     cycles: dict[Hashable, tuple[int, Cycle]] = {}
     same: dict[tuple[str, int], int] = {}
     cut = 0
@@ -75,10 +77,11 @@ def explained(run: RunFiles, timeline: Timeline, drawn: Sequence[Operation]) -> 
                     same[name, number] = first
                     continue
             found.append(((name, number), anomaly))
+            weakness.append(_weakness(finding))
             window = integers(finding.data.get("window"))
             widths.append(max(window, default=0) - min(window, default=0))
     # A stable sort: what the level forbids stands first in the findings and stays there.
-    order = _order([anomaly for _, anomaly in found], widths)
+    order = _order([anomaly for _, anomaly in found], weakness, widths)
     place_of = {old: new for new, old in enumerate(order)}
     place = {where: place_of[old] for old, (where, _) in enumerate(found)}
     place |= {where: place_of[old] for where, old in same.items()}
@@ -99,31 +102,32 @@ def named_indices(finding: Finding) -> list[int]:
     ]
 
 
-def _order(anomalies: Sequence[Anomaly], widths: Sequence[int]) -> list[int]:
+def _order(
+    anomalies: Sequence[Anomaly], weakness: Sequence[int], widths: Sequence[int]
+) -> list[int]:
     """Return the places in the order to show: kind after kind, the strongest first.
 
     Of equally strong ones the clearest comes first: the one with the fewest operations, and of
     those the one with the fewest events between. Where they are alike they stay in the order of the
     findings.
     """
-    kinds: dict[tuple[str, str], tuple[int, int]] = {}
+    ranks: dict[tuple[str, str], tuple[int, int]] = {}
     for place, anomaly in enumerate(anomalies):
         kind = anomaly.checker, anomaly.kind
-        kinds[kind] = min(kinds.get(kind, (_weakness(anomaly), place)), (_weakness(anomaly), place))
+        ranks[kind] = min(ranks.get(kind, (weakness[place], place)), (weakness[place], place))
 
     def clarity(place: int) -> tuple[tuple[int, int], int, int, int, int]:
         one = anomalies[place]
         size = len(one.core) + (0 if one.cycle is None else len(one.cycle.edges))
         # Those with a way say more than those without.
-        return kinds[one.checker, one.kind], _weakness(one), not one.ways, size, widths[place]
+        return ranks[one.checker, one.kind], weakness[place], not one.ways, size, widths[place]
 
     return sorted(range(len(anomalies)), key=clarity)
 
 
-def _weakness(anomaly: Anomaly) -> int:
-    """Return how little an anomaly says against the system: what is lost weighs most."""
-    kind = anomaly.title.partition(":")[0]
-    return next((rank for rank, kinds in enumerate(_STRONGEST) if kind.startswith(kinds)), 1)
+def _weakness(finding: Finding) -> int:
+    """Return how little a finding says against the system: what is lost weighs most."""
+    return next((rank for rank, alike in enumerate(_STRONGEST) if finding.kind in alike), 1)
 
 
 def _rows_by_key(drawn: Sequence[Operation]) -> dict[str | None, list[int]]:

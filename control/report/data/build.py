@@ -278,7 +278,7 @@ def _lack(check: CheckResult) -> str:
     """Say what the hint of a checker answers."""
     if check.verdict is Verdict.ERROR:
         return "To fix it:"
-    return "Too little was seen; try:" if check.summary.startswith("vacuous") else "To decide it:"
+    return "Too little was seen; try:" if check.is_vacuous else "To decide it:"
 
 
 def _moment(run: RunFiles, log_line: tuple[int, int] | None) -> tuple[int, int] | None:

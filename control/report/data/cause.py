@@ -39,6 +39,8 @@ def _headline(finding: Finding) -> str:
     headline = (finding.message.splitlines() or [""])[0]
     if finding.key is not None and finding.key not in headline:
         headline = f"key {finding.key}: {headline}"
+    if finding.kind:
+        return headline
     for op, reason in refused(finding.data):
         if f": {op} " in headline:
             return f"{headline.replace(f': {op} ', f': op {op} ', 1)}: {reason}"

@@ -7,9 +7,9 @@ from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.judging.judge import ended_early
 
 
-@pytest.mark.parametrize(("message", "is_told"), [("Lost: 5 ...", True), ("Duplicate: 5", False)])
-def test_what_was_lost_may_only_be_missing_in_stale_reads(message: str, is_told: bool) -> None:
-    finding = Finding(message, data={"anomaly": "lost"})
+@pytest.mark.parametrize(("kind", "is_told"), [("lost", True), ("duplicated", False)])
+def test_what_was_lost_may_only_be_missing_in_stale_reads(kind: str, is_told: bool) -> None:
+    finding = Finding("in any words", data={"anomaly": kind})
     result = CheckResult(Verdict.INVALID, "1 lost", hint="look", findings=(finding,))
     main = SetFull("linearizable")
     hint = ended_early({main.name: result}, main)[main.name].hint

@@ -54,8 +54,10 @@ def as_json(value: Any) -> Any:
 def test_figures_are_those_that_an_earlier_version_computed_from_the_whole(path: Path) -> None:
     run = RunDirectory(path)
     found = as_json(judged(run, as_long=True))
-    recorded = as_json((run.read_results() or {})["checkers"])
+    recorded = as_json(run.stored_results().checkers)
     for name in ("stats", "errors", "perf"):
+        for finding in found[name].get("findings", ()):
+            del finding["kind"]  # which that version did not have
         words = {
             word: recorded[name][word] for word in ("summary", "hint") if word in recorded[name]
         }
