@@ -24,8 +24,8 @@ from labrys.checkers.kinds import UNWRITTEN
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.errors import UsageError
+from labrys.control.forking import spread
 from labrys.control.judging import judge, memory
-from labrys.control.judging.cores import spread
 from labrys.control.judging.strategies import judge_events
 
 

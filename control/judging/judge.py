@@ -22,7 +22,7 @@ from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.verdict import conclude_verdict as conclude_verdict
 from labrys.control.errors import UsageError
-from labrys.control.judging.cores import spread
+from labrys.control.forking import spread
 from labrys.control.judging.memory import resident_mib
 
 if TYPE_CHECKING:

@@ -31,8 +31,8 @@ from labrys.checkers.models import MODELS
 from labrys.checkers.models.model import Model
 from labrys.checkers.op import Op
 from labrys.checkers.verdict import CheckResult, Finding, Verdict, vacuous
+from labrys.control.forking import apart
 from labrys.control.judging import memory
-from labrys.control.judging.cores import apart
 
 # What only runs need is imported where it is used: it would slow the check of a small file.
 

@@ -15,6 +15,7 @@ from labrys.checkers.op import Op
 from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.errors import EXIT_INTERRUPTED
 from labrys.control.report.labels import error_text, one_line, planned_kinds, value_text
 from labrys.control.store.results import Results
 from labrys.control.systems.file_names import short_name
@@ -44,7 +45,6 @@ _EXIT_CODE: Final = {
     Verdict.ERROR: 4,
     None: 4,
 }
-_EXIT_INTERRUPTED: Final = 130
 _OP_ROW: Final = "{:>8} {:>13} {:>8} {:<4} {:<6} {:<8} {:<6} {:<24} {}"
 OP_HEADER: Final = _OP_ROW.format(
     "index", "time", "process", "node", "type", "f", "key", "value", "error"
@@ -113,7 +113,7 @@ def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> st
     if run.goes_on:
         seed = "?" if data.seed is None else data.seed
         return "\n".join([*lines, data.cause, f"labrys: seed {seed}  RUNNING"])
-    code = _EXIT_INTERRUPTED if run.results.interrupted else _EXIT_CODE[run.results.verdict]
+    code = EXIT_INTERRUPTED if run.results.interrupted else _EXIT_CODE[run.results.verdict]
     lines.append(verdict_block(run.path, results, exit_code=code, color=color))
     return "\n".join(lines)
 

@@ -9,7 +9,7 @@ from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live.columns import Columns
 from labrys.checkers.models.model import Model
 from labrys.checkers.verdict import CheckResult
-from labrys.control.judging.cores import spread
+from labrys.control.forking import spread
 from labrys.control.judging.strategies import _judge_columns, _read_columns
 
 
