@@ -3,7 +3,6 @@
 docs/systems/dqlite.md has the findings.
 """
 
-import socket
 from collections.abc import Sequence
 from contextlib import closing
 from typing import Final
@@ -13,6 +12,7 @@ from labrys.control.systems.builtin.dqlite_client import DqliteClient
 from labrys.control.systems.health import stored_write_problem
 from labrys.control.systems.packaged import PackagedSystem
 from labrys.control.systems.process_system import Access
+from labrys.control.systems.wire import Wire
 from labrys.workloads.client import UnavailableError
 
 _DEMO_PORT: Final = 8001
@@ -65,8 +65,8 @@ class Dqlite(PackagedSystem):
 
     def _has_founded(self, node: str) -> bool:
         try:
-            socket.create_connection((self.address(node), _DEMO_PORT), _HEALTH_TIMEOUT_S).close()
-        except OSError:
+            Wire((self.address(node), _DEMO_PORT), _HEALTH_TIMEOUT_S).close()
+        except UnavailableError:
             return False
         return True
 

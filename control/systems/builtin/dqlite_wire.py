@@ -3,13 +3,12 @@
 Everything consists of little-endian words of 8 bytes. https://dqlite.io/docs/reference/wire-protocol
 """
 
-import socket
 import struct
 from typing import Any, Final
 
-from labrys.workloads.client import IndefiniteError, UnavailableError
+from labrys.control.systems.wire import Wire
+from labrys.workloads.client import IndefiniteError
 
-_CONNECT_TIMEOUT_S: Final = 1.0
 _VERSION: Final = 1
 _WORD: Final = 8
 _HEAD: Final = struct.Struct("<IBBH")
@@ -37,21 +36,13 @@ class Connection:
 
     def __init__(self, host: str, port: int, timeout_s: float) -> None:
         """Connect. Raises UnavailableError."""
-        try:
-            self._socket = socket.create_connection(
-                (host, port), min(_CONNECT_TIMEOUT_S, timeout_s)
-            )
-            self._socket.settimeout(timeout_s)
-            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self._socket.sendall(_word(_VERSION))
-        except OSError as error:
-            raise UnavailableError("no-connection", f"{host}:{port}: {error}") from error
-        self._answers = self._socket.makefile("rb")
+        self._wire = Wire((host, port), timeout_s)
+        with self._wire.handshake():
+            self._wire.send(_word(_VERSION))
 
     def close(self) -> None:
         """Disconnect. The server rolls back what was not committed."""
-        self._answers.close()
-        self._socket.close()
+        self._wire.close()
 
     def leader(self) -> str:
         """Return the address of the server that this one regards as the leader; or nothing."""
@@ -89,31 +80,17 @@ class Connection:
 
     def _call(self, kind: int, body: bytes) -> "_Answer":
         """Return the answer to a request. Raises Refusal; IndefiniteError without an answer."""
-        try:
-            self._socket.sendall(_HEAD.pack(len(body) // _WORD, kind, 0, 0) + body)
-        except OSError as error:
-            raise IndefiniteError("broken-connection", str(error)) from error
+        self._wire.send(_HEAD.pack(len(body) // _WORD, kind, 0, 0) + body)
         return self._answer()
 
     def _answer(self) -> "_Answer":
-        try:
-            words, kind, _, _ = _HEAD.unpack(self._read(_HEAD.size))
-            if words > _WORDS_MAX:
-                raise ValueError(f"an answer of {words} words")
-            answer = _Answer(self._read(words * _WORD))
-        except TimeoutError as error:
-            raise IndefiniteError("timeout", str(error)) from error
-        except (OSError, ValueError) as error:
-            raise IndefiniteError("broken-connection", str(error)) from error
+        words, kind, _, _ = _HEAD.unpack(self._wire.read_exactly(_HEAD.size))
+        if words > _WORDS_MAX:
+            raise self._wire.malformed(f"an answer of {words} words")
+        answer = _Answer(self._wire.read_exactly(words * _WORD))
         if kind == _FAILURE:
             raise Refusal(answer.word(), answer.text())
         return answer
-
-    def _read(self, count: int) -> bytes:
-        content = self._answers.read(count)
-        if len(content) != count:
-            raise ValueError(f"the answer ends after {len(content)} of {count} bytes")
-        return content
 
 
 class _Answer:

@@ -6,16 +6,14 @@ https://www.mongodb.com/docs/manual/reference/mongodb-wire-protocol
 """
 
 import itertools
-import socket
 import struct
 from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 import bson
 
-from labrys.workloads.client import IndefiniteError, UnavailableError
+from labrys.control.systems.wire import Wire
 
-_CONNECT_TIMEOUT_S: Final = 1.0
 _HEAD: Final = struct.Struct("<iiiiIB")
 """Length, request, the request that it answers, kind of message, flags, and the kind of what
 follows: one document."""
@@ -37,21 +35,12 @@ class Connection:
 
     def __init__(self, host: str, port: int, timeout_s: float) -> None:
         """Connect. Raises UnavailableError."""
-        try:
-            self._socket = socket.create_connection(
-                (host, port), min(_CONNECT_TIMEOUT_S, timeout_s)
-            )
-        except OSError as error:
-            raise UnavailableError("no-connection", f"{host}:{port}: {error}") from error
-        self._socket.settimeout(timeout_s)
-        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._answers = self._socket.makefile("rb")
+        self._wire = Wire((host, port), timeout_s)
         self._numbers = itertools.count(1)
 
     def close(self) -> None:
         """Disconnect."""
-        self._answers.close()
-        self._socket.close()
+        self._wire.close()
 
     def call(self, command: Mapping[str, Any]) -> dict[str, Any]:
         """Send a command, whose name is its first key, and return the answer.
@@ -60,13 +49,8 @@ class Connection:
         """
         number, document = next(self._numbers), bson.encode(command)
         head = _HEAD.pack(_HEAD.size + len(document), number, 0, _OP_MSG, 0, 0)
-        try:
-            self._socket.sendall(head + document)
-            answer = self._answer(number)
-        except TimeoutError as error:
-            raise IndefiniteError("timeout", str(error)) from error
-        except (OSError, ValueError) as error:
-            raise IndefiniteError("broken-connection", str(error)) from error
+        self._wire.send(head + document)
+        answer = self._answer(number)
         if not answer.get("ok"):
             raise Refusal(answer)
         if refused := answer.get("writeErrors"):
@@ -74,17 +58,11 @@ class Connection:
         return answer
 
     def _answer(self, number: int) -> dict[str, Any]:
-        head = self._read(_HEAD.size)
+        head = self._wire.read_exactly(_HEAD.size)
         length, _, answers, kind, _, _ = _HEAD.unpack(head)
         if kind != _OP_MSG or answers != number or not _HEAD.size < length <= _BYTES_MAX:
-            raise ValueError(f"not an answer to request {number}: {head!r}")
+            raise self._wire.malformed(f"not an answer to request {number}: {head!r}")
         try:
-            return bson.decode(self._read(length - _HEAD.size))
+            return bson.decode(self._wire.read_exactly(length - _HEAD.size))
         except bson.errors.BSONError as error:
-            raise ValueError(f"not a document: {error}") from error
-
-    def _read(self, count: int) -> bytes:
-        content = self._answers.read(count)
-        if len(content) != count:
-            raise ValueError(f"the answer ends after {len(content)} of {count} bytes")
-        return content
+            raise self._wire.malformed(f"not a document: {error}") from error

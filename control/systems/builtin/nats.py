@@ -6,8 +6,8 @@ docs/systems/nats.md has the findings.
 
 import json
 import re
-import socket
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -16,6 +16,8 @@ from labrys.control.systems import packages
 from labrys.control.systems.builtin.nats_client import STREAM, NatsClient
 from labrys.control.systems.health import stored_write_problem
 from labrys.control.systems.process_system import Access, Option, ProcessSystem
+from labrys.control.systems.wire import Wire
+from labrys.workloads.client import IndefiniteError, UnavailableError
 
 REPLICAS_MAX: Final = 5
 """JetStream allows no more."""
@@ -81,10 +83,10 @@ cluster {{ name: labrys, listen: 0.0.0.0:{_CLUSTER_PORT}, routes: [{routes}] }}
     def running_version(self, node: str) -> str | None:
         """Return the version in the server's greeting."""
         try:
-            with socket.create_connection(self.endpoint(node), _HEALTH_TIMEOUT_S) as connection:
-                greeting = connection.makefile("rb").readline()
+            with closing(Wire(self.endpoint(node), _HEALTH_TIMEOUT_S)) as wire:
+                greeting = wire.read_line()
             return str(json.loads(greeting.removeprefix(b"INFO "))["version"])
-        except (OSError, ValueError, KeyError):
+        except (UnavailableError, IndefiniteError, ValueError, KeyError):
             return None
 
     def health(self, node: str) -> str | None:

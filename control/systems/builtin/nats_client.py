@@ -2,13 +2,13 @@
 
 import itertools
 import json
-import socket
 from base64 import b64decode
 from collections.abc import Iterator
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
-from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
+from labrys.control.systems.wire import Wire
+from labrys.workloads.client import DefiniteError, IndefiniteError
 
 _NAME: Final = "labrys"
 STREAM: Final = {"name": _NAME, "subjects": ["l.>"], "storage": "file", "retention": "limits"}
@@ -19,7 +19,8 @@ _POLL_MAX: Final = 10
 _STATUS_CHARS: Final = 40
 _CONSUMER: Final = {"ack_policy": "explicit", "ack_wait": 1_000_000_000, "deliver_policy": "all"}
 """What nobody acknowledges within a second, in ns, is delivered again."""
-_CONNECT_TIMEOUT_S: Final = 1.0
+_CODES: Final = {"timeout": "broken", "closed": "closed", "broken": "broken"}
+"""What histories of NATS call the failures of a connection."""
 _HELLO: Final = {"verbose": False, "headers": True, "no_responders": True}
 
 _clients = itertools.count()
@@ -49,25 +50,19 @@ class NatsClient:
         """Those that exist."""
         self._received: dict[tuple[str, int], str] = {}
         """By consumer and offset: where to acknowledge a message."""
-        self._socket: socket.socket | None = None
+        self._wire: Wire | None = None
 
     def open(self) -> None:
         """Connect. Raises UnavailableError."""
-        try:
-            self._socket = socket.create_connection(self._endpoint, timeout=_CONNECT_TIMEOUT_S)
-            self._socket.settimeout(self._timeout_s)
-            self._lines = self._socket.makefile("rb")
-            self._lines.readline()  # what the server says of itself
-            hello = f"CONNECT {json.dumps(_HELLO)}\r\nSUB {self._inbox}.* 1\r\n"
-            self._socket.sendall(hello.encode())
-        except OSError as error:
-            raise UnavailableError("no-connection", str(error)) from error
+        wire = self._wire = Wire(self._endpoint, self._timeout_s, codes=_CODES)
+        with wire.handshake():
+            wire.read_line()  # what the server says of itself
+            wire.send(f"CONNECT {json.dumps(_HELLO)}\r\nSUB {self._inbox}.* 1\r\n".encode())
 
     def close(self) -> None:
         """Disconnect."""
-        if self._socket is not None:
-            self._lines.close()
-            self._socket.close()
+        if self._wire is not None:
+            self._wire.close()
 
     def create_stream(self, settings: dict[str, Any]) -> dict[str, Any]:
         """Return the answer to the creation of the stream."""
@@ -144,7 +139,8 @@ class NatsClient:
         wanted = json.dumps({"batch": _POLL_MAX, "no_wait": True}).encode()
         inbox = self._publish(f"$JS.API.CONSUMER.MSG.NEXT.{_NAME}.{consumer}", wanted)
         count = 0
-        for delivery in self._deliveries():
+        while count < _POLL_MAX:
+            delivery = self._receive()
             if delivery.subject == inbox:
                 if b" 503" in delivery.data[:_STATUS_CHARS]:
                     self._consumers.discard(consumer)
@@ -153,8 +149,6 @@ class NatsClient:
             if delivery.reply.startswith("$JS.ACK."):
                 yield delivery
                 count += 1
-                if count == _POLL_MAX:
-                    return
 
     def _ask(self, subject: str, body: Any) -> dict[str, Any]:
         """Send one request and return its answer. Raises IndefiniteError without one."""
@@ -163,42 +157,33 @@ class NatsClient:
 
     def _request(self, subject: str, data: bytes) -> bytes:
         inbox = self._publish(subject, data)
-        for delivery in self._deliveries():
-            if delivery.subject != inbox:
-                continue  # the answer to a request that was given up
-            if delivery.is_status:
-                said = delivery.data[:_STATUS_CHARS].decode(errors="replace")
-                raise IndefiniteError("no-responders", said)
-            return delivery.data
-        raise IndefiniteError("closed")
+        while (delivery := self._receive()).subject != inbox:
+            pass  # the answer to a request that was given up
+        if delivery.is_status:
+            said = delivery.data[:_STATUS_CHARS].decode(errors="replace")
+            raise IndefiniteError("no-responders", said)
+        return delivery.data
 
     def _publish(self, subject: str, data: bytes) -> str:
         """Send a request, and return where its answer will arrive."""
-        assert self._socket is not None, "the client is not open"
+        assert self._wire is not None, "the client is not open"
         inbox = f"{self._inbox}.{next(self._requests)}"
-        try:
-            head = f"PUB {subject} {inbox} {len(data)}\r\n"
-            self._socket.sendall(head.encode() + data + b"\r\n")
-        except OSError as error:
-            raise IndefiniteError("broken", type(error).__name__) from error
+        self._wire.send(f"PUB {subject} {inbox} {len(data)}\r\n".encode() + data + b"\r\n")
         return inbox
 
-    def _deliveries(self) -> Iterator[_Delivery]:
-        """Yield what arrives, until the server closes the connection."""
-        try:
-            while line := self._lines.readline().split():
-                match line[0]:
-                    case b"PING":
-                        assert self._socket is not None
-                        self._socket.sendall(b"PONG\r\n")
-                    case b"-ERR":
-                        said = b" ".join(line[1:]).decode(errors="replace")
-                        raise IndefiniteError("error", said)
-                    case b"MSG" | b"HMSG":
-                        data = self._lines.read(int(line[-1]) + 2)[:-2]
-                        is_status = line[0] == b"HMSG"
-                        has_reply = len(line) == (6 if is_status else 5)
-                        reply = line[3].decode() if has_reply else ""
-                        yield _Delivery(line[1].decode(), reply, is_status, data)
-        except OSError as error:
-            raise IndefiniteError("broken", type(error).__name__) from error
+    def _receive(self) -> _Delivery:
+        """Return the next message that arrives."""
+        assert self._wire is not None, "the client is not open"
+        while True:
+            match words := self._wire.read_line().decode(errors="replace").split():
+                case ["PING"]:
+                    self._wire.send(b"PONG\r\n", is_request=False)
+                case ["-ERR", *said]:
+                    raise IndefiniteError("error", " ".join(said))
+                case ["MSG" | "HMSG" as kind, subject, *_, size] if size.isdecimal():
+                    data = self._wire.read_exactly(int(size) + 2)[:-2]
+                    is_status = kind == "HMSG"
+                    has_reply = len(words) == (6 if is_status else 5)
+                    return _Delivery(subject, words[3] if has_reply else "", is_status, data)
+                case ["MSG" | "HMSG", *_]:
+                    raise self._wire.malformed(f"a message without a size: {' '.join(words):.100}")

@@ -4,13 +4,10 @@ The usual library repeats a command after a broken connection, but to find lost 
 know how often each one was sent. https://redis.io/docs/latest/develop/reference/protocol-spec
 """
 
-import socket
 from typing import Any, Final
 
-from labrys.workloads.client import IndefiniteError, UnavailableError
+from labrys.control.systems.wire import Wire
 
-CONNECT_TIMEOUT_S: Final = 1.0
-_LINE_MAX: Final = 1 << 16
 _BULK_MAX: Final = 1 << 24
 
 
@@ -28,37 +25,26 @@ class Resp:
 
     def __init__(self, host: str, port: int, timeout_s: float) -> None:
         """Connect. Raises UnavailableError."""
-        try:
-            self._socket = socket.create_connection((host, port), min(CONNECT_TIMEOUT_S, timeout_s))
-        except OSError as error:
-            raise UnavailableError("no-connection", f"{host}:{port}: {error}") from error
-        self._socket.settimeout(timeout_s)
-        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._replies = self._socket.makefile("rb")
+        self._wire = Wire((host, port), timeout_s)
 
     def close(self) -> None:
         """Disconnect."""
-        self._replies.close()
-        self._socket.close()
+        self._wire.close()
 
     def call(self, *words: str | bytes | int) -> Any:
         """Send a command and return its reply: int, bytes, None, or a list of those.
 
         Raises Refusal for an error reply, IndefiniteError when no whole reply came.
         """
+        self._wire.send(encode(words))
         try:
-            self._socket.sendall(encode(words))
             return self._reply()
-        except TimeoutError as error:
-            raise IndefiniteError("timeout", str(error)) from error
-        except (OSError, ValueError) as error:
-            raise IndefiniteError("broken-connection", str(error)) from error
+        except ValueError as error:
+            raise self._wire.malformed(str(error)) from error
 
     def _reply(self) -> Any:
-        line = self._replies.readline(_LINE_MAX)
-        if not line.endswith(b"\r\n"):
-            raise ValueError(f"the reply ends with {line[-100:]!r}")
-        kind, text = line[:1], line[1:-2]
+        line = self._wire.read_line()
+        kind, text = line[:1], line[1:]
         match kind:
             case b"+":
                 return text
@@ -77,10 +63,7 @@ class Resp:
             return None
         if length > _BULK_MAX:
             raise ValueError(f"a reply of {length} bytes")
-        content = self._replies.read(length + 2)
-        if len(content) != length + 2:
-            raise ValueError(f"the reply ends after {len(content)} of {length} bytes")
-        return content[:-2]
+        return self._wire.read_exactly(length + 2)[:-2]
 
 
 def encode(words: tuple[str | bytes | int, ...]) -> bytes:
