@@ -34,16 +34,19 @@ def table(names: Sequence[str], hosts: Sequence[str] = ()) -> list[Row]:
     """
     found = {name: try_faults(name, hosts) for name in names}
     packages: Mapping[str, type[FaultPackage]] = PACKAGES
+    words = {kind: (package.mechanism, package.cure_word) for kind, package in packages.items()}
     if names == ("sim",):
+        from labrys.control.sim.faults._wording import mechanism_and_undo
         from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 
         packages = {**PACKAGES, **SIM_PACKAGES}
+        words = {kind: mechanism_and_undo(package) for kind, package in packages.items()}
     return [
         Row(
             fault=kind,
-            mechanism=package.mechanism,
+            mechanism=words[kind][0],
             evidence=package.evidence,
-            undo=package.cure_word,
+            undo=words[kind][1],
             environments={name: found[name][kind] for name in names},
         )
         for kind, package in packages.items()

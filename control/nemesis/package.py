@@ -262,8 +262,10 @@ def only(groups: Sequence[Sequence[str]], wanted: Iterable[str]) -> tuple[tuple[
     return tuple(group for group in reduced if group)
 
 
-def each(nodes: Iterable[str], action: Callable[[str], T]) -> tuple[dict[str, T], dict[str, str]]:
-    """Do `action` on all nodes in parallel; return results and errors by node.
+def each(
+    nodes: Iterable[str], action: Callable[[str], T], *, in_parallel: bool = True
+) -> tuple[dict[str, T], dict[str, str]]:
+    """Do `action` on all nodes, in parallel or in order; return results and errors by node.
 
     A failure on one node does not stop the others and is not raised.
     """
@@ -276,7 +278,7 @@ def each(nodes: Iterable[str], action: Callable[[str], T]) -> tuple[dict[str, T]
         except Exception as error:  # reported by node: an undo must reach the others
             return _Failure(f"{type(error).__name__}: {error}")
 
-    found = on_nodes(nodes, guarded)
+    found = on_nodes(nodes, guarded) if in_parallel else {node: guarded(node) for node in nodes}
     results = {node: result for node, result in found.items() if not isinstance(result, _Failure)}
     errors = {node: result.error for node, result in found.items() if isinstance(result, _Failure)}
     return results, errors

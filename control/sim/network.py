@@ -6,10 +6,13 @@ What that does to a connection is up to the transport above it, such as `kernel.
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from math import log
-from typing import Final
+from random import Random
+from typing import Any, Final
 
+from labrys.control.errors import MachineError
 from labrys.control.nemesis.network.grudge import Grudge
-from labrys.control.sim.simulator import World
+from labrys.control.nemesis.network.net import Counters, Delay, Drop, Flap, Limit, Lose, Mute, Rule
+from labrys.control.sim.simulator import MS_NS, SECOND_NS, World
 from labrys.control.sim.slow_link import Line
 
 BASE_NS: Final = (100_000, 500_000)
@@ -22,7 +25,9 @@ Counts = dict[str, dict[str, int]]
 
 
 class BaseNetwork(ABC):
-    """The links between all nodes, and the faults in force."""
+    """The links between all nodes, and the faults in force. Implements `Net`."""
+
+    is_remote = False
 
     def __init__(self, world: World, nodes: Mapping[str, str]) -> None:
         """`nodes` are the node names by host."""
@@ -45,6 +50,7 @@ class BaseNetwork(ABC):
         """Packets that were lost."""
         self.held: dict[str, tuple[int, int]] = {}
         """By node: the number of delayed packets, and their total delay."""
+        self._flappers: dict[str, Flapper] = {}
         self._rng = world.stream("network")
         self._base_ns = {
             (a, b): world.stream(f"network/{a}-{b}").randrange(*BASE_NS)
@@ -81,9 +87,109 @@ class BaseNetwork(ABC):
         _count(self.loss_counts, sender, target)
         return True
 
+    def prepare(self, kind: str) -> dict[str, str]:
+        """See `Net`."""
+        if kind == Mute.kind:
+            raise MachineError("the simulation cannot lose answers: its faults spare clients")
+        self.close(kind)
+        return dict.fromkeys(self.nodes.values(), "simulation")
+
+    def impair(self, node: str, rule: Rule) -> None:
+        """See `Net`."""
+        assert not isinstance(rule, Mute), "`prepare` refuses it"
+        self.clear(node, rule.kind)
+        match rule:
+            case Drop():
+                self.grudge = {**self.grudge, node: rule.peers}
+            case Lose():
+                self.loss[node] = rule.percent / 100
+            case Delay():
+                self.delay[node] = round(rule.delay_ms * MS_NS), round(rule.jitter_ms * MS_NS)
+            case Limit():
+                self.lines[node] = Line(rule.kbit_s * 1000)
+            case Flap():
+                self._flappers[node] = Flapper(self, node, rule.mean_ms, rule.seed)
+
+    def clear(self, node: str, kind: str) -> Counters:
+        """See `Net`."""
+        match kind:
+            case Drop.kind:
+                self.grudge = {each: peers for each, peers in self.grudge.items() if each != node}
+                return _dropped(self.cut_counts.pop(node, {}))
+            case Lose.kind:
+                self.loss.pop(node, None)
+                return _dropped(self.loss_counts.pop(node, {}))
+            case Delay.kind if node in self.delay:
+                asked_ns, _ = self.delay.pop(node)
+                return _delayed(*self.held.pop(node), asked_ns) if node in self.held else {}
+            case Limit.kind if node in self.lines:
+                line = self.lines.pop(node)
+                return line.facts() if line.packets else {}
+            case Flap.kind if node in self._flappers:
+                packets = sum(self.flap_counts.pop(node, {}).values())
+                return self._flappers.pop(node).end() | {"packets": packets}
+        return {}
+
     @abstractmethod
     def reset(self, node: str) -> dict[str, int]:
-        """Break the connections of a node to its peers at both ends; return how many, by peer."""
+        """See `Net`."""
+
+    def close(self, kind: str) -> None:
+        """See `Net`."""
+        for node in self.nodes.values():
+            self.clear(node, kind)
+
+
+class Flapper:
+    """Cuts and restores the links to one node, with the same timing as the real flapper."""
+
+    def __init__(self, network: BaseNetwork, node: str, mean_ms: float, seed: str) -> None:
+        self._network, self._node = network, node
+        self._mean_ms = mean_ms
+        self._rng = Random(seed)
+        self._has_ended = False
+        self.cuts = 0
+        self._cut_ns = 0
+        self._begun_ns = 0
+        self._turn()
+
+    def end(self) -> dict[str, Any]:
+        """Restore the links; return how often and how long they were cut."""
+        self._has_ended = True
+        if self._node in self._network.flapped:
+            self._toggle()
+        return {"cuts": self.cuts, "cut_s": round(self._cut_ns / SECOND_NS, 3)}
+
+    def _turn(self) -> None:
+        if not self._has_ended:
+            self._toggle()
+            world = self._network.world
+            due_ns = world.now_ns + round(self._rng.uniform(0.5, 1.5) * self._mean_ms * MS_NS)
+            world.call_at(due_ns, self._turn)
+
+    def _toggle(self) -> None:
+        flapped, now_ns = self._network.flapped, self._network.world.now_ns
+        if self._node in flapped:
+            flapped.discard(self._node)
+            self._cut_ns += now_ns - self._begun_ns
+        else:
+            flapped.add(self._node)
+            self.cuts += 1
+            self._begun_ns = now_ns
+
+
+def _dropped(by_sender: Mapping[str, int]) -> Counters:
+    if not by_sender:
+        return {}
+    return {"packets": sum(by_sender.values()), "from": dict(sorted(by_sender.items()))}
+
+
+def _delayed(count: int, held_ns: int, asked_ns: int) -> Counters:
+    return {
+        "packets": count,
+        "mean_ms": round(held_ns / count / MS_NS, 3),
+        "asked_ms": round(asked_ns / MS_NS, 3),
+    }
 
 
 def _count(counts: Counts, sender: str, target: str) -> None:

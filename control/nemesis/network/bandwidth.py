@@ -1,18 +1,19 @@
 """Bandwidth: some nodes receive packets from their peers over a slow link.
 
-It uses the same program as delays, with a separate queue, so that both can be in force at once. The
-link sends one packet after the other. Packets that would wait for more than a second are dropped,
-and TCP slows down. Clients are not affected.
+The link sends one packet after the other. Packets that would wait for more than a second are
+dropped, and TCP slows down. Clients are not affected.
 """
 
 import random
 from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar
+from typing import Any
 
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
-from labrys.control.nemesis.network.queued import QueuedFault
+from labrys.control.nemesis.network import net
+from labrys.control.nemesis.network._fault import AimedRuleFault
+from labrys.control.nemesis.network.queued import _as_queued
 from labrys.control.systems.base import System
 
 
@@ -29,22 +30,20 @@ class BandwidthOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw
             raise UsageError("kbit_s: give at least one value, each from 1 to 1000000")
 
 
-class Bandwidth(QueuedFault):
+@_as_queued
+class Bandwidth(AimedRuleFault):
     """Limits the rate at which the targets receive from their peers."""
 
     kind = "bandwidth"
     start_f = "start-slow-line"
     stop_f = "stop-slow-line"
     shade = "#dcd3a6"
+    mechanism = "iptables NFQUEUE and a process in the node"
     evidence = "packets that had to wait"
+    cure_word = "emptying the chain, ending the process"
     options_type = BandwidthOptions
-    what = "slow links"
-    chain = "LABRYS-LINE"
-    hook = "PREROUTING"
-    queue = 214
-    process = "line"
     healed_word = "receives at full speed"
-    trial: ClassVar[Mapping[str, Any]] = {"kbit_s": 1024}
+    _net_kind = net.Limit.kind
 
     def __init__(self, env: Environment, system: System, options: BandwidthOptions) -> None:
         super().__init__(env, system, options)
@@ -55,14 +54,13 @@ class Bandwidth(QueuedFault):
         kbit_s = random.Random(f"{seed}/kbit_s/{turn}").choice(self._rates)
         return {**super().plan(turn, seed), "kbit_s": kbit_s}
 
-    def words(self, plan: Mapping[str, Any]) -> tuple[str, ...]:
-        """See `QueuedFault`."""
-        return ("0", "0", str(plan["kbit_s"]), "keep", "")
-
     def hurt_word(self, plan: Mapping[str, Any]) -> str:
-        """See `QueuedFault`."""
+        """See `AimedRuleFault`."""
         return f"receives at {plan['kbit_s']:g} kbit/s"
 
     def bites(self, facts: Mapping[str, Any]) -> bool:
         """Whether packets had to wait or were dropped."""
         return bool(facts["queued"] or facts["dropped"])
+
+    def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:
+        return net.Limit(plan["kbit_s"])

@@ -2,12 +2,14 @@
 
 import random
 from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar, Final
+from typing import Any, Final
 
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
-from labrys.control.nemesis.network.queued import QueuedFault
+from labrys.control.nemesis.network import net
+from labrys.control.nemesis.network._fault import AimedRuleFault
+from labrys.control.nemesis.network.queued import _as_queued
 from labrys.control.systems.base import System
 
 _EFFECTIVE_FROM: Final = 0.5
@@ -35,24 +37,20 @@ class DelayOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             )
 
 
-class Delay(QueuedFault):
+@_as_queued
+class Delay(AimedRuleFault):
     """Delays what peers send to the targets. Clients are not affected."""
 
     kind = "delay"
     start_f = "start-delay"
     stop_f = "stop-delay"
     shade = "#e8dfa0"
+    mechanism = "iptables NFQUEUE and a process in the node"
     evidence = "how long packets were delayed"
+    cure_word = "emptying the chain, ending the process"
     options_type = DelayOptions
-    what = "delayed packets"
-    chain = "LABRYS-DELAY"
-    hook = "INPUT"
-    queue = 213
-    process = "delayer"
     healed_word = "receives without delay"
-    trial: ClassVar[Mapping[str, Any]] = {
-        "delay_ms": 1, "jitter_ms": 0, "order": "keep", "seed": "",
-    }  # fmt: skip
+    _net_kind = net.Delay.kind
 
     def __init__(self, env: Environment, system: System, options: DelayOptions) -> None:
         super().__init__(env, system, options)
@@ -65,14 +63,14 @@ class Delay(QueuedFault):
         more = {"delay_ms": delay_ms, "jitter_ms": round(delay_ms * self._jitter, 3)}
         return {**super().plan(turn, seed), **more, "order": self._order, "seed": f"{seed}/{turn}"}
 
-    def words(self, plan: Mapping[str, Any]) -> tuple[str, ...]:
-        """See `QueuedFault`."""
-        return (str(plan["delay_ms"]), str(plan["jitter_ms"]), "0", plan["order"], plan["seed"])
-
     def hurt_word(self, plan: Mapping[str, Any]) -> str:
-        """See `QueuedFault`."""
+        """See `AimedRuleFault`."""
         return f"receives {plan['delay_ms']:g} ms late"
 
     def bites(self, facts: Mapping[str, Any]) -> bool:
         """Whether packets were delayed for about as long as requested."""
         return bool(facts["mean_ms"] >= _EFFECTIVE_FROM * facts["asked_ms"])
+
+    def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:
+        may_reorder = plan.get("order") == "reorder"
+        return net.Delay(plan["delay_ms"], plan["jitter_ms"], may_reorder, plan.get("seed", ""))

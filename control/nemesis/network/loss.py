@@ -1,17 +1,15 @@
 """Loss: some nodes lose a part of the packets that their peers send them."""
 
 import random
-from collections.abc import Sequence
-from typing import Any, Final
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.aimed import AimedFault, AimedOptions
-from labrys.control.nemesis.network.chain import Chain
-from labrys.control.nemesis.package import Outcome, Planned, each
+from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis.network import net
+from labrys.control.nemesis.network._fault import AimedRuleFault
 from labrys.control.systems.base import System
-
-CHAIN: Final = "LABRYS-LOSS"
 
 
 class LossOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -27,7 +25,7 @@ class LossOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only
             raise UsageError("percent: give at least one value, each above 0 and at most 100")
 
 
-class Loss(AimedFault):
+class Loss(AimedRuleFault):
     """Drops packets at random where they arrive, before any connection tracking.
 
     Only packets from peers: clients are not affected. TCP retransmits lost packets after 200 ms or
@@ -37,39 +35,26 @@ class Loss(AimedFault):
     kind = "loss"
     start_f = "start-loss"
     stop_f = "stop-loss"
-    undo_order = 0
     shade = "#e8c9a0"
     mechanism = "iptables statistic DROP, chain LABRYS-LOSS"
     evidence = "packets dropped"
     cure_word = "emptying the chain"
     options_type = LossOptions
-    nodes_min = 2
+    healed_word = "loses no packets"
+    _net_kind = net.Lose.kind
 
     def __init__(self, env: Environment, system: System, options: LossOptions) -> None:
         super().__init__(env, system, options)
         self._percent = options.percent
-        self._chain = Chain(env, CHAIN, "lost packets")
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target and the percentage."""
         percent = random.Random(f"{seed}/percent/{turn}").choice(self._percent)
         return {**super().plan(turn, seed), "percent": percent}
 
-    def apply(self, planned: Planned) -> Outcome:
-        """Set the rules on the targets."""
-        percent = planned.plan["percent"]
-        rule = f"-m statistic --mode random --probability {percent / 100:.8f} -j DROP"
-        done, errors = each(planned.targets, lambda node: self._chain.set_for_peers(node, rule))
-        return Outcome(done=dict.fromkeys(done, f"loses {percent:g} % of packets"), errors=errors)
+    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+        """See `AimedRuleFault`."""
+        return f"loses {plan['percent']:g} % of packets"
 
-    def undo(self) -> Outcome:
-        """Remove the rules from all nodes; the outcome has the number of dropped packets."""
-        return self._chain.heal("loses no packets")
-
-    def set_up(self) -> None:
-        """Create the empty chain on every node. Raises MachineError if iptables fails."""
-        self._chain.prepare()
-
-    def tear_down(self) -> None:
-        """Remove the chain from every node."""
-        self._chain.remove()
+    def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:
+        return net.Lose(plan["percent"])

@@ -1,16 +1,4 @@
-"""Partitions by iptables: each node drops what arrives from the peers it holds a grudge against.
-
-The rules are in a separate chain, LABRYS, which is always replaced as a whole: to heal is to set an
-empty grudge.
-
-- DROP and not REJECT: a real partition answers nothing.
-- By source address, and only from peers: clients and the controller still reach every node.
-  Otherwise no client could see a stale read on an isolated node.
-- In INPUT, without connection tracking: established connections are cut too.
-
-The evidence is the rules' packet counters. They are read by the same script that replaces the
-rules, just before it does.
-"""
+"""Partitions: each node drops what arrives from the peers it holds a grudge against."""
 
 import random
 from collections.abc import Callable, Mapping, Sequence
@@ -21,20 +9,11 @@ from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis import targets
 from labrys.control.nemesis.network import grudge as grudges
-from labrys.control.nemesis.network.chain import Chain
+from labrys.control.nemesis.network import net
+from labrys.control.nemesis.network._fault import RuleFault
 from labrys.control.nemesis.network.grudge import Grudge
-from labrys.control.nemesis.package import (
-    FaultPackage,
-    Options,
-    Outcome,
-    Planned,
-    deal,
-    each,
-    only,
-)
+from labrys.control.nemesis.package import Options, Outcome, Planned, deal, only
 from labrys.control.systems.base import System
-
-CHAIN: Final = "LABRYS"
 
 RANDOM_SHAPES: Final[Mapping[str, Callable[[Sequence[str], random.Random], Grudge]]] = {
     "halves": lambda nodes, rng: grudges.halves(nodes),
@@ -83,29 +62,28 @@ class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only
             check_choice("partition shape", shape, SHAPES)
 
 
-class Partition(FaultPackage):
+class Partition(RuleFault):
     """Cuts the network between nodes."""
 
     kind = "partition"
     start_f = "start-partition"
     stop_f = "stop-partition"
-    undo_order = 0
     shade = "#e9a0a0"
     mechanism = "iptables DROP by source, chain LABRYS"
     evidence = "packets dropped"
     cure_word = "emptying the chain"
     options_type = PartitionOptions
     choices = "shapes"
-    nodes_min = 2
     leader_choices: ClassVar = {"shapes": frozenset(LEADER_SHAPES)}
+    healed_word = "receives from all peers"
+    _net_kind = net.Drop.kind
 
     def __init__(self, env: Environment, system: System, options: PartitionOptions) -> None:
         super().__init__(env, system, options)
         shapes = options.shapes if self.knows_leaders else {*options.shapes} - {*LEADER_SHAPES}
         self._groups = only(GROUPS, shapes)
-        self._chain = Chain(env, CHAIN, "partitions")
         self.backends: dict[str, str] = {}
-        """What `iptables -V` says in each node, known after `set_up`."""
+        """By node: what drops the packets, such as a version of iptables. Known after `set_up`."""
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return `{"shape":..., "grudge":...}`, or with a `fallback` for shapes around a leader."""
@@ -130,9 +108,10 @@ class Partition(FaultPackage):
         return Planned(targets=cut_off, plan=settled)
 
     def apply(self, planned: Planned) -> Outcome:
-        """Set the chain on every node; nodes without a grudge get an empty one."""
+        """Give every node its rule; nodes without a grudge get an empty one."""
         grudge = grudges.from_json(planned.plan["grudge"])
-        _, errors = each(self.env.nodes, lambda node: self._set_chain(node, grudge))
+        rules = {node: net.Drop(grudge.get(node, frozenset())) for node in self.env.nodes}
+        _, errors = self._each(rules, lambda node: self._net.impair(node, rules[node]))
         done = {
             node: f"drops packets from {', '.join(sorted(drops))}"
             for node, drops in grudge.items()
@@ -141,17 +120,9 @@ class Partition(FaultPackage):
         return Outcome(done=done, errors=errors)
 
     def undo(self) -> Outcome:
-        """Empty the chain on every node; the outcome has the number of dropped packets."""
-        return self._chain.heal("receives from all peers")
+        """Heal on every node; the evidence is the number of dropped packets."""
+        return super().undo()
 
     def set_up(self) -> None:
-        """Create the empty chain on every node. Raises MachineError if iptables fails."""
-        self.backends = self._chain.prepare()
-
-    def tear_down(self) -> None:
-        """Remove the chain from every node."""
-        self._chain.remove()
-
-    def _set_chain(self, node: str, grudge: Grudge) -> dict[str, int]:
-        """Make `node` drop what `grudge` says; return the packets dropped so far by peer."""
-        return self._chain.set(node, dict.fromkeys(grudge.get(node, ()), "-j DROP"))
+        """Prepare the network. Raises MachineError if it cannot drop packets."""
+        self.backends = self._net.prepare(self._net_kind)

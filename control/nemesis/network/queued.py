@@ -1,110 +1,80 @@
-"""Faults that send packets from peers through a queue, where `delayer` delays them.
-
-They use NFQUEUE, which works on kernels without netem too. Each kind has its own chain, queue and
-process, so that several can be in force at once. An undo finds the process by its pid file and
-needs no plan. It removes the rules first, so that a delayer that cannot be stopped delays nothing.
-"""
+"""For programs of earlier releases: faults that name their own queue and arguments of `delayer`."""
 
 from abc import abstractmethod
 from collections.abc import Mapping
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Final
 
-from labrys.control.environments.base import Environment, on_nodes
-from labrys.control.errors import ClusterError, MachineError
-from labrys.control.nemesis.aimed import AimedFault, AimedOptions
-from labrys.control.nemesis.helper import Helper
-from labrys.control.nemesis.network import delayer
-from labrys.control.nemesis.network.chain import Chain
-from labrys.control.nemesis.package import Outcome, Planned, each
-from labrys.control.systems.base import System
+from labrys.control.environments.base import on_nodes
+from labrys.control.nemesis.network._fault import AimedRuleFault
+from labrys.control.nemesis.network._iptables import PLACES, Place, Queue, delayer_arguments
+from labrys.control.nemesis.network.net import Counters
+
+_TRIALS: Final = {
+    "delay": {"delay_ms": 1, "jitter_ms": 0, "order": "keep", "seed": ""},
+    "bandwidth": {"kbit_s": 1024},
+}
 
 
-class QueuedFault(AimedFault):
-    """Delays or drops what the targets receive from their peers; clients are not affected."""
+class QueuedFault(AimedRuleFault):
+    """Delays or drops what the targets receive from their peers; see `Place` for its attributes."""
 
-    undo_order = 0
     mechanism = "iptables NFQUEUE and a process in the node"
     cure_word = "emptying the chain, ending the process"
-    nodes_min = 2
     what: ClassVar[str]
-    """What this fault makes, for error messages: `delayed packets`."""
     chain: ClassVar[str]
     hook: ClassVar[str]
-    """The chain of the table mangle that jumps to `chain`."""
     queue: ClassVar[int]
     process: ClassVar[str]
-    """The name of the process on the node."""
-    healed_word: ClassVar[str]
     trial: ClassVar[Mapping[str, Any]]
     """A plan that `set_up` tries on each node."""
-
-    def __init__(self, env: Environment, system: System, options: AimedOptions) -> None:
-        super().__init__(env, system, options)
-        self._chain = Chain(env, self.chain, self.what, table="mangle", hook=self.hook)
-        self._delayer = Helper(env, self.process, delayer.__file__)
+    _net_kind = "queued"
 
     @abstractmethod
     def words(self, plan: Mapping[str, Any]) -> tuple[str, ...]:
         """Return the arguments of `delayer` for a plan, after the number of its queue."""
 
-    @abstractmethod
-    def hurt_word(self, plan: Mapping[str, Any]) -> str:
-        """Return a short text about what a plan does to a node."""
+    @property
+    def _net(self) -> Any:
+        return _OneQueue(self)
 
-    @abstractmethod
-    def bites(self, facts: Mapping[str, Any]) -> bool:
-        """Whether the fault had an effect on a node, by the statistics of its `delayer`."""
+    def _rule(self, node: str, plan: Mapping[str, Any]) -> Any:
+        return self.words(plan)
 
-    def apply(self, planned: Planned) -> Outcome:
-        """Start a `delayer` on each target, and send it the packets from all peers."""
-        rule = f"-j NFQUEUE --queue-num {self.queue} --queue-bypass"
 
-        def inject(node: str) -> str:
-            self._let_go(node)
-            self._start(node, planned.plan)
-            self._chain.set_for_peers(node, rule)
-            return self.hurt_word(planned.plan)
+class _OneQueue:
+    """Stands in for a `Net`; its rules are the arguments of `delayer`."""
 
-        done, errors = each(planned.targets, inject)
-        return Outcome(done=done, errors=errors)
+    is_remote = True
 
-    def undo(self) -> Outcome:
-        """Remove rules and processes from all nodes; the outcome has the packet statistics."""
-        found, errors = each(self.env.nodes, self._let_go)
-        observed = {node: facts for node, facts in found.items() if facts.get("packets")}
-        return Outcome(
-            done={node: self.healed_word for node in found},
-            observed=observed,
-            bit=any(self.bites(facts) for facts in observed.values()),
-            errors=errors,
-        )
+    def __init__(self, fault: QueuedFault) -> None:
+        place = Place(fault.what, fault.chain, fault.hook, fault.process, fault.queue)
+        self._queue = Queue(fault.env, place, fault.words(fault.trial))
+        self._nodes = fault.env.nodes
+        self.impair = self._queue.start
 
-    def set_up(self) -> None:
-        """Upload the program to every node and try it. Raises MachineError if it fails."""
-        self._chain.prepare()
+    def prepare(self, kind: str) -> dict[str, str]:
+        return self._queue.prepare()
 
-        def prepare(node: str) -> None:
-            self._delayer.install(node)
-            self._let_go(node)
-            try:
-                self._start(node, self.trial)
-            except ClusterError as error:
-                raise MachineError(
-                    f"{error}. {self.what.capitalize()} need the kernel's NFQUEUE (modprobe "
-                    "nfnetlink_queue) and the capability NET_ADMIN in the node"
-                ) from error
-            self._let_go(node)
+    def clear(self, node: str, kind: str) -> Counters:
+        return self._queue.clear(node)
 
-        on_nodes(self.env.nodes, prepare)
+    def close(self, kind: str) -> None:
+        on_nodes(self._nodes, self._queue.clear)
+        self._queue.chain.remove()
 
-    def tear_down(self) -> None:
-        """Remove all rules and processes."""
-        on_nodes(self.env.nodes, self._let_go)
-        self._chain.remove()
 
-    def _start(self, node: str, plan: Mapping[str, Any]) -> None:
-        self._delayer.start(node, str(self.queue), *self.words(plan))
+def _as_queued(fault: Any) -> Any:
+    """Make `Delay` or `Bandwidth` a `QueuedFault`, whose members subclasses can replace."""
 
-    def _let_go(self, node: str) -> Mapping[str, Any]:
-        self._chain.set(node, {})
-        return self._delayer.stop(node)
+    def words(self: Any, plan: Mapping[str, Any]) -> tuple[str, ...]:
+        return delayer_arguments(fault._rule(self, "", plan))
+
+    def init_subclass(cls: Any) -> None:
+        if any(getattr(cls, name) != value for name, value in members.items()):
+            cls._net, cls._rule = QueuedFault._net, QueuedFault._rule
+
+    members = {**PLACES[fault.kind]._asdict(), "trial": _TRIALS[fault.kind], "words": words}
+    for name, value in members.items():
+        setattr(fault, name, value)
+    fault.__init_subclass__ = classmethod(init_subclass)
+    return QueuedFault.register(fault)

@@ -1,7 +1,7 @@
 """The faults of the simulation: the same plans, schedules and evidence as in real environments.
 
-Each is a subclass of the real fault with other methods to apply, undo and observe it. Faults that
-only use the system's API (leadership, membership) or real files (corrupt) are the same classes.
+Faults that only use the environment's `Net`, the system's API (leadership, membership) or real
+files (corrupt) are the same classes. The others are subclasses of the real ones.
 """
 
 from collections.abc import Mapping
@@ -9,18 +9,16 @@ from typing import Final
 
 from labrys.control.nemesis.cluster.leadership import Leadership
 from labrys.control.nemesis.cluster.membership import Membership
+from labrys.control.nemesis.network.bandwidth import Bandwidth
+from labrys.control.nemesis.network.delay import Delay
+from labrys.control.nemesis.network.flap import Flap
+from labrys.control.nemesis.network.loss import Loss
+from labrys.control.nemesis.network.partition import Partition
+from labrys.control.nemesis.network.reset import Reset
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.storage.corrupt import Corrupt
 from labrys.control.sim.faults.clock import SimClock
 from labrys.control.sim.faults.disk import SimDiskFault, SimPower
-from labrys.control.sim.faults.network import (
-    SimBandwidth,
-    SimDelay,
-    SimFlap,
-    SimLoss,
-    SimPartition,
-    SimReset,
-)
 from labrys.control.sim.faults.process import (
     SimFreeze,
     SimKill,
@@ -33,12 +31,12 @@ from labrys.control.sim.faults.process import (
 SIM_FAULTS: Final[Mapping[str, type[FaultPackage]]] = {
     package.kind: package
     for package in (
-        SimPartition,
-        SimFlap,
-        SimReset,
-        SimLoss,
-        SimDelay,
-        SimBandwidth,
+        Partition,
+        Flap,
+        Reset,
+        Loss,
+        Delay,
+        Bandwidth,
         SimKill,
         SimStorm,
         SimPause,

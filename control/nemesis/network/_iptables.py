@@ -1,0 +1,195 @@
+"""The `Net` of real nodes: iptables, small programs beside it, and `ss`.
+
+Each kind has its own chain, and queue and process if it needs them, so that all can be in force at
+once. Nothing is remembered here: chains are found by their names and processes by their pid files,
+also after the run that made them was killed.
+
+- DROP and not REJECT: a real partition answers nothing.
+- By source address, and only from peers: clients and the controller still reach every node.
+  Otherwise no client could see a stale read on an isolated node.
+- Without connection tracking: established connections are cut too.
+"""
+
+from typing import Final, NamedTuple, assert_never
+
+from labrys.control.environments.base import Environment, on_nodes
+from labrys.control.errors import ClusterError, MachineError
+from labrys.control.nemesis.helper import Helper
+from labrys.control.nemesis.network import _ss, delayer, flapper
+from labrys.control.nemesis.network.chain import Chain
+from labrys.control.nemesis.network.net import Counters, Delay, Drop, Flap, Limit, Lose, Mute, Rule
+
+
+class Place(NamedTuple):
+    """Where the rules of a kind are in a node."""
+
+    what: str
+    """What they make, for error messages."""
+    chain: str
+    hook: str = "INPUT"
+    process: str = ""
+    queue: int = 0
+
+
+PLACES: Final = {
+    Drop.kind: Place("partitions", "LABRYS"),
+    Lose.kind: Place("lost packets", "LABRYS-LOSS"),
+    Mute.kind: Place("lost answers", "LABRYS-ANSWERS", "OUTPUT"),
+    Flap.kind: Place("flapping links", "LABRYS-FLAP", "INPUT", "flapper"),
+    Delay.kind: Place("delayed packets", "LABRYS-DELAY", "INPUT", "delayer", 213),
+    Limit.kind: Place("slow links", "LABRYS-LINE", "PREROUTING", "line", 214),
+}
+
+
+class IptablesNet:
+    """Implements `Net` by scripts in the nodes."""
+
+    is_remote = True
+
+    def __init__(self, env: Environment) -> None:
+        self._env = env
+        filters = {rule.kind: _Filter(env, PLACES[rule.kind]) for rule in (Drop, Lose, Mute)}
+        self._queues = {
+            trial.kind: Queue(env, PLACES[trial.kind], delayer_arguments(trial))
+            for trial in (Delay(delay_ms=1), Limit(kbit_s=1024))
+        }
+        self._switch = _Switch(env, PLACES[Flap.kind])
+        self._by_kind: dict[str, _Filter | Queue | _Switch] = {
+            **filters,
+            **self._queues,
+            Flap.kind: self._switch,
+        }
+
+    def prepare(self, kind: str) -> dict[str, str]:
+        """See `Net`."""
+        if kind == "reset":
+            on_nodes(self._env.nodes, lambda node: _ss.assert_works(self._env, node))
+            return dict.fromkeys(self._env.nodes, "ss")
+        return self._by_kind[kind].prepare()
+
+    def impair(self, node: str, rule: Rule) -> None:
+        """See `Net`."""
+        chain = self._by_kind[rule.kind].chain
+        match rule:
+            case Drop():
+                chain.set(node, dict.fromkeys(rule.peers, "-j DROP"))
+            case Lose():
+                some = f"-m statistic --mode random --probability {rule.percent / 100:.8f}"
+                chain.set_for_peers(node, f"{some} -j DROP")
+            case Mute():
+                # The last packet of everything that a program writes has the flag PSH.
+                data = f"-p tcp --sport {rule.port} --tcp-flags PSH PSH"
+                peers = [peer for peer in self._env.nodes if peer != node]
+                chain.set(node, {node: f"{data} -j DROP"}, spared=peers)
+            case Delay() | Limit():
+                self._queues[rule.kind].start(node, delayer_arguments(rule))
+            case Flap():
+                self._switch.start(node, rule)
+            case _:
+                assert_never(rule)
+
+    def clear(self, node: str, kind: str) -> Counters:
+        """See `Net`."""
+        return self._by_kind[kind].clear(node)
+
+    def reset(self, node: str) -> dict[str, int]:
+        """See `Net`."""
+        return _ss.abort_connections(self._env, node)
+
+    def close(self, kind: str) -> None:
+        """See `Net`."""
+        if kind != "reset":
+            if PLACES[kind].process:
+                on_nodes(self._env.nodes, self._by_kind[kind].clear)
+            self._by_kind[kind].chain.remove()
+
+
+def delayer_arguments(rule: Delay | Limit) -> tuple[str, ...]:
+    """Return the arguments of `delayer` after the number of its queue."""
+    if isinstance(rule, Limit):
+        return ("0", "0", str(rule.kbit_s), "keep", "")
+    order = "reorder" if rule.may_reorder else "keep"
+    return (str(rule.delay_ms), str(rule.jitter_ms), "0", order, rule.seed)
+
+
+class Queue:
+    """A chain that hands packets to `delayer` by NFQUEUE, which needs no netem in the kernel."""
+
+    def __init__(self, env: Environment, place: Place, trial: tuple[str, ...]) -> None:
+        """`trial` are the arguments with which `prepare` tries the delayer."""
+        self.chain = Chain(env, place.chain, place.what, table="mangle", hook=place.hook)
+        self._delayer = Helper(env, place.process, delayer.__file__)
+        self._env, self._place, self._trial = env, place, trial
+
+    def prepare(self) -> dict[str, str]:
+        versions = self.chain.prepare()
+        on_nodes(self._env.nodes, self._install)
+        return versions
+
+    def start(self, node: str, arguments: tuple[str, ...]) -> None:
+        self.clear(node)
+        self._delayer.start(node, str(self._place.queue), *arguments)
+        self.chain.set_for_peers(node, f"-j NFQUEUE --queue-num {self._place.queue} --queue-bypass")
+
+    def clear(self, node: str) -> Counters:
+        """The rules go first, so that a delayer that cannot be stopped delays nothing."""
+        self.chain.set(node, {})
+        facts = self._delayer.stop(node)
+        return dict(facts) if facts.get("packets") else {}
+
+    def _install(self, node: str) -> None:
+        self._delayer.install(node)
+        self.clear(node)
+        try:
+            self._delayer.start(node, str(self._place.queue), *self._trial)
+        except ClusterError as error:
+            raise MachineError(
+                f"{error}. {self._place.what.capitalize()} need the kernel's NFQUEUE (modprobe "
+                "nfnetlink_queue) and the capability NET_ADMIN in the node"
+            ) from error
+        self.clear(node)
+
+
+class _Filter:
+    """A chain that drops packets by itself."""
+
+    def __init__(self, env: Environment, place: Place) -> None:
+        self.chain = Chain(env, place.chain, place.what, hook=place.hook)
+
+    def prepare(self) -> dict[str, str]:
+        return self.chain.prepare()
+
+    def clear(self, node: str) -> Counters:
+        by_peer = self.chain.set(node, {})
+        return {"packets": sum(by_peer.values()), "from": by_peer} if by_peer else {}
+
+
+class _Switch:
+    """A chain that `flapper` turns on and off in the node: the controller would be too slow."""
+
+    def __init__(self, env: Environment, place: Place) -> None:
+        self.chain = Chain(env, place.chain, place.what, hook=place.hook)
+        self._flapper = Helper(env, place.process, flapper.__file__)
+        self._env = env
+
+    def prepare(self) -> dict[str, str]:
+        versions = self.chain.prepare()
+        on_nodes(self._env.nodes, self._flapper.install)
+        on_nodes(self._env.nodes, self.clear)
+        return versions
+
+    def start(self, node: str, rule: Flap) -> None:
+        chain = self.chain
+        self.clear(node)
+        chain.set_for_peers(node, "-j DROP")
+        self._flapper.start(
+            node, chain.iptables, chain.hook, chain.name, str(rule.mean_ms), rule.seed
+        )
+
+    def clear(self, node: str) -> Counters:
+        """The flapper goes first, since it would restore the rules."""
+        try:
+            facts = self._flapper.stop(node)
+        finally:
+            by_peer = self.chain.set(node, {})
+        return {**facts, "packets": sum(by_peer.values())} if facts.get("cuts") else {}

@@ -1,0 +1,108 @@
+"""Every `Net` keeps the contract, and a `Net` is all that the network faults need."""
+
+from itertools import permutations
+from pathlib import Path
+from unittest.mock import create_autospec
+
+import pytest
+from tests.control.environments.inside import run_inside
+from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSystem
+from tests.control.nemesis.network.net_contract import CLAIMS
+from tests.control.sim.kernel.noting import Node
+from tests.control.sim.linked import Rig
+
+from labrys.control.errors import MachineError
+from labrys.control.nemesis.nemesis import build_packages
+from labrys.control.nemesis.network.net import Net
+from labrys.control.sim.kernel.tcp import OwnNetwork
+from labrys.control.sim.simulator import World
+
+LINKS = {"n1": 11, "n2": 13, "n3": 15}
+"""By peer: the socket of a guest that is connected to it."""
+
+
+class Simulated:
+    silence_s = 10
+
+    def sleep(self, seconds):
+        self.net.world.sleep(seconds)
+
+    def rest(self):
+        self.sleep(3)
+
+
+class RaftLinks(Simulated):
+    def __init__(self):
+        self.net = Rig().network
+
+    def send(self, source, target):
+        self.net.processes[source].say_numbers(target, 1)
+
+    def received(self, source, target):
+        return sum(sender == source for _, sender, _ in self.net.processes[target].heard)
+
+
+class KernelTcp(Simulated):
+    def __init__(self):
+        self.net = OwnNetwork(World(1), {node: node for node in LINKS})
+        self.net.by_host = {node: Node(node, self.net) for node in LINKS}
+        for source, target in permutations(LINKS, 2):
+            self.net.by_host[source].sockets.connect(LINKS[target], target, 80, 1000)
+        self.rest()
+
+    def send(self, source, target):
+        self.net.by_host[source].sockets.send(LINKS[target], source.encode())
+
+    def received(self, source, target):
+        return b"".join(self.net.by_host[target].received()).count(source.encode())
+
+
+@pytest.mark.parametrize("bench", [RaftLinks, KernelTcp])
+@pytest.mark.parametrize("claim", CLAIMS)
+def test_simulation(claim, bench):
+    claim(bench())
+
+
+@pytest.mark.netns
+def test_iptables(tmp_path):
+    code = f"""
+sys.path.insert(0, {str(Path(__file__).parents[4])!r})
+from tests.control.nemesis.network.net_contract import CLAIMS, Namespaces
+
+env = environment(3)
+env.provision()
+bench = Namespaces(env)
+for claim in CLAIMS:
+    claim(bench)
+"""
+    run_inside(tmp_path, code)
+
+
+def test_simulation_refuses_to_lose_answers():
+    with pytest.raises(MachineError, match="cannot lose answers"):
+        KernelTcp().net.prepare("answers")
+
+
+@pytest.mark.parametrize(
+    "kind", ["partition", "flap", "loss", "delay", "bandwidth", "reset", "answers"]
+)
+def test_environment_with_a_net_of_its_own_has_the_fault_without_a_script(kind):
+    env, system = FakeEnvironment(), FakeSystem()
+    system.endpoint = lambda node: (node, 80)
+    net = env.network = create_autospec(Net, instance=True)
+    net.is_remote = False
+    net.prepare.return_value = dict.fromkeys(FIVE, "router")
+    net.clear.return_value = {"packets": 2, "queued": 1, "mean_ms": 20, "asked_ms": 20}
+    net.reset.return_value = {"n2": 1}
+
+    (fault,) = build_packages([kind], env, system)
+    fault.set_up()
+    applied, undone = fault.apply(fault.settle(fault.plan(0, "seed"))), fault.undo()
+    fault.tear_down()
+
+    assert applied.errors == undone.errors == {}
+    assert applied.bit or undone.bit
+    assert {call.args[1].kind for call in net.impair.mock_calls} == {kind} - {"reset"}
+    net.prepare.assert_called_once_with(kind)
+    net.close.assert_called_once_with(kind)
+    assert not any(env.scripts.values())
