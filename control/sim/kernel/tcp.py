@@ -6,12 +6,12 @@ as they are in other environments.
 
 from collections import deque
 from collections.abc import Callable, Mapping
-from errno import ECONNRESET, ETIMEDOUT
+from errno import ECONNABORTED, ECONNRESET, ETIMEDOUT
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from labrys.control.sim.network import BaseNetwork
-from labrys.control.sim.simulator import MS_NS, SECOND_NS
+from labrys.control.sim.simulator import MS_NS, SECOND_NS, Timer
 from labrys.control.sim.slow_link import HEADERS_BYTES
 
 if TYPE_CHECKING:
@@ -28,6 +28,8 @@ SYN_TRIES_MAX: Final = 7
 """After so many tries, a second apart, a connection cannot be made."""
 TRIES_MAX: Final = 60
 """After so many transmissions a connection breaks."""
+_SEGMENT_BYTES: Final = 1448
+"""How much data fits into a packet."""
 
 
 class Host(Protocol):
@@ -82,7 +84,7 @@ class OwnNetwork(BaseNetwork):
             if peers and not connection.is_broken:
                 peer = peers.pop()
                 died[peer] = died.get(peer, 0) + 1
-                connection.break_off(ECONNRESET)
+                connection.break_off(ECONNRESET, aborted_at=node)
         return died
 
 
@@ -92,7 +94,11 @@ def _are_peers(sender: str, target: str) -> bool:
 
 
 class Direction:
-    """One direction of a connection: everything arrives, in order, or the connection breaks."""
+    """One direction of a connection: everything arrives, in order, or the connection breaks.
+
+    It needs the way back too: if no acknowledgement has come by the first retransmission, nothing
+    new is delivered until one does.
+    """
 
     def __init__(
         self,
@@ -104,17 +110,26 @@ class Direction:
     ) -> None:
         self._network = network
         self._ends = sender, target
+        self._back = target, sender
         self._arrive = arrive
         self._give_up = give_up
         self._last_ns = 0
         self._unsent: deque[tuple[Any, ...]] = deque()
         """What waits for room on a slow link."""
         self._dropped: list[tuple[Any, ...]] = []
-        """What was sent since a packet was dropped, with that packet."""
+        """What waits for a retransmission to succeed."""
         self._tries = 0
+        """How many retransmissions in a row have failed."""
+        self._timer: Timer | None = None
+        """Of the next retransmission; None while everything is acknowledged."""
 
     def send(self, *what: Any) -> None:
-        """Send something."""
+        """Send something. Data that has to wait shares a packet with the data before it."""
+        if self._unsent and what[0] == self._unsent[-1][0] == "received":
+            data = self._unsent[-1][1] + what[1]
+            if len(data) <= _SEGMENT_BYTES:
+                self._unsent[-1] = "received", data
+                return
         self._unsent.append(what)
         if len(self._unsent) == 1:
             self._transmit()
@@ -131,28 +146,35 @@ class Direction:
             world.call_at(self._last_ns, self._come, what)
 
     def _come(self, what: tuple[Any, ...]) -> None:
-        if self._dropped:
+        if self._dropped or self._tries or self._network.is_lost(*self._ends):
             self._dropped.append(what)
-        elif self._network.is_lost(*self._ends):
-            self._dropped.append(what)
-            self._tries = 0
-            self._try_later()
         else:
             self._arrive(*what)
+            if not self._network.is_lost(*self._back):
+                self._acknowledge()
+                return
+        if self._timer is None:
+            self._try_later()
+
+    def _acknowledge(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer, self._tries = None, 0
 
     def _try_later(self) -> None:
-        first_ns, most_ns = RESEND_NS
-        wait_ns = min(first_ns << min(self._tries, 10), most_ns)
-        self._tries += 1
-        self._network.world.call_at(self._network.world.now_ns + wait_ns, self._resend)
+        world, (first_ns, most_ns) = self._network.world, RESEND_NS
+        wait_ns = min(first_ns << self._tries, most_ns)
+        self._timer = world.timer(world.now_ns + wait_ns, self._resend)
 
     def _resend(self) -> None:
-        if self._network.is_lost(*self._ends):
+        if self._network.is_lost(*self._ends) or self._network.is_lost(*self._back):
+            self._tries += 1
             if self._tries < TRIES_MAX:
                 self._try_later()
             else:
                 self._give_up()
             return
+        self._acknowledge()
         dropped, self._dropped = self._dropped, []
         for what in dropped:
             self._arrive(*what)
@@ -183,11 +205,11 @@ class Connection:
         """Send `("received", data)` or `("ended",)` to the other end."""
         self._directions[sender].send(*what)
 
-    def break_off(self, error: int) -> None:
-        """Let both ends fail."""
+    def break_off(self, error: int, *, aborted_at: str | None = None) -> None:
+        """Let both ends fail; a machine that aborted the connection itself is told so."""
         self.is_broken = True
         for sockets, link in self.ends:
-            sockets.add_event("broken", link, error)
+            sockets.add_event("broken", link, ECONNABORTED if sockets.name == aborted_at else error)
 
     def _arrive(self, sender: End, target: End, word: str, *data: bytes) -> None:
         if self.is_broken:

@@ -1,10 +1,11 @@
 """The sockets of simulated programs under faults, with guests that only take notes."""
 
-from errno import ETIMEDOUT
+from errno import ECONNABORTED, ECONNRESET, ETIMEDOUT
 
 import pytest
 from tests.control.sim.kernel.noting import Node
 
+from labrys.control.nemesis.network.net import Drop, Limit, Lose
 from labrys.control.sim.kernel.tcp import OwnNetwork
 from labrys.control.sim.simulator import World
 from labrys.control.sim.slow_link import Line
@@ -66,3 +67,45 @@ def test_faults_spare_what_a_node_sends_to_itself(network):
     a.sockets.send_datagram(80, "127.0.0.1", 80, b"me")
     network.world.sleep(1)
     assert a.received() == [(b"me", ("127.0.0.1", 80))]
+
+
+def beat(node, world, count):
+    for _ in range(count):
+        node.sockets.send(5, b".")
+        world.sleep(0.1)
+
+
+@pytest.mark.parametrize("rule", [Lose(100), Drop(frozenset("b"))])
+def test_a_stream_stalls_while_its_acknowledgements_are_lost(network, rule):
+    a, b = network.by_host.values()
+    network.impair("a", rule)
+    beat(a, network.world, 50)
+    assert 1 <= len(b.received()) <= 3
+    assert network.clear("a", rule.kind)["packets"] > 0
+    network.world.sleep(2)
+    assert len(b.received()) == 50
+
+
+def test_a_later_acknowledgement_makes_up_for_a_lost_one(network):
+    a, b = network.by_host.values()
+    for _ in range(10):
+        network.impair("a", Lose(100))
+        beat(a, network.world, 1)
+        network.clear("a", Lose.kind)
+        beat(a, network.world, 1)
+    assert len(b.received()) == 20
+
+
+def test_small_writes_that_wait_for_a_slow_link_share_a_packet(network):
+    a, b = network.by_host.values()
+    network.impair("b", Limit(kbit_s=1))
+    beat(a, network.world, 100)
+    network.world.sleep(3)
+    assert b"".join(b.received()) == b"." * 100
+
+
+def test_reset_aborts_at_the_target_and_resets_at_its_peer(network):
+    a, b = network.by_host.values()
+    network.reset("a")
+    assert a.events[-1] == ("broken", 5, ECONNABORTED)
+    assert b.events[-1] == ("broken", 2, ECONNRESET)
