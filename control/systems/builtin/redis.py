@@ -139,7 +139,7 @@ class Redis(PackagedSystem):
         """Return the version that the server says it has."""
         try:
             told = _once(self.address(node), self.port, "INFO", "server").decode()
-        except (IndefiniteError, Refusal):
+        except (UnavailableError, IndefiniteError, Refusal):
             return None
         found = re.search(rf"{self.version_field}:(\S+)", told)
         return found and found[1]

@@ -315,3 +315,10 @@ def test_server_tells_its_version(
     monkeypatch.setattr(redis, "_once", lambda host, port, *words: b"# Server\r\n" + told)
     system = system_class(LoopbackEnvironment(("n1",), tmp_path, print))
     assert system.running_version("n1") == version
+
+
+def test_dead_server_has_no_version(system: Saying, monkeypatch: pytest.MonkeyPatch) -> None:
+    with socket.socket() as deaf:
+        deaf.bind((system.address("n1"), 0))
+        monkeypatch.setattr(system, "port", deaf.getsockname()[1])
+        assert system.running_version("n1") is None
