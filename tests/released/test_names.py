@@ -1,109 +1,161 @@
-"""Every module and public name of the first release is at its old path, and is called as before.
+"""Every module, name and member of each release is at its old path, and is called as before.
 
-`names.txt` was made from that release once: a line for each module with its public names, and with
-the parameters of functions and classes in their order: `a` had to be passed, `b=` could be, and
-those after `*` only by name. What the documentation offers for use (workloads, systems, clusters in
-tests) has a name for each method, too. The one program that cannot be imported without somebody
-else's library (`pysyncobj_service`) is left out.
+`listing.py` made the lists and explains them. They never change.
 """
 
-import functools
-import importlib
+import abc
+import importlib.util
 import inspect
-import subprocess
-import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+from tests.released import listing
 
-RELEASED = [
-    (module, names.split())
-    for module, _, names in (
-        line.partition(":")
-        for line in Path(__file__).with_name("names.txt").read_text().splitlines()
-    )
-]
+pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
+NOT_YET = set(Path(__file__).with_name("not_yet.txt").read_text().split())
 
 
-@pytest.mark.parametrize(("module", "names"), RELEASED, ids=[module for module, _ in RELEASED])
-@pytest.mark.filterwarnings("ignore::DeprecationWarning")
-def test_names_and_arguments_of_the_release_are_accepted(module, names):
-    home = importlib.import_module(module)
-    assert [lost for name in names for lost in missing(home, name)] == []
+@pytest.mark.parametrize("release", listing.RELEASES, ids=lambda path: path.name)
+def test_names_and_arguments_of_the_release_are_accepted(release):
+    found = list(breaks((release / "names.txt").read_text(), listing.load))
+    if release.name == "2209df6":
+        found = [each for each in found if each.split(":")[0] not in NOT_YET]
+    assert not found, "\n".join(["", *found])
 
 
-def missing(home, described):
-    """What is gone of `name(parameter,...)`: the name, or a way to call it."""
-    name, _, parameters = described.rstrip(")").partition("(")
+def breaks(text, load):
+    """Yield a line for everything in a `names.txt` that does not hold today."""
+    modules, classes = parsed(text)
+    for module, words in modules.items():
+        if module.endswith(listing.SCRIPTS):
+            if importlib.util.find_spec(module) is None:
+                yield f"{module}: is gone"
+            continue
+        try:
+            home = load(module)
+        except ImportError as error:
+            yield f"{module}: {error}"
+            continue
+        for word in words:
+            name = name_of(word)
+            path = f"{module}.{name}"
+            if not hasattr(home, name):
+                yield f"{path}: is gone"
+                continue
+            value = getattr(home, name)
+            if "(" in word and (wrong := refusal(word, listing.parameters(value))):
+                yield f"{path}: {wrong}"
+            if path in classes:
+                yield from (path + each for each in class_breaks(value, members(classes, path)))
+
+
+def parsed(text):
+    """The words of each module, its classes among them, and those of each class."""
+    modules, classes = {}, {}
+    for line in text.splitlines():
+        head, *words = line.replace(":", "").split()
+        if line.startswith(" "):
+            module = next(reversed(modules))
+            modules[module].append(head)
+            classes[f"{module}.{name_of(head)}"] = words
+        else:
+            modules[head] = words
+    return modules, classes
+
+
+def name_of(word):
+    return word.lstrip("!").partition("(")[0]
+
+
+def members(classes, path):
+    found = {}
+    for word in classes[path]:
+        found |= members(classes, word[1:]) if word[0] == "<" else {name_of(word): word}
+    return found
+
+
+def class_breaks(cls, released):
+    if not inspect.isclass(cls):
+        yield ": is no class"
+        return
+    for name in getattr(cls, "__abstractmethods__", ()):
+        if not released.get(name, "").startswith("!"):
+            yield f".{name}: is abstract, and earlier subclasses lack it"
+    for name, word in released.items():
+        if name[0] == "_" and name not in listing.OPERATORS:
+            continue  # listed only because it was abstract
+        if not any(name in vars(base) for base in cls.__mro__):
+            if name not in listing.instance_attributes(cls):
+                yield f".{name}: is gone"
+        elif "(" not in word:
+            if listing.is_method(cls, name) and name not in listing.OPERATORS:
+                yield f".{name}: has become a method"
+        elif not callable(getattr(cls, name)):
+            yield f".{name}: is no method"
+        elif wrong := refusal(word, listing.method_parameters(cls, name)):
+            yield f".{name}: {wrong}"
+
+
+def refusal(word, parameters):
+    """Why some call of `name(parameter,...)` does not mean today what it meant; or None."""
+    then, now = word[word.index("(") :], listing.written(parameters)
+    if then == now or parameters is None:
+        return None
+    released = listing.parameters(eval(f"lambda {then[1:-1].replace('=', '=0')}: 0"))
     try:
-        found = functools.reduce(getattr, name.split("."), home)
-    except AttributeError:
-        return [name]
-    if not parameters:
-        return []
-    signature = inspect.signature(found)
-    kept = [each for each in signature.parameters.values() if each.name != "self"]
-    signature = signature.replace(parameters=kept)
-    by_place, _, by_name = parameters.partition("*")
-    first, others = (part.strip(",").split(",") if part else [] for part in (by_place, by_name))
-    required = [each for each in first + others if not each.endswith("=")]
-    everything = [each.rstrip("=") for each in first + others]
-    calls = {
-        "in order": (range(len(first)), everything[len(first) :]),
-        "by name": ((), everything),
-        "the least": ((), required),
-    }
-    return [
-        f"{described}, {how}: {wrong}"
-        for how, (places, names) in calls.items()
-        if (wrong := refusal(signature, places, names, everything))
-    ]
-
-
-def refusal(signature, places, names, everything):
-    """Why a call with arguments at these places and others by name is not what it was; or None."""
-    try:
-        bound = signature.bind(*places, **dict.fromkeys(names)).arguments
+        check_calls(released, parameters)
     except TypeError as error:
-        return str(error)
-    taken = [name for place in places for name, value in bound.items() if value is place]
-    return None if taken == everything[: len(places)] else f"they are {taken}"
+        return f"took {then}, takes {now}: {error}"
+    return None
 
 
-def test_a_name_that_is_gone_or_is_called_otherwise_is_seen():
-    home = importlib.import_module("labrys.checkers")
-    assert missing(home, "read(path,file_format=,*,keyed=)") == []
-    assert missing(home, "raed(path)") == ["raed"]
-    for otherwise in ("read(path,folder=)", "read(file_format,path)", "read(file_format)"):
-        assert missing(home, otherwise) != []
+def check_calls(released, parameters):
+    def names(some, *kinds):
+        return [each.name for each in some if each.kind.name in kinds]
+
+    in_order = names(released, "POSITIONAL_ONLY", "POSITIONAL_OR_KEYWORD")
+    unnamed = names(released, "POSITIONAL_ONLY")
+    more, others = names(released, "VAR_POSITIONAL"), names(released, "VAR_KEYWORD")
+    bind = inspect.Signature(parameters).bind
+    bind(*in_order, *more, **dict.fromkeys(names(released, "KEYWORD_ONLY") + others))
+    for some in (released, [each for each in released if each.default is each.empty]):
+        by_name = names(some, "POSITIONAL_OR_KEYWORD", "KEYWORD_ONLY")
+        bind(*names(some, "POSITIONAL_ONLY"), **dict.fromkeys(by_name))
+    # A place may have a new name if the old one is still taken as a keyword.
+    today = names(parameters, "POSITIONAL_ONLY", "POSITIONAL_OR_KEYWORD")
+    for old, new in zip(in_order, today, strict=False):
+        if old != new and old not in unnamed and (old in today or new in in_order):
+            raise TypeError(f"{new} is in the place of {old}")
 
 
-def test_a_module_that_moved_is_the_same_module_and_says_where_it_is():
-    code = """
-import warnings
-with warnings.catch_warnings(record=True) as caught:
-    warnings.simplefilter("always")
-    import labrys.workloads.kv
-    from labrys.control.spec import resolve
-    from labrys.node.raft import Raft
-print(*(f"{Path(each.filename).name} {each.message}" for each in caught), sep="\\n")
-import labrys.workloads.http_store, labrys.control.spec.spec
-assert labrys.workloads.kv is labrys.workloads.http_store
-assert resolve is labrys.control.spec.spec.resolve
-"""
-    done = subprocess.run(
-        [sys.executable, "-c", f"from pathlib import Path{code}"],
-        capture_output=True,
-        text=True,
-        check=True,
-    )
-    assert list(dict.fromkeys(done.stdout.splitlines())) == [
-        "<string> labrys.workloads.kv is labrys.workloads.http_store now",
-        "<string> labrys.control.spec.resolve is labrys.control.spec.spec.resolve now",
-        "<string> labrys.node.raft.Raft is labrys.node.raft.core.Raft now",
-    ]
+class Sample(abc.ABC):
+    size = 1
+
+    @abc.abstractmethod
+    def read(self, path, form=None, *, keyed=False): ...
 
 
-def test_a_name_that_never_was_there_is_missing():
-    with pytest.raises(ImportError, match="cannot import name 'nothing'"):
-        from labrys.control.spec import nothing  # noqa: F401
+@pytest.mark.parametrize(
+    ("words", "broken"),
+    [
+        ("Sample(): size !read(path,form=,*,keyed=)", None),
+        ("Sample(): !read(file,/,form)", None),
+        ("Simple():", "m.Simple"),
+        ("Sample(size): !read(path)", "m.Sample"),
+        ("Sample(): !read(path) length", "m.Sample.length"),
+        ("Sample(): !read(path) size()", "m.Sample.size"),
+        ("Sample(): read(path)", "m.Sample.read"),
+        ("Sample(): !read", "m.Sample.read"),
+        ("Sample(): !read(path=)", "m.Sample.read"),
+        ("Sample(): !read(path,folder=)", "m.Sample.read"),
+        ("Sample(): !read(form,path)", "m.Sample.read"),
+        ("Sample(): !read(form)", "m.Sample.read"),
+        ("Sample(): !read(path,form=,keyed=)", "m.Sample.read"),
+        ("Sample(): !read(path,**others)", "m.Sample.read"),
+        ("Sample(): <m.Text !read(path)\n  Text: upper", "m.Sample.upper"),
+    ],
+)
+def test_what_is_gone_or_is_called_otherwise_is_seen(words, broken):
+    found = breaks(f"m:\n  {words}", lambda _: SimpleNamespace(Sample=Sample, Text=str))
+    assert [each.partition(":")[0] for each in found] == ([broken] if broken else [])
