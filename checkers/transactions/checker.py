@@ -10,6 +10,11 @@ from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import combined, of_key
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FOREVER, History, HistoryError, Operation
+from labrys.checkers.linearizability.decide import decide
+from labrys.checkers.linearizability.explain import explained
+from labrys.checkers.linearizability.object_history import subjects
+from labrys.checkers.linearizability.search import Stuck
+from labrys.checkers.models.transactional import Txn
 from labrys.checkers.together import those_that_count
 from labrys.checkers.transactions import list_append, rw_register
 from labrys.checkers.transactions.cycles import Cycle, find_cycles
@@ -27,6 +32,9 @@ _PLACED_MAX: Final = 4
 """Transactions of which the first line of a finding says where they ran."""
 _SPECIAL: Final = ("fractured-read", "causal-violation")
 """Kinds of cycles that are special cases of others."""
+_SEARCHED_MAX: Final = 300
+"""Up to so many transactions, an inferred anomaly comes with the longest order that works."""
+_SEARCH_MOVES: Final = 10_000
 
 
 class _Data(NamedTuple):
@@ -133,6 +141,7 @@ class Transactions:
         cycles: list[Cycle] = []
         levels = Levels({direct.name for direct in graph.direct})
         spent: BudgetSpent | None = None
+        is_inferred = False
         try:
             for cycle in find_cycles(
                 graph,
@@ -146,6 +155,7 @@ class Transactions:
             if graph.is_complete and not levels.anomalies:
                 levels.hold(STRONGEST)
             else:
+                is_inferred = not levels.anomalies
                 cycles.extend(settle(graph, self.level, levels, budget))
         except BudgetSpent as end:
             spent = end
@@ -155,7 +165,11 @@ class Transactions:
             txns = graph.txns
             operations = {txn.call: txn for txn in (*txns.operations, *txns.failed)}
             findings = [_placed(finding, operations) for finding in findings]
-        return self._conclude(graph, levels, findings, spent)
+        result = self._conclude(graph, levels, findings, spent)
+        if result.findings and is_inferred and self._data == "rw-register":
+            data = result.findings[0].data
+            data.update(_longest_prefix(graph, budget) | data)
+        return result
 
     def together(self, parts: Sequence[CheckResult], committed: int) -> CheckResult:
         """Return the answer for a history of so many transactions from those for its parts.
@@ -179,6 +193,8 @@ class Transactions:
             "survives": [] if forbidden else [kept],
             "rules_out": ruled_out(anomalies),
         }
+        if notes := {note for part in parts for note in part.data.get("notes", ())}:
+            figures["notes"] = sorted(notes)
         summary = counting[0].summary
         if forbidden:
             summary = f"not {self.level}: {', '.join(forbidden)}; {committed} transactions"
@@ -209,6 +225,8 @@ class Transactions:
             "survives": best,
             "rules_out": ruled_out(anomalies),
         }
+        if graph.notes:
+            figures["notes"] = graph.notes
         if forbidden:
             return CheckResult(
                 Verdict.INVALID,
@@ -239,6 +257,20 @@ def _is_observed(graph: Graph) -> bool:
         ret != FOREVER and any(micro[0] in READS for micro in micros)
         for ret, micros in zip(graph.txns.ret, graph.txns.micros, strict=True)
     )
+
+
+def _longest_prefix(graph: Graph, budget: Budget) -> dict[str, Any]:
+    """Return where a strictly serial order ends, as a finding of the model `txn` has it."""
+    if graph.size > _SEARCHED_MAX:
+        return {}
+    (subject,) = subjects(Txn(), {None: graph.txns.operations})
+    part = budget.part(_SEARCH_MOVES)
+    outcome = decide(subject.search(part), part)
+    if not isinstance(outcome, Stuck):
+        return {}
+    data = explained(subject, outcome, budget).data
+    data.pop("short", None)  # the cycle is the headline
+    return {**data, "model": {"name": "txn"}}
 
 
 def _direct(found: Iterable[Direct]) -> Iterable[Finding]:

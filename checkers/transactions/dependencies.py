@@ -80,6 +80,8 @@ class Graph:
         self.is_complete = True
         """Whether an order of all transactions follows from these dependencies if they have no
         cycle."""
+        self.notes: list[str] = []
+        """What the dependencies leave open, in words."""
 
     def add(self, source: int, kind: int, target: int) -> None:
         """Add an edge between different nodes."""

@@ -69,6 +69,11 @@ def dependencies(operations: Iterable[Operation], initial: Any = None) -> Graph:
     for key, known in keys.items():
         unordered += _connect(graph, key, known, failed.get(key, {}), start, uncertain)
     graph.is_complete = not unordered
+    if unordered:
+        graph.notes.append(
+            "keys were written without being read first: the reads show the order of their "
+            "versions only in part"
+        )
     return graph
 
 
