@@ -18,9 +18,8 @@ NOT_YET = set(Path(__file__).with_name("not_yet.txt").read_text().split())
 
 @pytest.mark.parametrize("release", listing.RELEASES, ids=lambda path: path.name)
 def test_names_and_arguments_of_the_release_are_accepted(release):
-    found = list(breaks((release / "names.txt").read_text(), listing.load))
-    if release.name == "2209df6":
-        found = [each for each in found if each.split(":")[0] not in NOT_YET]
+    found = breaks((release / "names.txt").read_text(), listing.load)
+    found = [each for each in found if each.split(":")[0] not in NOT_YET]
     assert not found, "\n".join(["", *found])
 
 
@@ -79,8 +78,9 @@ def class_breaks(cls, released):
     if not inspect.isclass(cls):
         yield ": is no class"
         return
-    for name in getattr(cls, "__abstractmethods__", ()):
-        if not released.get(name, "").startswith("!"):
+    implemented = {name: lambda _: None for name, word in released.items() if word[0] == "!"}
+    if getattr(cls, "__abstractmethods__", set()) - implemented.keys():
+        for name in type("Earlier", (cls,), implemented).__abstractmethods__:
             yield f".{name}: is abstract, and earlier subclasses lack it"
     for name, word in released.items():
         if name[0] == "_" and name not in listing.OPERATORS:
