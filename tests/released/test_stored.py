@@ -1,11 +1,14 @@
-"""What the first release stored can be opened and used.
+"""What each release stored can be opened and used.
 
-`stored/` was made once, by the commands of that release: runs of every verdict, one that was killed
-and one in namespaces, a suite's folder, the data of a node, a recorded history, a system of
-somebody's own, and the files that a user writes. All reports but one were left out for their size.
+Each folder of `stored/` was made once, by the commands of that release: runs, a suite's folder, the
+data of a node, a recorded history, the files of `labrys new`, and those that a user writes. The
+first has runs of every verdict, one that was killed and one in namespaces. The second has a hunt's
+finding and its shrunk form, a simulated system of one's own, and a run of `labrys.cluster`. Reports
+were left out for their size, and paths begin with `/srv`.
 """
 
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -14,29 +17,46 @@ import yaml
 from starlette.testclient import TestClient
 from tests.control.run.rig import Rig
 from tests.node.servers import Server, free_ports, wait_for
+from tests.released.fields import lost, shape
+from tests.released.listing import RELEASES
 
+from labrys import cluster
 from labrys.control.commands.cli import main
 from labrys.control.environments import process
 from labrys.control.spec.spec import resolve, to_yaml
 from labrys.control.viewer.app import make_app
 
 STORED = Path(__file__).with_name("stored")
-RUNS = {
-    path.parent.name: path
-    for path in sorted((STORED / "results").glob("*/latest"))
-    if path.parent.name != "suites"
-}
+FIRST, SECOND = "2209df6", "ff7de3a"
+RUNS = [
+    (path.parents[2].name, str(path.relative_to(path.parents[2])))
+    for path in sorted(STORED.glob("*/results/*/2*"))
+]
+STATE_HASHES = {FIRST: "1becf922eed4fa12", SECOND: "0811c8ae2594ba48"}
 EXIT_CODES = {"valid": 0, "invalid": 1, "unknown": 3}
 CORRECT = (0, 3)
 """What a run of the correct node ends in: a seed may give another run, with other faults, today."""
-FINISHED = [name for name, path in RUNS.items() if (path / "results.json").is_file()]
+FINISHED = [run for run in RUNS if STORED.joinpath(*run, "results.json").is_file()]
+
+
+def only(release):
+    return pytest.mark.parametrize("release", [release])
+
+
+def results_of(*path):
+    return json.loads(Path(*path, "results.json").read_text())
+
+
+@pytest.fixture(params=[path.name for path in RELEASES])
+def release(request):
+    return request.param
 
 
 @pytest.fixture
-def stored(tmp_path, monkeypatch):
+def stored(release, tmp_path, monkeypatch):
     """A copy of everything, in which commands may write."""
     folder = tmp_path / "stored"
-    shutil.copytree(STORED, folder, symlinks=True)
+    shutil.copytree(STORED / release, folder, symlinks=True)
     monkeypatch.chdir(folder)
     return folder
 
@@ -55,29 +75,29 @@ def labrys(stored, capsys):
 
 
 def test_there_are_runs_of_every_end():
-    verdicts = {
-        json.loads((RUNS[name] / "results.json").read_text())["verdict"] for name in FINISHED
-    }
+    verdicts = {results_of(STORED, *run)["verdict"] for run in FINISHED}
     assert verdicts == {"valid", "invalid", "unknown"}
-    assert set(RUNS) - set(FINISHED) == {"died"}
+    assert {Path(run).parent.name for _, run in set(RUNS) - set(FINISHED)} == {"died"}
 
 
-@pytest.mark.parametrize("name", FINISHED)
-def test_a_run_is_shown_and_judged_as_it_was(labrys, name):
-    run = f"results/{name}/latest"
-    results = json.loads(Path(run, "results.json").read_text())
+@pytest.mark.parametrize(("release", "run"), FINISHED)
+def test_a_run_is_shown_and_judged_as_it_was(labrys, run):
+    results = results_of(run)
     code, said = labrys("show", run, "--json")
     shown = json.loads(said)
     assert code == 0
     assert (shown["verdict"], shown["seed"]) == (results["verdict"], results["seed"])
     assert shown["checkers"].keys() == results["checkers"].keys()
-    code, said = labrys("check", run)
+    assert lost(shape(results), shape(shown)) == []
+    _, *recheck = re.sub(r"/srv/\w+", "results", results["recheck"]).split()
+    code, said = labrys(*recheck, "--json")
     assert code == EXIT_CODES[results["verdict"]], said
+    if Path(run, "test.yaml").is_file():
+        assert lost(shape(results["checkers"]), shape(json.loads(said)["checkers"])) == []
 
 
-@pytest.mark.parametrize("name", RUNS)
-def test_the_operations_of_a_run_are_listed_and_exported(labrys, name):
-    run = f"results/{name}/latest"
+@pytest.mark.parametrize(("release", "run"), RUNS)
+def test_the_operations_of_a_run_are_listed_and_exported(labrys, run):
     count = Path(run, "history.jsonl").read_bytes().count(b"\n")
     code, said = labrys("history", run, "--json")
     assert (code, said.count("\n")) == (0, count)
@@ -87,29 +107,60 @@ def test_the_operations_of_a_run_are_listed_and_exported(labrys, name):
         assert words in Path(f"exported.{kind}").read_text()
 
 
+@only(FIRST)
 def test_a_run_that_was_killed_is_judged(labrys):
     code, said = labrys("check", "results/died/latest")
     assert code in CORRECT, said
     assert "linearizable" in said
 
 
-def test_two_runs_are_compared(labrys):
-    code, said = labrys("compare", "results/lost-write/latest", "results/from-spec/latest")
+@pytest.mark.parametrize(
+    ("release", "name", "bug"),
+    [(FIRST, "lost-write", "ack-on-forward"), (SECOND, "hunted", "stale-read")],
+)
+def test_two_runs_are_compared(labrys, name, bug):
+    code, said = labrys("compare", f"results/{name}/latest", "results/from-spec/latest")
     assert code == 0, said
-    assert "ack-on-forward" in said
+    assert bug in said
 
 
 def test_a_simulated_run_is_replayed(labrys):
     code, said = labrys("replay", "results/from-spec/latest", "--runs-dir", "replayed")
     assert code in CORRECT, said
     (again,) = Path("replayed/from-spec").glob("*-3")
-    assert (again / "results.json").is_file()
+    assert lost(shape(results_of("results/from-spec/latest")), shape(results_of(again))) == []
+
+
+@only(SECOND)
+@pytest.mark.slow
+def test_a_simulated_system_of_ones_own_is_replayed(labrys, stored):
+    spec = Path("results/own/latest/test.yaml")
+    spec.write_text(spec.read_text().replace("/srv", str(stored)))
+    code, said = labrys("replay", "results/own/latest", "--runs-dir", "replayed")
+    assert code in CORRECT, said
+    assert results_of("replayed/latest").keys() >= results_of("results/own/latest").keys()
+
+
+@only(SECOND)
+def test_a_shrunk_spec_still_fails(labrys):
+    code, said = labrys("test", "results/hunted/latest/shrunk.yaml")
+    assert code == 1, said
+    assert results_of("runs/latest")["checkers"]["linearizable"]["verdict"] == "invalid"
+
+
+@only(SECOND)
+def test_a_cluster_stores_the_fields_that_it_did(stored):
+    with cluster(nodes=3, env="sim", seed=1, runs_dir="new") as nodes:
+        nodes.client("n1").put("x", 1)
+        nodes.client("n2").get("x")
+        nodes.partition(["n1"])
+    assert lost(shape(results_of("results/cluster/latest")), shape(results_of("new/latest"))) == []
 
 
 def test_the_viewer_shows_runs_and_suites(stored):
     client = TestClient(make_app(stored / "results"))
     overview = client.get("/").text
-    for run in (path.resolve() for path in RUNS.values()):
+    for run in stored.glob("results/*/2*"):
         id_ = f"{run.parent.name}/{run.name}"
         assert f'<tr id="{id_}"' in overview
         assert client.get(f"/run/{id_}").status_code == 200
@@ -129,6 +180,7 @@ def test_the_files_that_a_user_writes_are_read(labrys):
     assert code in CORRECT, said
 
 
+@only(FIRST)
 def test_first_release_knows_all_fields_of_a_new_spec(stored):
     known = yaml.safe_load(Path("results/counter-sim-3/latest/test.yaml").read_text())
     assert yaml.safe_load(to_yaml(resolve({}))).keys() <= known.keys()
@@ -139,7 +191,7 @@ def test_a_recorded_history_is_judged(labrys):
     assert code == 0, said
 
 
-def test_a_node_has_the_data_of_its_snapshot_and_log(stored):
+def test_a_node_has_the_data_of_its_snapshot_and_log(stored, release):
     peer, http = free_ports(2)
     server = Server("n1", f"n1=127.0.0.1:{peer}", http, stored)
     (stored / "node").rename(server.data)
@@ -153,7 +205,7 @@ def test_a_node_has_the_data_of_its_snapshot_and_log(stored):
         assert server.ask("GET", "/v1/kv/gone")[0] == 404
         status = server.status()
         assert (status["key_count"], status["session_count"]) == (62, 1)
-        assert status["state_hash"] == "1becf922eed4fa12"
+        assert status["state_hash"] == STATE_HASHES[release]
     finally:
         server.kill()
 
