@@ -8,6 +8,7 @@ outcome, which may still happen, and where two operations overlap.
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
+from functools import partial
 from typing import Any, ClassVar, Final
 
 from labrys.checkers.by_key import ByKey, Tally
@@ -95,7 +96,8 @@ def _reference() -> sqlite3.Connection:
     """Return an empty database in memory, from which no statement reaches a file."""
     reference = sqlite3.connect(":memory:", isolation_level=None)
     reference.setlimit(sqlite3.SQLITE_LIMIT_ATTACHED, 0)
-    reference.set_progress_handler(lambda: True, _STEPS_MAX)
+    # No function in Python: Ctrl-C would be raised in it, and SQLite drops what is raised there.
+    reference.set_progress_handler(partial(bool, 1), _STEPS_MAX)
     return reference
 
 

@@ -25,7 +25,7 @@ from labrys.checkers.live.register import Unfit
 from labrys.checkers.text import counted, json_text
 from labrys.checkers.verdict import CheckResult, Verdict, combine
 from labrys.control.choices import check_choice
-from labrys.control.errors import UsageError
+from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.given_file import given_file, rereadable
 from labrys.control.judging import judge, memory
 from labrys.control.judging.check_file import Checked, Reading, check_file, check_in_pieces
@@ -61,11 +61,11 @@ def check_paths(
     if follow and (len(paths) > 1 or not Path(paths[0]).is_file()):
         raise UsageError("--follow: needs one history file, and no run or pipe")
     verdicts: list[Verdict] = []
-    refused = False
+    refused = is_interrupted = False
     for path in paths:
         try:
             if follow:
-                checked = _follow(path, runs_dir, reading)
+                checked, is_interrupted = _follow(path, runs_dir, reading)
             else:
                 checked = _check_within(path, runs_dir, reading)
         except UsageError as error:
@@ -81,6 +81,8 @@ def check_paths(
     verdict = combine(verdicts)
     if refused and verdict is not Verdict.INVALID:
         return UsageError.exit_code
+    if is_interrupted and verdict is not Verdict.INVALID:
+        return EXIT_INTERRUPTED
     return EXIT_CODES[verdict]
 
 
@@ -94,24 +96,25 @@ def _check_within(path: str, runs_dir: Path, reading: Reading) -> Checked:
     return Checked(path, exhausted.verdict, {}, {"memory": exhausted})
 
 
-def _follow(path: str, runs_dir: Path, reading: Reading) -> Checked:
+def _follow(path: str, runs_dir: Path, reading: Reading) -> tuple[Checked, bool]:
     """Judge a file that is being written, until its first violation or its end.
 
-    What cannot be judged in pieces is judged at the end.
+    What cannot be judged in pieces is judged at the end. Also says whether it was interrupted.
     """
-    from labrys.control.interruption import Interruption
-    from labrys.control.judging.follow import while_written
+    from labrys.control.judging.follow import _WithGrace, while_written
 
-    with Interruption().installed() as interruption:
+    with _WithGrace().installed() as interruption:
         more = while_written(Path(path), interruption)
         try:
             endless = msgspec.structs.replace(reading, seconds=math.inf)
-            return check_in_pieces(path, endless, more)
+            checked = check_in_pieces(path, endless, more)
         except Unfit as error:
             click.echo(f"{path} is judged at its end: {error}", err=True)
             while more():
                 pass
-    return _check_within(path, runs_dir, reading)
+            checked = None
+        # Only now is the memory free that the error kept.
+        return checked or _check_within(path, runs_dir, reading), interruption.count > 0
 
 
 def parse_reading(

@@ -1,10 +1,12 @@
 """Waits for the events of a history file that another process writes."""
 
 import os
+import signal
 import time
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from types import FrameType
 from typing import Final
 
 from labrys.control.interruption import Interruption
@@ -12,6 +14,29 @@ from labrys.control.interruption import Interruption
 _POLL_S: Final = 0.2
 _UNSEEN_S: Final = 10.0
 """A writer on another host, or of another user, counts as gone after this time without an event."""
+_GRACE_S: Final = 1.0
+"""How long after a signal the verdict on the events so far may take."""
+
+
+class _WithGrace(Interruption):
+    """A signal ends the wait for more events, and raises KeyboardInterrupt a moment later."""
+
+    @contextmanager
+    def installed(self) -> Iterator[Interruption]:
+        before = signal.getsignal(signal.SIGALRM)
+        try:
+            with super().installed():
+                yield self
+        finally:
+            if self.count:
+                signal.setitimer(signal.ITIMER_REAL, 0)
+                signal.signal(signal.SIGALRM, before)
+
+    def _handle(self, number: int, frame: FrameType | None) -> None:
+        if not self.count:
+            signal.signal(signal.SIGALRM, signal.default_int_handler)
+            signal.setitimer(signal.ITIMER_REAL, _GRACE_S)
+        super()._handle(number, frame)
 
 
 def while_written(path: Path, interruption: Interruption) -> Callable[[], bool]:
