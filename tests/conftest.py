@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from hypothesis import settings
 from tests.control.viewer.viewer_runs import Runs
+from tests.matrix.table import printed
 
 from labrys.control.environments import netns
 
@@ -60,6 +61,16 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     with_containers = {_group(item) for item in items if item.get_closest_marker("docker")}
     makes_image = next((_group(item) for item in items if _group(item) in with_containers), None)
     items.sort(key=lambda item: _group(item) != makes_image)
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Print the cells of the matrix that ran."""
+    reports = [*terminalreporter.getreports("passed"), *terminalreporter.getreports("failed")]
+    cells = [cell for each in reports for name, cell in each.user_properties if name == "matrix"]
+    if cells:
+        terminalreporter.section("the matrix")
+        for line in printed({tuple(cell): outcome for *cell, outcome in cells}):
+            terminalreporter.line(line)
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

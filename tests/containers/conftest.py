@@ -1,15 +1,13 @@
 """Containers for tests: skipped without an engine, except in CI, where that is a failure."""
 
-import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 from tests.containers import own_cluster
+from tests.containers.engine import node_image
 
-from labrys.control.environments.docker import environment as docker
 from labrys.control.environments.docker.environment import DockerEnvironment
-from labrys.control.environments.docker.node_image import ensure_image
 
 MakeEnvironment = Callable[..., DockerEnvironment]
 
@@ -25,12 +23,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 @pytest.fixture(scope="session", autouse=True)
 def image() -> str:
     """The tag of the node image, built if need be."""
-    reason = docker.probe()
-    if reason is not None:
-        if os.environ.get("CI") == "true":
-            pytest.fail(reason)
-        pytest.skip(reason)
-    return ensure_image(print)
+    return node_image()
 
 
 @pytest.fixture(scope="session")

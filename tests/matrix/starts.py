@@ -1,0 +1,126 @@
+"""The ways to start a test, as a user does. Each gets a folder and the fields of a spec."""
+
+import json
+import subprocess
+import sys
+from typing import NamedTuple
+
+from tests.matrix.table import KILL, REFUSED
+
+_EXIT_CODES = {"valid": 0, "invalid": 1, "unknown": 3, "error": 4}
+_MARKED = """
+import pytest
+
+@pytest.mark.labrys(**{fields!r})
+def test_it({fixture}):
+"""
+_BY_HAND = """\
+    def add(node, *elements):
+        for element in elements:
+            cluster.client(node).invoke("add", element, key="k")
+
+    add("n1", 1, 2)
+    add("n3", 3)
+    cluster.partition(["n2"])
+    add("n1", 4)
+    cluster.client("n2").invoke("read", key="k")
+    cluster.restart("n1")
+    cluster.heal()
+    for node in cluster.nodes:
+        cluster.client(node).invoke("read", key="k")
+"""
+
+
+class Ended(NamedTuple):
+    outcome: str
+    said: str
+
+
+def test(folder, fields):
+    (folder / "spec.yaml").write_text(json.dumps(fields))
+    return _of_command(folder, _call(folder, "labrys", "test", "spec.yaml"))
+
+
+def suite(folder, fields):
+    (folder / "suite.yaml").write_text(json.dumps({"include": [fields]}))
+    return _of_command(folder, _call(folder, "labrys", "suite", "suite.yaml"))
+
+
+def hunt(folder, fields):
+    (folder / "spec.yaml").write_text(json.dumps(fields))
+    done = _call(folder, "labrys", "hunt", "spec.yaml", "--seeds", "2", "--jobs", "1")
+    if done.returncode == 0:  # it keeps no such run
+        assert "2 valid" in done.stdout
+        return Ended("valid", done.stdout)
+    return _of_command(folder, done)
+
+
+def mark(folder, fields):
+    return _of_pytest(folder, _MARKED.format(fields=fields, fixture="labrys_run") + "    pass")
+
+
+def fixture(folder, fields):
+    """The test does by hand what the plan says; a cluster is asked for what it cannot do so."""
+    by_hand = {"time_limit", "rate", *(["fault_plan"] if KILL in fields["fault_plan"] else [])}
+    fields = {name: value for name, value in fields.items() if name not in by_hand}
+    ended = _of_pytest(folder, _MARKED.format(fields=fields, fixture="cluster") + _BY_HAND)
+    if ended.outcome != REFUSED:
+        assert _checked(folder).outcome == ended.outcome
+    return ended
+
+
+def check(folder, fields):
+    """Judge the run that `test` stored."""
+    ended = test(folder, fields)
+    return ended if ended.outcome == REFUSED else _checked(folder)
+
+
+def _checked(folder):
+    done = _call(folder, "labrys", "check", str(_run(folder)), "--json")
+    results = json.loads(done.stdout)
+    assert done.returncode == _EXIT_CODES[results["verdict"]]
+    return Ended(_outcome(results), done.stdout)
+
+
+def _of_command(folder, done):
+    return _ended(folder, done, {**_EXIT_CODES, REFUSED: 2})
+
+
+def _of_pytest(folder, source):
+    (folder / "test_it.py").write_text(source)
+    plugins = ("--disable-plugin-autoload", "-p", "labrys")
+    done = _call(folder, "pytest", *plugins, "test_it.py")
+    return _ended(folder, done, {**dict.fromkeys([*_EXIT_CODES, REFUSED], 1), "valid": 0})
+
+
+def _ended(folder, done, exit_codes):
+    run = _run(folder)
+    if run is None:
+        assert done.returncode == exit_codes[REFUSED], done.stdout
+        return Ended(REFUSED, done.stdout)
+    assert (run / "results.json").exists(), done.stdout
+    results = json.loads((run / "results.json").read_text())
+    assert done.returncode == exit_codes[results["verdict"]], done.stdout
+    assert results["errors"] == [], done.stdout
+    return Ended(_outcome(results), done.stdout)
+
+
+def _run(folder):
+    return next(folder.glob("runs/*/*Z-*"), None)
+
+
+def _outcome(results):
+    invalid = [each for each in results["checkers"].values() if each["verdict"] == "invalid"]
+    kinds = sorted({each["findings"][0]["kind"] for each in invalid})
+    return ": ".join(filter(None, [results["verdict"], ", ".join(kinds)]))
+
+
+def _call(folder, *words):
+    return subprocess.run(
+        [sys.executable, "-m", *words],
+        cwd=folder,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=200,
+    )

@@ -1,0 +1,69 @@
+"""The system file of `store.py`, as a user would write it."""
+
+import json
+import socket
+import zlib
+from pathlib import Path
+
+from labrys.system import IndefiniteError, ProcessSystem, UnavailableError
+
+
+class Store(ProcessSystem):
+    offers = frozenset({"get", "append"})
+    option_defaults = {"flaw": "none"}  # noqa: RUF012 (as plain as a user's file)
+
+    def install(self, node):
+        self.upload(node, {"store.py": Path(__file__).with_name("store.py").read_bytes()})
+
+    def data_dir(self, node):
+        return f"{self.home(node)}/data"
+
+    def command(self, node):
+        program = [] if self.image else [self.python(node), "store.py"]
+        return [*program, node, self.address("n1"), self.data_dir(node), self.options["flaw"]]
+
+    def client(self, node, access):
+        return Client(self.endpoint(node), access.timeout_s)
+
+    def health(self, node):
+        return None if self.summary(node) else "no answer"
+
+    def end_states(self, timeout_s, *, give_up):
+        return self.settled(lambda: {n: self.summary(n) for n in self.nodes}, timeout_s, give_up)
+
+    def summary(self, node):
+        try:
+            lists = Client(self.endpoint(node), 3).ask("state")
+        except (UnavailableError, IndefiniteError):
+            return None
+        state_hash = zlib.crc32(json.dumps(lists).encode())
+        return {"applied": sum(map(len, lists.values())), "state_hash": f"{state_hash:x}"}
+
+
+class Client:
+    def __init__(self, endpoint, timeout_s):
+        self._place = endpoint, timeout_s
+
+    def open(self):
+        pass
+
+    def close(self):
+        pass
+
+    def get(self, key):
+        return self.ask("get", key)
+
+    def append(self, key, value):
+        self.ask("append", key, value)
+
+    def ask(self, f, key=None, value=None):
+        try:
+            connection = socket.create_connection(*self._place)
+        except OSError as error:
+            raise UnavailableError("refused", str(error)) from error
+        try:
+            with connection, connection.makefile() as answer:
+                connection.sendall(f"{json.dumps([f, key, value])}\n".encode())
+                return json.load(answer)
+        except (OSError, ValueError) as error:
+            raise IndefiniteError("no-answer", str(error)) from error

@@ -1,0 +1,87 @@
+"""The matrix: what labrys must say of each flaw, wherever the store runs and however it is started.
+
+A new flaw is a switch in `store.py` and a row here; a new place is a fixture in `conftest.py`; a
+new way to start is a function in `starts.py`.
+"""
+
+from itertools import product
+from typing import NamedTuple
+
+import pytest
+
+VALID = "valid"
+REFUSED = "refused"
+
+PARTITION = {"at_s": 0.8, "hold_s": 0.3, "kind": "partition"}
+KILL = {"at_s": 1.2, "hold_s": 0.1, "kind": "kill", "options": {"targets": [["n1"]]}}
+POWER = {**KILL, "kind": "power", "options": {"targets": [["n1"]], "unsynced": ["lose"]}}
+
+
+class Row(NamedTuple):
+    flaw: str
+    fault: dict
+    """What hits the primary, after a partition."""
+    outcome: str
+    """The verdict, and the kind of the findings."""
+
+
+ROWS = {
+    "no flaw": Row("none", KILL, VALID),
+    "no flaw, power": Row("none", POWER, VALID),
+    "stale read": Row("stale-read", KILL, "invalid: stale"),
+    "lost write": Row("lost-write", KILL, "invalid: lost"),
+    "no flush": Row("no-flush", POWER, "invalid: lost"),
+    "crash": Row("crash", KILL, "invalid: crash"),
+    "false assertion": Row("false-assertion", KILL, "invalid: property"),
+    "diverging replicas": Row("diverging-replicas", KILL, "invalid: divergence"),
+}
+PLACES = ("netns", "docker", "image", "compose", "ssh", "sim")
+STARTS = ("test", "suite", "hunt", "mark", "fixture", "check")
+CELLS = tuple(product(ROWS, PLACES, STARTS))
+
+SAMPLE = {
+    ("no flaw", "sim", "hunt"),
+    ("no flaw", "docker", "hunt"),
+    ("no flaw, power", "sim", "suite"),
+    ("no flaw, power", "compose", "test"),
+    ("stale read", "ssh", "test"),
+    ("lost write", "docker", "suite"),
+    ("no flush", "netns", "mark"),
+    ("crash", "netns", "check"),
+    ("false assertion", "sim", "hunt"),
+    ("false assertion", "image", "fixture"),
+    ("false assertion", "compose", "fixture"),
+    ("diverging replicas", "sim", "fixture"),
+}
+"""The cells of `make test`."""
+
+
+def refusal(row, place, start):
+    """Return words of the error with which a cell is refused before the start, or None."""
+    if start == "hunt" and place != "sim":
+        return "a hunt runs only in the simulation"
+    if ROWS[row].fault is POWER and start == "fixture":
+        return "unknown option 'fault_plan'"
+    if ROWS[row].fault is POWER and place == "compose":
+        return "power: not available"
+    return None
+
+
+def printed(outcomes):
+    """Yield the lines of the table for what cells ended in; `.` is one that did not run."""
+    lines = [["", "", *STARTS]]
+    for row, place in product(ROWS, PLACES):
+        found = [outcomes.get((row, place, start), ".") for start in STARTS]
+        if {*found} != {"."}:
+            lines.append([row, place, *found])
+    widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
+    for line in lines:
+        yield "  ".join(map(str.ljust, line, widths)).rstrip()
+
+
+def marks_of(place):
+    """Return the marks for a test in this place."""
+    if place in ("sim", "netns"):
+        return [pytest.mark.slow, *([pytest.mark.netns] if place == "netns" else [])]
+    # It may have to make the base image, and a run in containers begins with healing.
+    return [pytest.mark.docker, pytest.mark.timeout(1800), pytest.mark.xdist_group("heal")]

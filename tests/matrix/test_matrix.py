@@ -1,0 +1,50 @@
+"""Every cell of the matrix; see `table`. pytest prints what they ended in."""
+
+import pytest
+from tests.matrix import starts, table
+from tests.matrix.table import CELLS, PARTITION, REFUSED, ROWS, SAMPLE
+
+
+def cases(cells):
+    params = [pytest.param(*cell, marks=table.marks_of(cell[1])) for cell in cells]
+    return pytest.mark.parametrize(("row", "place", "start"), params)
+
+
+@pytest.fixture
+def flaw(row):
+    return ROWS[row].flaw
+
+
+@pytest.fixture
+def assert_cell(row, place, start, store_fields, tmp_path, request):
+    def assert_it():
+        plan = {"fault_plan": [PARTITION, ROWS[row].fault], "time_limit": 4, "rate": 100}
+        ended = getattr(starts, start)(tmp_path, {**store_fields, **plan})
+        request.node.user_properties.append(("matrix", (row, place, start, ended.outcome)))
+        refusal = table.refusal(row, place, start)
+        assert ended.outcome == (REFUSED if refusal else ROWS[row].outcome), ended.said
+        assert refusal is None or refusal in ended.said
+
+    return assert_it
+
+
+@cases(sorted(SAMPLE))
+def test_a_cell_of_the_sample(assert_cell):
+    assert_cell()
+
+
+@pytest.mark.nightly
+@cases(CELLS)
+def test_every_cell(assert_cell):
+    assert_cell()
+
+
+def test_the_sample_runs_each_row_and_column():
+    run = [cell for cell in SAMPLE if table.refusal(*cell) is None]
+    touched = [set(names) for names in zip(*run, strict=True)]
+    assert touched == [{*ROWS}, {*table.PLACES}, {*table.STARTS}]
+
+
+def test_each_flaw_has_a_twin_without_it():
+    sound = [row.fault for row in ROWS.values() if row.flaw == "none"]
+    assert all(row.fault in sound for row in ROWS.values())
