@@ -75,9 +75,8 @@ class LogPatterns:
         broken = frozenset() if self._must_survive else _with_broken_disks(evidence)
         for node, lines in evidence.logs.items():
             found = sorted(self._suspicious(lines))
-            has_ended = bool(lines) and without_time(lines[-1]).startswith(ENDED)
-            if not found and history.operations and has_ended:
-                found = [(len(lines), ENDED.removeprefix("labrys: "))]
+            if not found and history.operations and (end := _final_end(lines)):
+                found = [(end, ENDED.removeprefix("labrys: "))]
             if found and node in broken:
                 excused.append(node)
                 found = []
@@ -117,6 +116,18 @@ class LogPatterns:
                 continue
             if deadly or any(crash.search(line) for crash in self._crashes):
                 yield place + 1, line
+
+
+def _final_end(lines: Sequence[str]) -> int | None:
+    """Return the number of the line which says that the last process ended by itself, if it did.
+
+    The lines of other files may follow it, such as assertions.
+    """
+    end = None
+    for number, line in enumerate(lines, 1):
+        if "labrys: " in line and (mark := without_time(line)).startswith((STARTED, ENDED)):
+            end = number if mark.startswith(ENDED) else None
+    return end
 
 
 def _with_broken_disks(evidence: Evidence) -> frozenset[str]:

@@ -507,3 +507,10 @@ def test_long_latencies_are_said_in_seconds() -> None:
         run.ops[-1] = msgspec.structs.replace(run.ops[-1], time=run.now + took * 1_000_000)
         run.now += took * 1_000_000
     assert "read 11 ms/1.89 s" in Perf().check(run.history(), Evidence()).summary
+
+
+@pytest.mark.parametrize(("last", "verdict"), [(END, Verdict.INVALID), ("ready", Verdict.VALID)])
+def test_assertions_after_a_log_do_not_hide_a_silent_end(last: str, verdict: Verdict) -> None:
+    served = History([Op(type=OpType.INVOKE, process=0, f="read")])
+    evidence = Evidence(logs={"n1": [START, last, '{"antithesis_assert": {}}']})
+    assert logs_checker.LogPatterns().check(served, evidence).verdict is verdict
