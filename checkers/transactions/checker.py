@@ -84,7 +84,9 @@ class Transactions:
         """Raise `HistoryError` naming the first operation that is no such transaction."""
         for operation in history.operations:
             if operation.invoke.f != "txn":
-                raise HistoryError(f"op {operation.call}: {operation.f!r} is not txn")
+                raise HistoryError(
+                    f"op {operation.call}: {operation.f!r} is not txn", op_index=operation.call
+                )
         infer = _DATA[self._data].infer
         keys = history.operations_by_key() or {None: []}
         self._inferred = (history, {key: infer(operations) for key, operations in keys.items()})

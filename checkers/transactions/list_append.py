@@ -129,7 +129,8 @@ def _collect_appends(txns: Txns, keys: dict[Any, _Key]) -> None:
 def _twice(txns: Txns, key: Any, element: Any, one: int, other: int) -> HistoryError:
     return HistoryError(
         f"op {txns.call[other]}: {told(element)} is appended to key {told(key)} again "
-        f"(op {txns.call[one]} did already): elements must be unique for each key"
+        f"(op {txns.call[one]} did already): elements must be unique for each key",
+        op_index=txns.call[other],
     )
 
 
@@ -149,7 +150,10 @@ def _collect_reads(graph: Graph, number: int, micros: Any, keys: dict[Any, _Key]
         if value is None:
             value = []
         elif type(value) is not list:
-            raise HistoryError(f"op {graph.call[number]}: a read of key {told(key)} must be a list")
+            raise HistoryError(
+                f"op {graph.call[number]}: a read of key {told(key)} must be a list",
+                op_index=graph.call[number],
+            )
         if value and set(map(type, value)) != _INT:
             value = [as_key(element) for element in value]
         known = keys[key]

@@ -119,7 +119,8 @@ def _collect_writes(txns: Txns, keys: dict[Any, _Key]) -> None:
                 raise HistoryError(
                     f"op {txns.call[number]}: {told(value)} is written to key {told(key)} again "
                     f"(op {txns.call[known.writers[value]]} did already): values must be unique "
-                    "for each key"
+                    "for each key",
+                    op_index=txns.call[number],
                 )
             known.writers[value] = number
             if number in known.final:

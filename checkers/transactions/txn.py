@@ -63,7 +63,8 @@ def _wrong(
     functions = "|".join(f'"{f}"' for f in ("r", *sorted(updates)))
     return HistoryError(
         f"op {operation.call}: a transaction is a list of [{functions}, key, value], "
-        f"not {json_text(value)[:80]}"
+        f"not {json_text(value)[:80]}",
+        op_index=operation.call,
     )
 
 

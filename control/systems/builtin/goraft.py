@@ -98,22 +98,25 @@ class Goraft(ProcessSystem):
 
         Followers may refuse writes, as goraft's do.
         """
-        said = self._write(node)
-        if said is None or said.startswith("no answer"):
-            return said
-        others = on_nodes([name for name in self.nodes if name != node], self._write)
-        return None if None in others.values() else f"no node takes a write: {said}"
-
-    def _write(self, node: str) -> str | None:
-        """Write through the node; return the error, if there is one."""
-        query = urlencode({"key": HEALTH_KEY, "value": json.dumps(node)})
         try:
-            with self.session() as session:
-                url = f"{self.url(node)}/set?{query}"
-                answer = session.get(url, timeout=_HEALTH_TIMEOUT_S)
+            answer = self._write(node)
         except requests.RequestException as error:
             return f"no answer: {type(error).__name__}"
-        return None if answer.ok else f"HTTP {answer.status_code} {answer.text[:200].strip()}"
+        others = [name for name in self.nodes if name != node]
+        if answer.ok or any(on_nodes(others, self._takes_write).values()):
+            return None
+        return f"no node takes a write: HTTP {answer.status_code} {answer.text[:200].strip()}"
+
+    def _takes_write(self, node: str) -> bool:
+        try:
+            return self._write(node).ok
+        except requests.RequestException:
+            return False
+
+    def _write(self, node: str) -> requests.Response:
+        query = urlencode({"key": HEALTH_KEY, "value": json.dumps(node)})
+        with self.session() as session:
+            return session.get(f"{self.url(node)}/set?{query}", timeout=_HEALTH_TIMEOUT_S)
 
 
 class GoraftClient:
