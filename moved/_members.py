@@ -3,9 +3,11 @@
 import functools
 import sys
 from collections.abc import Callable, Iterator, Mapping
+from importlib import import_module
 from types import ModuleType, SimpleNamespace
 from typing import Any, Final
 
+from labrys.moved import _simulated
 from labrys.moved._renamed import (
     Adapter,
     argument,
@@ -103,21 +105,46 @@ def _with_must_know(watch: Any) -> Any:
     return with_subclasses(change)(watch)
 
 
+def _as_queued(fault: Any) -> Any:
+    return import_module("labrys.moved._former.control_nemesis_queued")._as_queued(fault)
+
+
+def _unpacked_without_kind(named: Any) -> Any:
+    """A named tuple got the last field `kind`; `a, b, c = it` must still work."""
+    named.__iter__ = lambda self: iter(self[:-1])
+    named.__getnewargs__ = lambda self: self[:]
+    named._asdict = lambda self: dict(zip(self._fields, self[:], strict=True))
+    named._replace = named.__replace__ = lambda self, **new: type(self)(**self._asdict() | new)
+    return named
+
+
 ADAPTERS: Final[dict[str, list[tuple[str, Adapter]]]] = {
+    "labrys.checkers.linearizability.distinct.outcome": [("Violation", _unpacked_without_kind)],
+    "labrys.checkers.linearizability.headline": [("Headline", _unpacked_without_kind)],
     "labrys.checkers.linearizability.object_history": [("Subject", _with_compile)],
     "labrys.control.disks.layer": [("Layer", method("tell", "command"))],
+    "labrys.control.nemesis.network.bandwidth": [("Bandwidth", _as_queued)],
+    "labrys.control.nemesis.network.delay": [("Delay", _as_queued)],
     "labrys.control.nemesis.process.storm": [
         ("Storm", method("rage", "run", is_told="wait_for_stop")),
         ("Storm", method("tell", "stop")),
     ],
     "labrys.control.report.data.operations": [("Timeline", _with_times)],
     "labrys.control.report.text": [("Said", _with_summary), ("reasons", _or_from_summaries)],
+    "labrys.control.sim.kernel.tcp": [("OwnNetwork", _simulated.own_network)],
+    "labrys.control.sim.own.environment": [
+        ("OwnEnvironment", attribute("own_machines", "machines")),
+        ("OwnEnvironment", _simulated.own_environment),
+    ],
+    "labrys.control.sim.own.machine": [("OwnMachine", _simulated.own_machine)],
+    "labrys.control.sim.own.process": [("OwnProcess", _simulated.own_process)],
     "labrys.control.sim.raftkv.disk": [("Inode", attribute("durable_bytes", "synced_size"))],
     "labrys.control.sim.raftkv.invariants.persisted": [
         ("PersistedState", method("vouch", "acknowledge"))
     ],
     "labrys.control.sim.raftkv.invariants.watch": [("Watch", attribute("promises", "invariants"))],
     "labrys.control.sim.raftkv.machine": [("Machine", method("break_promise", "report_violation"))],
+    "labrys.control.sim.raftkv.network": [("Network", _simulated.with_messages)],
     "labrys.control.sim.watch": [("Watch", _with_must_know)],
     "labrys.node.audit": [
         ("Audit", method("hear", "compare")),

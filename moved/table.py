@@ -111,7 +111,6 @@ MODULES: Final = {
     "labrys.control.nemesis.pause": "labrys.control.nemesis.process.pause",
     "labrys.control.nemesis.power": "labrys.control.nemesis.storage.power",
     "labrys.control.nemesis.processes": "labrys.control.nemesis.process.processes",
-    "labrys.control.nemesis.queued": "labrys.control.nemesis.network.queued",
     "labrys.control.nemesis.reset": "labrys.control.nemesis.network.reset",
     "labrys.control.nemesis.slow_cpu": "labrys.control.nemesis.process.slow_cpu",
     "labrys.control.nemesis.slower": "labrys.control.nemesis.process.slower",

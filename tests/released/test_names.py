@@ -6,20 +6,17 @@
 import abc
 import importlib.util
 import inspect
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 from tests.released import listing
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
-NOT_YET = set(Path(__file__).with_name("not_yet.txt").read_text().split())
 
 
 @pytest.mark.parametrize("release", listing.RELEASES, ids=lambda path: path.name)
 def test_names_and_arguments_of_the_release_are_accepted(release):
-    found = breaks((release / "names.txt").read_text(), listing.load)
-    found = [each for each in found if each.split(":")[0] not in NOT_YET]
+    found = [*breaks((release / "names.txt").read_text(), listing.load)]
     assert not found, "\n".join(["", *found])
 
 

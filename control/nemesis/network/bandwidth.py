@@ -13,7 +13,6 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network._fault import AimedRuleFault
-from labrys.control.nemesis.network.queued import _as_queued
 from labrys.control.systems.base import System
 
 
@@ -30,7 +29,6 @@ class BandwidthOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw
             raise UsageError("kbit_s: give at least one value, each from 1 to 1000000")
 
 
-@_as_queued
 class Bandwidth(AimedRuleFault):
     """Limits the rate at which the targets receive from their peers."""
 

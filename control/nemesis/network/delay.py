@@ -9,7 +9,6 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network._fault import AimedRuleFault
-from labrys.control.nemesis.network.queued import _as_queued
 from labrys.control.systems.base import System
 
 _EFFECTIVE_FROM: Final = 0.5
@@ -37,7 +36,6 @@ class DelayOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             )
 
 
-@_as_queued
 class Delay(AimedRuleFault):
     """Delays what peers send to the targets. Clients are not affected."""
 

@@ -119,10 +119,6 @@ class Partition(RuleFault):
         }
         return Outcome(done=done, errors=errors)
 
-    def undo(self) -> Outcome:
-        """Heal on every node; the evidence is the number of dropped packets."""
-        return super().undo()
-
     def set_up(self) -> None:
         """Prepare the network. Raises MachineError if it cannot drop packets."""
         self.backends = self._net.prepare(self._net_kind)

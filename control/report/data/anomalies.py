@@ -150,7 +150,7 @@ def _anomaly(
     key = finding.key
     if key is None and isinstance(data.get("key"), str):
         key = data["key"]
-    found = ways(data, timeline, drawn)
+    found = [] if "cycle" in data else ways(data, timeline, drawn)
     told = [] if found else facts(finding, timeline, drawn, run.logs)
     of_txns = cycle(data, timeline)
     if not (found or told or of_txns):

@@ -27,7 +27,7 @@ from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory
 
-STORED = Path(__file__).parents[2] / "released" / "stored" / "results"
+STORED = Path(__file__).parents[2] / "released" / "stored" / "2209df6" / "results"
 RUNS = sorted(path.parent for path in STORED.glob("*/2*/results.json"))
 
 
