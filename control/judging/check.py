@@ -332,7 +332,9 @@ def _judged_again(
         budget=budget,
         started_at=wall_time(results.started_at or ""),
     )
-    return judge.ended_early(checkers, main) if results.ended_at_violation else checkers
+    if results.ended_at_violation:
+        return judge.ended_early(checkers, main, was_read="final_s" in results.timings)
+    return checkers
 
 
 def _at_level(spec: "Spec", level: str) -> "Spec":

@@ -224,15 +224,17 @@ def _with_faults(
     return with_time_of_loss(with_faults(results, history, faults, line_time), history, faults)
 
 
-def ended_early(checkers: dict[str, CheckResult], main: DataChecker) -> dict[str, CheckResult]:
+def ended_early(
+    checkers: dict[str, CheckResult], main: DataChecker, *, was_read: bool = False
+) -> dict[str, CheckResult]:
     """Say of each check that saw too little that the run ended at its first violation.
 
-    What the final reads could still have found is not lost.
+    What the final reads could still have found is not lost, unless it `was_read` all the same.
     """
     hint = "the run ended at its first violation; to continue: --to-the-end"
     results = _with_hint(checkers, hint)
     found = results[main.name]
-    if found.verdict is Verdict.INVALID:
+    if found.verdict is Verdict.INVALID and not was_read:
         certain = tuple(filter(main.is_final, found.findings)) or found.findings
         if any(finding.kind == LOST for finding in certain):
             # A node that is cut off may answer last, and the others have it.

@@ -16,6 +16,7 @@ from typing import Any, Final, Protocol
 
 from labrys.checkers import kinds
 from labrys.checkers.checker import DataChecker
+from labrys.checkers.counting.set_full import SetFull
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.history import HistoryError
 from labrys.checkers.live.again import ChangedKeys
@@ -70,7 +71,10 @@ class Onlooker:
         self._say = say
         self.violation: str | None = None
         """What was wrong first."""
-        self._monitor = _monitor(workload.checker(options), may_pause=run is None)
+        checker = workload.checker(options)
+        self.needs_final_reads = isinstance(checker, SetFull)
+        """Whether only they can name a violation: an element that comes back was not lost."""
+        self._monitor = _monitor(checker, may_pause=run is None)
         self._beside: Beside | None = None
 
     def begin(self) -> None:
@@ -80,6 +84,7 @@ class Onlooker:
 
     def close(self) -> None:
         """Stop looking."""
+        self._monitor = None
         if self._beside is not None:
             self._beside.close()
 

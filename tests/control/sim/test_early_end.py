@@ -30,3 +30,15 @@ def test_a_seed_of_a_hunt_ends_early_and_begins_like_the_whole_run(tmp_path: Pat
     pairs = enumerate(zip(whole, early, strict=False))
     same = next(place for place, (one, other) in pairs if one != other)
     assert 0.9 * len(early) < same < 0.9 * len(whole), "then it was healed"
+
+
+@pytest.mark.slow
+def test_stale_reads_of_a_set_are_not_called_a_loss_after_an_early_end(tmp_path: Path) -> None:
+    cut = {"at_s": 0.5, "hold_s": 20, "kind": "partition"}
+    fields = {"env": "sim", "nodes": 3, "workload": "set", "time_limit": 30.0, "fault_plan": [cut]}
+    spec = resolve({**fields, "workload_options": {"consistency": "stale"}, "op_timeout": 0.05})
+    results = RunDirectory(Path(Trial(spec, to_the_end=False).run(tmp_path, 1).path)).read_results()
+    assert results["ended_at_violation"]
+    found = results["checkers"]["set-full"]
+    assert {finding["kind"] for finding in found["findings"]} == {"stale"}
+    assert "lost" not in found.get("hint", "")
