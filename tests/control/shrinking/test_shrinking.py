@@ -453,7 +453,9 @@ def test_the_spec_names_files_below_this_folder_as_one_would_type_them(
     assert str(tmp_path) not in text
 
 
+@pytest.mark.parametrize("is_long", [False, True])
 def test_a_signal_keeps_the_smallest_so_far(
+    is_long: bool,
     torn: tuple[RunDirectory, dict[str, Any]],
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
@@ -470,12 +472,16 @@ def test_a_signal_keeps_the_smallest_so_far(
         set_up(run)
 
     monkeypatch.setattr(lifecycle._Run, "set_up", second_is_endless)
+    if is_long:
+        monkeypatch.setattr("labrys.control.shrinking.command._QUICK_MAX", -1)
     code = shrink_and_print(str(torn[0].path), tmp_path, tries=3, seconds=60, jobs=1, as_json=False)
     assert code == 130
     assert begun.read_text() == "xx"
     assert [*tmp_path.glob("*/*Z-*")] == [(tmp_path / "latest").resolve()]
     assert "2 tries" in (told := capsys.readouterr().out)
     assert "interrupted: this is the smallest test so far" in told
+    assert ("no report; to draw it" in told) is is_long
+    assert (tmp_path / "latest/report.html").exists() is not is_long
     assert len(list(tmp_path.glob("*/*Z-*/shrunk.yaml"))) == 1
 
 
