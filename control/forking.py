@@ -10,6 +10,7 @@ import os
 import pickle
 import signal
 import sys
+import time
 import traceback
 import warnings
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator
@@ -33,6 +34,8 @@ _R = TypeVar("_R")
 _Pipe: TypeAlias = "Connection[Any, Any]"
 
 _POLL_S: Final = 0.1
+_GONE_WITHIN_S: Final = 1.0
+"""How long to wait for killed processes; one that hangs in the kernel may never end."""
 _CHUNKS_PER_CORE: Final = 8
 _SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 _PR_SET_PDEATHSIG: Final = 1
@@ -329,6 +332,17 @@ def _kill_tree(pid: int) -> None:
         for each in reversed(tree):
             with suppress(ProcessLookupError, PermissionError):
                 os.kill(each, signal.SIGKILL)
+    # Until they are gone they hold the locks of their temporary folders.
+    until_s = time.monotonic() + _GONE_WITHIN_S
+    while any(map(_is_running, tree[1:])) and time.monotonic() < until_s:
+        time.sleep(0.002)
+
+
+def _is_running(pid: int) -> bool:
+    try:
+        return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[0] != b"Z"
+    except OSError:
+        return False
 
 
 def _children(pid: int) -> list[int]:

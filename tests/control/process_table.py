@@ -8,13 +8,7 @@ from pathlib import Path
 
 from tests.whole_runs import LABRYS, eventually
 
-
-def is_running(pid: int) -> bool:
-    """Whether there is such a process, and it is no zombie."""
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except OSError:
-        return False
+from labrys.control.forking import _is_running
 
 
 def family(pid: int) -> list[int]:
@@ -55,7 +49,7 @@ class Endless:
     def __exit__(self, *error: object) -> None:
         if self.process.poll() is None:
             self._family += family(self.process.pid)
-        for pid in filter(is_running, self._family):
+        for pid in filter(_is_running, self._family):
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
         self.process.__exit__(None, None, None)
@@ -72,7 +66,7 @@ class Endless:
         folders = held_folders(self._family)
         (os.killpg if number == signal.SIGINT else os.kill)(self.process.pid, number)
         out, _ = self.process.communicate(timeout=60)
-        eventually(lambda: not any(map(is_running, self._family)), "the end of its processes")
+        eventually(lambda: not any(map(_is_running, self._family)), "the end of its processes")
         assert "Traceback" not in out, out
         if number != signal.SIGKILL:
             assert self.process.returncode == 130, out

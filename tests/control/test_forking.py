@@ -13,11 +13,19 @@ import warnings
 from contextlib import closing
 
 import pytest
-from tests.control.process_table import is_running
 from tests.whole_runs import eventually
 
 from labrys.control.errors import InternalError, MachineError, UsageError
-from labrys.control.forking import Died, _Pool, apart, forked_map, forking, spread
+from labrys.control.forking import (
+    Died,
+    _Child,
+    _is_running,
+    _Pool,
+    apart,
+    forked_map,
+    forking,
+    spread,
+)
 from labrys.control.temporary import temporary_folder
 from labrys.moved._former.control_hunt_pool import as_they_end, in_order
 
@@ -51,7 +59,7 @@ def two_cores(monkeypatch):
 def test_workers_are_reused_and_end_with_the_map(jobs):
     pids = set(forked_map(lambda _: os.getpid(), range(20), jobs=jobs))
     assert len(pids) == jobs
-    assert not any(map(is_running, pids))
+    assert not any(map(_is_running, pids))
 
 
 def test_ordered_results_wait_for_a_slow_one(tmp_path):
@@ -166,7 +174,23 @@ def test_a_stop_ends_endless_work_with_its_programs_and_folders(tmp_path):
         assert result == "short"
         stop.set()
     assert not note.readlink().parent.exists()
-    eventually(lambda: not is_running(int(note.readlink().name)), "the end of the program")
+    eventually(lambda: not _is_running(int(note.readlink().name)), "the end of the program")
+
+
+def test_the_folder_of_a_killed_grandchild_is_removed(monkeypatch):
+    def hold(pipe, interruption):
+        if os.fork() == 0:
+            with temporary_folder("test") as folder:
+                slow_to_free = b"x" * 100_000_000
+                pipe.send((folder, len(slow_to_free)))
+                signal.pause()
+        signal.pause()
+
+    monkeypatch.setattr("labrys.control.forking._GONE_WITHIN_S", 60)
+    child = _Child(hold)
+    folder, _ = child.answer(None)
+    child.kill()
+    assert not folder.exists()
 
 
 def test_a_pool_keeps_its_workers_but_no_work_of_an_abandoned_map():

@@ -8,13 +8,14 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from tests.control.process_table import Endless, is_running
+from tests.control.process_table import Endless
 from tests.whole_runs import eventually
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.bisection import command
 from labrys.control.bisection.commits import commits
 from labrys.control.commands.cli import main
+from labrys.control.forking import _is_running
 from labrys.control.interruption import Interruption
 from labrys.control.run import lifecycle
 from labrys.control.run.attempt import Ended
@@ -220,7 +221,7 @@ def test_no_process_of_a_stubborn_build_outlives_it(bisect, repository, tmp_path
     with Endless(tmp_path, "bisect", "--env", "sim", *words, build) as running:
         running.await_file("begun")
         running.end(number)
-    eventually(lambda: not is_running(int(Path("daemon").read_text())), "the end of the daemon")
+    eventually(lambda: not _is_running(int(Path("daemon").read_text())), "the end of the daemon")
     if number == signal.SIGKILL:
         assert len(worktrees(repository)) == 2
         bisect(*words, "false")

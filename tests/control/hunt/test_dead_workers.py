@@ -6,10 +6,11 @@ import signal
 from pathlib import Path
 
 import pytest
-from tests.control.process_table import family, held_folders, is_running
+from tests.control.process_table import family, held_folders
 from tests.whole_runs import eventually
 
 from labrys.control.commands.cli import main
+from labrys.control.forking import _is_running
 from labrys.control.run import lifecycle
 from labrys.control.sim.own import requirements
 
@@ -86,7 +87,7 @@ def test_a_dead_seed_leaves_no_program_and_no_folder(hunt, monkeypatch):
     assert len(pids) >= 3, "worker, zygote and program"
     assert any(folder.startswith("/dev/shm") for folder in folders)
     assert not any(map(os.path.exists, folders))
-    eventually(lambda: not any(map(is_running, pids)), "their end")
+    eventually(lambda: not any(map(_is_running, pids)), "their end")
 
 
 @simulates
