@@ -5,14 +5,14 @@ import fcntl
 import os
 from pathlib import Path
 
-from labrys.node.storage.version import RELEASE
-
 
 def versions(made_by: str | None) -> str:
     """Return what to add to a refusal if another version of labrys made the file: that may be why.
 
     `made_by` is that version, or None if it is not known.
     """
+    from labrys.node.storage.version import RELEASE  # here, so that a check loads no node
+
     if made_by in (None, RELEASE):
         return ""
     return f" (made by labrys {made_by}, and this is labrys {RELEASE})"

@@ -8,7 +8,6 @@ import msgspec
 
 from labrys.checkers.verdict import CheckResult, Verdict, conclude_verdict
 from labrys.control.store._earlier import migrated
-from labrys.node.storage.version import RELEASE
 
 if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
@@ -74,7 +73,9 @@ class Results(msgspec.Struct, frozen=True):
 
         `fields` are those that do not follow from the spec.
         """
-        from labrys.control.fingerprint import fingerprint  # which a reader has no need of
+        # Imported here, because a reader needs neither.
+        from labrys.control.fingerprint import fingerprint
+        from labrys.node.storage.version import RELEASE
 
         return cls(
             verdict=conclude_verdict(checkers, failed=bool(errors)),
