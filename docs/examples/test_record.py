@@ -42,13 +42,13 @@ def test_the_store_is_a_register(tmp_path):
 
 
 class Lossy(dict):
-    """A store that loses every hundredth write."""
+    """A store that loses all writes after the hundredth."""
 
     writes = 0
 
     def __setitem__(self, key, value):
         self.writes += 1
-        if self.writes % 100:
+        if self.writes <= 100:
             super().__setitem__(key, value)
 
 
