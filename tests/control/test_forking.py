@@ -138,13 +138,16 @@ def test_an_exception_is_raised_in_its_turn_with_its_traceback():
 
 
 class Unreadable(Exception):
-    def __init__(self, one, other):
-        super().__init__(one + other)
+    """With a value that no pickler takes: Dask teaches a process to pickle any class of error."""
+
+    def __init__(self, text):
+        super().__init__(text)
+        self.lock = threading.Lock()
 
 
 def test_what_cannot_be_pickled_is_an_error():
     def fail():
-        raise Unreadable("a", "b")
+        raise Unreadable("ab")
 
     with pytest.raises(TypeError, match="cannot pickle"):
         apart(threading.Lock)

@@ -88,7 +88,7 @@ class Rig:
 @pytest.fixture
 def rig(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Rig]:
     for module in ("disk", "power"):
-        monkeypatch.setattr(f"labrys.control.nemesis.{module}.Layer", HealthyLayer)
+        monkeypatch.setattr(f"labrys.control.nemesis.storage.{module}.Layer", HealthyLayer)
     monkeypatch.setattr("labrys.control.nemesis.process.oom.DIES_WITHIN_S", 0)
     monkeypatch.setattr("labrys.control.nemesis.storage.corrupt.Corrupt._mark_of", _mark_of)
     with Ledger(tmp_path / "faults.jsonl", lambda: 0) as ledger:

@@ -64,9 +64,9 @@ say(json.dumps([wrong_s < -9e4, wall_ahead_s("n1") >= 0, wall_ahead_s("n3") >= 0
 # One node that cannot be put right does not keep the others from it.
 fault = clock()
 fault.apply(plan(("n1", "n2", "n3"), mode="jump", jump_ms=-1e8))
-env.run("n2", f"cd {env.home('n2')}/labrys/control/nemesis && mv clock_page.py away.py")
+env.run("n2", f"cd {env.home('n2')}/labrys/control/nemesis/clocks && mv clock_page.py away.py")
 undone = fault.undo()
-env.run("n2", f"cd {env.home('n2')}/labrys/control/nemesis && mv away.py clock_page.py")
+env.run("n2", f"cd {env.home('n2')}/labrys/control/nemesis/clocks && mv away.py clock_page.py")
 say(json.dumps([list(undone.errors), wall_ahead_s("n1") >= 0, wall_ahead_s("n3") >= 0]))
 
 # A database that is not there is hurt by nobody.
