@@ -24,7 +24,7 @@ import msgspec
 
 from labrys.control.errors import InternalError, MachineError
 from labrys.control.interruption import Interruption
-from labrys.control.temporary import remove_left_folders
+from labrys.control.temporary import _is_any_in_use, remove_left_folders
 
 if TYPE_CHECKING:
     from multiprocessing.connection import Connection
@@ -279,6 +279,7 @@ class _Child:
         assert self._exit_code is not None, "it has ended"
         if not self.pipe.closed:
             self.pipe.close()
+            _wait_while(lambda: _is_any_in_use(self._pid))  # its descendants end only after it
             remove_left_folders(only_own=True)
         return self._exit_code
 
@@ -333,8 +334,12 @@ def _kill_tree(pid: int) -> None:
             with suppress(ProcessLookupError, PermissionError):
                 os.kill(each, signal.SIGKILL)
     # Until they are gone they hold the locks of their temporary folders.
+    _wait_while(lambda: any(map(_is_running, tree[1:])))
+
+
+def _wait_while(is_there: Callable[[], bool]) -> None:
     until_s = time.monotonic() + _GONE_WITHIN_S
-    while any(map(_is_running, tree[1:])) and time.monotonic() < until_s:
+    while is_there() and time.monotonic() < until_s:
         time.sleep(0.002)
 
 

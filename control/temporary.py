@@ -21,7 +21,8 @@ _COMMAND: Final = os.urandom(4).hex()
 @contextmanager
 def temporary_folder(purpose: str, place: Path | None = None) -> Iterator[Path]:
     """Make an empty folder that ends with the block, in `place` or the usual one."""
-    with tempfile.TemporaryDirectory(prefix=f"labrys-{purpose}-{_COMMAND}", dir=place) as name:
+    prefix = f"labrys-{purpose}-{_COMMAND}-{os.getpid()}-"
+    with tempfile.TemporaryDirectory(prefix=prefix, dir=place) as name:
         # Held for as long as this process lives, or one that it forked.
         held = os.open(name, os.O_RDONLY)
         try:
@@ -43,9 +44,7 @@ def remove_left_folders(*, only_own: bool = False) -> list[str]:
     With `only_own`, only what those left that this process forked.
     """
     removed = []
-    places = {Path(tempfile.gettempdir()), MEMORY}
-    pattern = f"labrys-*-{_COMMAND if only_own else ''}*.tmp"
-    for path in (path for place in places for path in place.glob(pattern)):
+    for path in _folders(_COMMAND if only_own else ""):
         with suppress(OSError):  # another user's, or somebody else removes it
             facts = path.lstat()
             if not stat.S_ISDIR(facts.st_mode) or facts.st_uid != os.getuid() or is_locked(path):
@@ -53,3 +52,17 @@ def remove_left_folders(*, only_own: bool = False) -> list[str]:
             shutil.rmtree(path)
             removed.append(str(path))
     return removed
+
+
+def _is_any_in_use(pid: int) -> bool:
+    """Whether a folder of this forked process is still locked, by it or by a descendant."""
+    for path in _folders(f"{_COMMAND}-{pid}-"):
+        with suppress(OSError):  # somebody else removes it
+            if is_locked(path):
+                return True
+    return False
+
+
+def _folders(owner: str) -> list[Path]:
+    places = {Path(tempfile.gettempdir()), MEMORY}
+    return [path for place in places for path in place.glob(f"labrys-*-{owner}*.tmp")]

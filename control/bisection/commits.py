@@ -21,7 +21,7 @@ from labrys.control.temporary import temporary_folder
 BUILD: Final = "LABRYS_BUILD"
 """The environment variable with the folder of the commit under test, for the system's file."""
 _WORKTREE: Final = re.compile(
-    r"^worktree (.*/labrys-bisect-[0-9a-f]{8}\w+\.tmp/[0-9a-f]{10,})$", re.MULTILINE
+    r"^worktree (.*/labrys-bisect-[0-9a-f]{8}[\w-]+\.tmp/[0-9a-f]{10,})$", re.MULTILINE
 )
 """How git lists the worktree of any bisect: a commit in a `temporary_folder`."""
 _SAID_AT_MOST: Final = 300  # characters of a failed program's output in a message

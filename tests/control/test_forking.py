@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 import warnings
 from contextlib import closing
 
@@ -193,6 +194,21 @@ def test_the_folder_of_a_killed_grandchild_is_removed(monkeypatch):
     child = _Child(hold)
     folder, _ = child.answer(None)
     child.kill()
+    assert not folder.exists()
+
+
+def test_the_folder_of_a_dead_worker_is_removed_when_its_child_lets_go(monkeypatch):
+    def die(pipe, interruption):
+        with temporary_folder("test") as folder:
+            pipe.send(folder)
+            if os.fork() == 0:
+                time.sleep(0.2)
+            os._exit(1)
+
+    monkeypatch.setattr("labrys.control.forking._GONE_WITHIN_S", 60)
+    child = _Child(die)
+    folder = child.answer(None)
+    child.join()
     assert not folder.exists()
 
 
