@@ -39,6 +39,8 @@ class Sockets:
         self._network = network
         self._world = network.world
         self._accepted = 0
+        self._connecting: set[int] = set()
+        """The links that wait for a handshake, and were not closed."""
 
     def listen(self, link: int, port: int) -> None:
         """Accept connections on a port."""
@@ -58,7 +60,9 @@ class Sockets:
 
     def connect(self, link: int, host: str, port: int, from_port: int, tries: int = 1) -> None:
         """Begin to connect; the event `connected` has the outcome."""
-        if not self._guest.is_alive:
+        if tries == 1:
+            self._connecting.add(link)
+        if not self._is_connecting(link):
             return
         target = self._target(host)
         if target and self._passes(self.name, target.name) and self._passes(target.name, self.name):
@@ -85,6 +89,7 @@ class Sockets:
         for ports in (self.listeners, self.takers):
             for port in [port for port, number in ports.items() if number == link]:
                 del ports[port]
+        self._connecting.discard(link)
         self.end(link)
         self.connections.pop(link, None)
 
@@ -99,18 +104,29 @@ class Sockets:
         network = self._network
         return not (network.is_lost(sender, target) or network.is_congested(sender, target))
 
+    def _is_connecting(self, link: int) -> bool:
+        return self._guest.is_alive and link in self._connecting
+
     def _meet(self, target: Host, link: int, host: str, port: int, from_port: int) -> None:
-        """Make a connection, if the port accepts it."""
+        """Answer the first packet of a handshake."""
         due_ns, other = self._network.arrival_ns(target.name, self.name), target.sockets
-        if not self._guest.is_alive:
+        listening = other if other is not None and port in other.listeners else None
+        self._world.call_at(due_ns, self._complete, listening, link, host, port, from_port)
+
+    def _complete(
+        self, other: "Sockets | None", link: int, host: str, port: int, from_port: int
+    ) -> None:
+        """End a handshake. Only now can the listener accept, so it sees no caller that gave up."""
+        if not self._is_connecting(link):
             return
-        if other is None or port not in other.listeners:
-            self._world.call_at(due_ns, self.add_event, "connected", link, ECONNREFUSED)
+        self._connecting.discard(link)
+        if other is None or not other._guest.is_alive or port not in other.listeners:
+            self.add_event("connected", link, ECONNREFUSED)
             return
         other._accepted += 2
         connection = Connection(self._network, (self, link), (other, other._accepted))
         self.connections[link] = other.connections[other._accepted] = connection
-        self._world.call_at(due_ns, self.add_event, "connected", link, 0)
+        self.add_event("connected", link, 0)
         peer = self._address_for(host), from_port
         other.add_event("accepted", other.listeners[port], other._accepted, host, peer)
 

@@ -109,3 +109,26 @@ def test_reset_aborts_at_the_target_and_resets_at_its_peer(network):
     network.reset("a")
     assert a.events[-1] == ("broken", 5, ECONNABORTED)
     assert b.events[-1] == ("broken", 2, ECONNRESET)
+
+
+@pytest.mark.parametrize(("is_closed", "accepted"), [(True, 0), (False, 1)])
+def test_a_caller_that_gave_up_during_a_partition_is_never_accepted(network, is_closed, accepted):
+    a, b = network.by_host.values()
+    b.events.clear()
+    network.impair("b", Drop(frozenset("a")))
+    a.sockets.connect(7, "b", 80, 1001)
+    network.world.sleep(0.2)
+    if is_closed:
+        a.sockets.close(7)
+    network.clear("b", Drop.kind)
+    network.world.sleep(5)
+    assert len(b.events) == accepted
+
+
+def test_a_caller_that_gives_up_within_the_handshake_is_never_accepted(network):
+    a, b = network.by_host.values()
+    b.events.clear()
+    a.sockets.connect(7, "b", 80, 1001)
+    a.sockets.close(7)
+    network.world.sleep(5)
+    assert b.events == []
