@@ -7,6 +7,8 @@ from typing import Final
 
 LOST: Final = "lost"
 STALE: Final = "stale"
+MISSING: Final = "missing"
+"""Lost, or only missing in a stale read: no later read shows which."""
 DUPLICATED: Final = "duplicated"
 UNWRITTEN: Final = "unwritten"
 """A value from nowhere."""
@@ -25,3 +27,7 @@ STATES_DIFFER: Final = "states-differ"
 TWO_LEADERS: Final = "two-leaders"
 VIOLATION: Final = "violation"
 """A broken invariant, which ends a simulated run."""
+
+NOT_RECOVERED: Final = "not-recovered"
+STALL: Final = "stall"
+"""No progress beside a healthy majority, though it is promised."""

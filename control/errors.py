@@ -7,6 +7,7 @@ LabrysError
 └─ InternalError  exit 4: labrys itself has a bug
 """
 
+from collections.abc import Mapping
 from typing import ClassVar, Final
 
 EXIT_INTERRUPTED: Final = 130
@@ -32,6 +33,16 @@ class MachineError(LabrysError):
 
 class ClusterError(LabrysError):
     """The nodes misbehaved; the message says which node, what was tried, and its answer."""
+
+
+class _NotHealthyError(ClusterError):
+    """Nodes were waited for in vain."""
+
+    def __init__(self, message: str, nodes: Mapping[str, str] = {}, logs: str = "") -> None:
+        """`nodes` has the problem of each; `logs` their last lines, which end the message."""
+        super().__init__(message)
+        self.nodes = nodes
+        self.logs = logs
 
 
 class InternalError(LabrysError):

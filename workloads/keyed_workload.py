@@ -21,12 +21,8 @@ from labrys.workloads.generator.independent import (
 )
 from labrys.workloads.store import Consistency
 
-FINAL_KEYS_MAX: Final = 2_000
-"""How many keys are read at the end, the newest ones: damage to older ones shows in their own ops,
-because the faults came while they were in use."""
-
 FINAL_KEYS_EVERYWHERE: Final = 4
-"""How many of them every worker reads, and so every node."""
+"""How many of the newest keys every worker reads at the end, and so every node."""
 
 FINAL_RETRY_S: Final = 0.1
 """The pause after a read that failed, so that an unreachable node is not flooded."""
@@ -74,25 +70,22 @@ def validate(options: KeyedOptions, concurrency: int) -> None:
 def final_reads(options: KeyedOptions, concurrency: int, recorded: Iterable[Op]) -> Source:
     """Return reads of the keys in `recorded`, each by one worker until it succeeds.
 
-    The FINAL_KEYS_MAX most recently used keys are divided among the workers; all workers read the
-    newest FINAL_KEYS_EVERYWHERE.
+    The keys are divided among the workers; all workers read the newest FINAL_KEYS_EVERYWHERE.
     """
     return shared_reads([template("read", key=key) for key in last_used(recorded)], concurrency)
 
 
 def last_used(recorded: Iterable[Op]) -> list[str]:
-    """Return the FINAL_KEYS_MAX most recently used keys of `recorded`, the newest first."""
+    """Return the keys of `recorded`, the most recently used first."""
     return newest(op.key for op in recorded if op.key is not None)
 
 
 def newest(keys: Iterable[str]) -> list[str]:
-    """Return the last FINAL_KEYS_MAX different `keys`, the newest first."""
+    """Return the different `keys`, the newest first."""
     last: OrderedDict[str, None] = OrderedDict()
     for key in keys:
         last[key] = None
         last.move_to_end(key)
-        if len(last) > FINAL_KEYS_MAX:
-            last.popitem(last=False)
     return list(reversed(last))
 
 

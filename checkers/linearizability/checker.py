@@ -247,7 +247,7 @@ def _convicted(subject: Subject, violation: Violation, budget: Budget) -> Judged
             data={
                 "key": subject.key,
                 "part": subject.part,
-                "short": head.sentence,
+                **head._data(),
                 "core": list(violation.ops),
                 "alone": alone(subject, numbers, budget, numbers_of(subject, violation.sources)),
                 "window": [

@@ -115,7 +115,7 @@ def explain(
             "others": [_as_data(subject, other, before) for other in others],
             **_more_of(found),
             "origin": _origin(subject, way, before, window[0]),
-            "short": head.sentence,
+            **head._data(),
             "core": [steps.call[number] for number in core.numbers],
             "alone": alone(subject, core.numbers, budget, sources),
         },

@@ -25,6 +25,11 @@ class Headline(NamedTuple):
     """Indices of their invocations."""
     moment: int
     kind: str = kinds.NO_ORDER
+    may_be_lost: bool = False
+    """Of a stale read: no later operation shows that what it missed was still there."""
+
+    def _data(self) -> dict[str, str | bool]:
+        return {"short": self.sentence, **({"may_be_lost": True} if self.may_be_lost else {})}
 
 
 def headline(subject: Subject, number: int, core: Collection[int] = ()) -> Headline | None:
@@ -180,13 +185,9 @@ class _Register:
         was_read, *_, number = min(proofs)
         other, of_class = self._subject.kept[number], steps.of_class[number]
         now = shortened(str(self._needs[of_class] if was_read else self._leaves[of_class]))
-        if not was_read and self._is_read and self._is_lost(number):
-            return self._headline(
-                f"Lost write: {now}{of_key(other)}, acknowledged {by(other)}, is in no later read: "
-                f"{answered(self._operation, shortened(self._value))}.",
-                other,
-                kind=kinds.LOST,
-            )._replace(moment=wording.ended(other).index)
+        fate = self._fate(since, number) if self._is_read else None
+        if fate == kinds.LOST:
+            return self._lost(number, now, was_read=was_read)
         if was_read:
             proof = f"The newer {now} had been read before ({answered(other, now)})."
         else:
@@ -195,16 +196,53 @@ class _Register:
             proof += f"(acknowledged {wording.whom(other)}), before the {action} began."
         title = "Stale read" if self._is_read else "Impossible cas"
         kind = kinds.STALE if self._is_read else "impossible-cas"
-        return self._headline(f"{title}: {self._found()}. {proof}", other, kind=kind)
+        headline = self._headline(f"{title}: {self._found()}. {proof}", other, kind=kind)
+        return headline._replace(may_be_lost=fate == kinds.MISSING)
 
-    def _is_lost(self, number: int) -> bool:
-        """Whether a write had to stay, for no other came after it, and nobody ever found it."""
-        steps, left = self._steps, self._leaves[self._steps.of_class[number]]
-        return not any(
-            self._needs[of_class] == left
-            or (self._leaves[of_class] is not None and n != number and ret > steps.call[number])
-            for n, (of_class, ret) in enumerate(zip(steps.of_class, steps.ret, strict=True))
-        )
+    def _lost(self, number: int, now: str, *, was_read: bool) -> Headline:
+        other, old = self._subject.kept[number], answered(self._operation, shortened(self._value))
+        if self._was_found(number):
+            fate = f"is gone: {old}, and no later read has it"
+        else:
+            fate = f"is in no later read: {old}"
+        how = "read" if was_read else "acknowledged"
+        sentence = f"Lost write: {now}{of_key(other)}, {how} {by(other)}, {fate}."
+        headline = self._headline(sentence, other, kind=kinds.LOST)
+        return headline._replace(moment=wording.ended(other).index)
+
+    def _was_found(self, number: int) -> bool:
+        """Whether this step is a read, or any step found what it wrote."""
+        left = self._leaves[self._steps.of_class[number]]
+        return left is None or any(self._needs[each] == left for each in self._steps.of_class)
+
+    def _fate(self, since: int, newer: int) -> str:
+        """Return whether the read was stale or the newer values are lost, if later steps show it.
+
+        It was stale if the register still had something newer while the old value was served. They
+        are lost if the old value is the last that anybody found, and was found again or step
+        `newer` never was. If a later write took their place first, nobody can tell.
+        """
+        steps = self._steps
+        call = steps.call[self._number]
+        known_at: dict[str | None, int] = {}
+        """By value that came after the old one: since when it had been there."""
+        found: list[tuple[int, str]] = []
+        for number, of_class in enumerate(steps.of_class):
+            left, needed, ret = self._leaves[of_class], self._needs[of_class], steps.ret[number]
+            if steps.call[number] > since:
+                for value in {left, needed} - {None, self._value}:
+                    known_at[value] = min(ret, known_at.get(value, FOREVER))
+            if needed is not None and ret != FOREVER and steps.call[number] >= call:
+                found.append((steps.call[number], needed))
+        old_at = call
+        for began, value in sorted(found):
+            if value == self._value:
+                old_at = began
+            elif known_at.get(value, FOREVER) < old_at:
+                return kinds.STALE
+        is_last = max(found)[1] == self._value
+        is_lost = is_last and (len(found) > 1 or not self._was_found(newer))
+        return kinds.LOST if is_lost else kinds.MISSING
 
     def _replaced_twice(self) -> Headline | None:
         """Two cas replaced a value that was there only once."""

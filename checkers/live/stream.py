@@ -18,7 +18,7 @@ from labrys.checkers.text import as_key, told
 _TIDY_EVERY: Final = 50_000
 """After this number of events, put registers away that were not used since."""
 _RESTING_MAX: Final = 10_000
-"""So many of a run are kept. Its final reads are of fewer."""
+"""So many of a run are kept. With more, its final reads are judged in another way."""
 
 
 class Stream:

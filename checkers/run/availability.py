@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
+from labrys.checkers import kinds
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
 from labrys.checkers.history import FINAL, HEAL, MAIN, Operation, Phases
@@ -123,6 +124,9 @@ class _Availability:
         self._asked: dict[str, _Ends] = {}
         """The keys of the final phase."""
         self._read_again: set[str] = set()
+        self._ended_at_heal = HEAL in began_ns and FINAL not in began_ns
+        self._has_answered: dict[str | None, bool] = {}
+        """By node that was asked in the final phase."""
 
     def see(self, operation: Operation, phase: str) -> None:
         invoke, completion = operation.invoke, operation.completion
@@ -135,6 +139,8 @@ class _Availability:
             self._asked.setdefault(invoke.key, _Ends()).see(operation)
             if was_answered(operation):
                 self._read_again.add(invoke.key)
+        if phase == FINAL and not self._has_answered.get(invoke.node):
+            self._has_answered[invoke.node] = was_answered(operation)
         if self._healed_ns is not None and invoke.time >= self._healed_ns:
             self._tried += 1
             self._tried_ends.see(operation)
@@ -177,7 +183,9 @@ class _Availability:
         if self._recovered_ns is None:
             message = f"none of {self._tried} operations after the last heal succeeded"
             in_vain = (
-                (self._tried_ends.finding(message, kind="not-recovered"),) if self._tried else ()
+                (self._tried_ends.finding(message, kind=kinds.NOT_RECOVERED),)
+                if self._tried
+                else ()
             )
             return CheckResult(
                 Verdict.UNKNOWN,
@@ -188,8 +196,10 @@ class _Availability:
                 saw_too_little=True,
             )
         data["recovery_s"] = (self._recovered_ns - self._healed_ns) / _SECOND_NS
-        summary += f", recovered {data['recovery_s']:.2f} s after heal"
         unread = [key for key in self._asked if key not in self._read_again]
+        is_partial = unread or self._ended_at_heal or not all(self._has_answered.values())
+        what = "first success" if is_partial else "recovered"
+        summary += f", {what} {data['recovery_s']:.2f} s after heal"
         data["never_read_again"] = unread
         if unread:
             told = f"{len(unread)} of {len(self._asked)} keys could not be read again"

@@ -64,11 +64,10 @@ class _Counts:
         data: dict[str, Any] = {"phases": self._phases, "main": total}
         summary = f"{total['ok']} ok, {total['fail']} fail, {total['info']} info in the main phase"
         is_cut_off = self._first_fault_ns is not None and not self._ok_since
-        missing = [
-            f"no {f} succeeded ({sum(main[f].values())} tried)"
-            for f, count in self._answered.items()
-            if count == 0
-        ]
+        never = [f for f, count in self._answered.items() if count == 0]
+        missing = [f"no {f} succeeded ({sum(main[f].values())} tried)" for f in never]
+        if always_failed := [f for f in never if sum(main[f].values()) >= OK_MIN]:
+            data["always_failed"] = always_failed
         if total["ok"] < OK_MIN:
             missing.append(f"only {total['ok']} operations succeeded, fewer than {OK_MIN}")
         elif is_cut_off:

@@ -17,6 +17,7 @@ import msgspec
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import ANSWERS
+from labrys.control.systems.own_file import in_words
 from labrys.workloads.client import (
     REFUSALS,
     Client,
@@ -267,7 +268,7 @@ class ByNemesis(CarryOut):
             done = self._nemesis(op)
         except Exception as error:  # the run continues; the caller gets the error in the summary
             failed = msgspec.structs.replace(op, error=[type(error).__name__, str(error)])
-            return failed, f"{op.f}: {type(error).__name__}: {error}"
+            return failed, f"{op.f}: {in_words(error)}"
         return msgspec.structs.replace(done, type=OpType.INFO), None
 
     def close(self) -> None:

@@ -126,6 +126,13 @@ _OPTIONS: Final = (
         help="Time limit for one operation, in seconds.  [default: 2]",
     ),
     click.option(
+        "--progress-within",
+        type=float,
+        metavar="S",
+        help="Invalid if no operation, or no write, succeeds for this long while no fault touches "
+        "a majority of the nodes.  [default: what the system promises, if it does]",
+    ),
+    click.option(
         "--seed",
         type=int,
         help="Seed of all random choices; the same seed gives the same plan.  [default: random]",

@@ -15,7 +15,7 @@ the directory, and ends with the file system.
     {"do": "status"}                                   the current fault, and counts
     {"do": "fail", "mode": MODE, ...}                  inject a fault, see `Condition`
     {"do": "lift"}                                     end the fault; returns its counts
-    {"do": "sync"}                                     make everything durable
+    {"do": "sync"}                                     make everything durable: the test begins
     {"do": "keep", "names": WHEN, "writeback_s": S}    set what is durable by itself, see `volume`
     {"do": "cut"}                                      power off: all requests wait
     {"do": "restore", "unsynced": HOW, "seed": SEED}   power on, see `Volume.power_failure`
@@ -320,7 +320,7 @@ class Server:
             case "lift":
                 return self._lift()
             case "sync":
-                self._volume.sync_all()
+                self._volume._begin_test()
                 return {}
             case "keep":
                 self._volume.names = wish["names"]

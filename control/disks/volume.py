@@ -223,6 +223,8 @@ class Volume:
         """One of `NAMES`."""
         self.writeback_s: float | None = None
         """After how long the kernel writes unflushed changes back; None: never."""
+        self._was_written = False
+        """Whether a file was written to since the test began."""
         self._last_number = 1
         self._pending: list[_Pending] = []
         self._flushed_ns = 0
@@ -348,6 +350,7 @@ class Volume:
 
     def write(self, file: File, offset: int, data: bytes | memoryview) -> int:
         """Write `data` and return how much of it fitted; raises ENOSPC if nothing did."""
+        self._was_written = True
         content = file.content
         before = len(content)
         end = offset + len(data)
@@ -413,6 +416,11 @@ class Volume:
         for file in _files(self.root):
             file.sync()
 
+    def _begin_test(self) -> None:
+        """Make everything durable, and forget that it was written."""
+        self.sync_all()
+        self._was_written = False
+
     def write_back(self) -> None:
         """Make durable what the kernel has written back by now."""
         if self.writeback_s is None:
@@ -459,6 +467,8 @@ class Volume:
             _make_durable(pending.change)
         survivors: dict[Node, Node] = {}
         facts = {"lost_names": lost_names, "lost_bytes": 0, "torn_files": 0, "never_flushed": 0}
+        if not self._was_written:
+            facts["never_written"] = 1
         if self.names == POSIX:
             journaled = [one for one in self._pending[kept:] if one.since_ns <= self._flushed_ns]
             facts["names_a_journal_keeps"] = len(journaled)

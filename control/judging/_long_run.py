@@ -26,7 +26,8 @@ from labrys.checkers.op import Op
 from labrys.checkers.run.measure import Measuring
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.interruption import Interrupted
-from labrys.control.judging.strategies import judge_events
+from labrys.control.judging.judge import _is_of_run
+from labrys.control.judging.strategies import _judge_apart, judge_events
 from labrys.control.judging.when_lost import moments_of_loss
 
 _LOOK_EVERY: Final = 10_000
@@ -58,11 +59,12 @@ def judge_long(
     as_it_fits = _AsItFits(main, history.file)
     results = {main.name: judged.result() or run_checker(as_it_fits, beginning, evidence)}
     for checker in others:
-        results[checker.name] = (
-            measures[checker.name].result()
-            if checker.name in measures
-            else run_checker(checker, beginning, evidence)  # which looks at other evidence
-        )
+        if checker.name in measures:
+            results[checker.name] = measures[checker.name].result()
+        elif _is_of_run(checker):  # it looks at other evidence
+            results[checker.name] = run_checker(checker, beginning, evidence)
+        else:
+            results[checker.name] = _judge_apart(checker, history.path, evidence)
     return results
 
 

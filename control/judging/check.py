@@ -293,6 +293,7 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
             f"{run.path}: a run is checked with the model of its workload; to check its history "
             f"with another one: labrys check {run.history} --model {reading.model}"
         )
+    _assert_read_as_recorded(run, reading)
     spec = run.spec_as_it_was()
     if reading.level is not None:
         spec = _at_level(spec, reading.level)
@@ -313,17 +314,36 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
     return Checked(str(run.path), verdict, how, checkers, results.errors)
 
 
+def _assert_read_as_recorded(run: "RunDirectory", reading: Reading) -> None:
+    """Raise UsageError for a flag that says how to read a file: a run says that itself."""
+    given = {
+        "--initial": reading.initial is not None,
+        "--keyed": reading.keyed is True,
+        "--format": reading.file_format not in (AUTO, "jsonl"),
+        "--nil-read": reading.nil_read == "any",
+        "--failed-cas": reading.failed_cas == "asserted",
+    }
+    if flags := [flag for flag, is_given in given.items() if is_given]:
+        raise UsageError(
+            f"{', '.join(flags)}: a run is read as its workload recorded it; to read its history "
+            f"in another way: labrys check {run.history} --model MODEL {' '.join(flags)} ..."
+        )
+
+
 def _judged_again(
     run: "RunDirectory", spec: "Spec", results: Results, budget: Limits
 ) -> dict[str, CheckResult]:
+    from labrys.checkers.run._evidence import Recorded, operations_of
+    from labrys.checkers.run._liveness import NotRecovered
     from labrys.control.nemesis.ledger import read_ledger
     from labrys.control.store.run_files import wall_time
 
     main = judge.main_checker(spec, results.model)
+    stuck = msgspec.convert(results.not_recovered, NotRecovered | None)
     by_evidence = (
         partial(judge.judge_test, spec, main, run.read_history())
         if run.is_of_cluster
-        else partial(judge.judge_run, spec, run.stored_history())
+        else partial(judge.judge_run, spec, run.stored_history(), not_recovered=stuck)
     )
     checkers = by_evidence(
         faults=read_ledger(run.ledger),
@@ -331,6 +351,7 @@ def _judged_again(
         end_states=results.end_states,
         budget=budget,
         started_at=wall_time(results.started_at or ""),
+        recorded=Recorded(results.verdict is not None, operations_of(results.checkers)),
     )
     if results.ended_at_violation:
         return judge.ended_early(checkers, main, was_read="final_s" in results.timings)

@@ -17,7 +17,7 @@ from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Checker, DataChecker, Evidence, Limits, run_checker
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import History
-from labrys.checkers.kinds import LOST, VIOLATION
+from labrys.checkers.kinds import LOST, MISSING, VIOLATION
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.verdict import conclude_verdict as conclude_verdict
@@ -27,6 +27,8 @@ from labrys.control.judging.memory import resident_mib
 
 if TYPE_CHECKING:
     from labrys.checkers.live.long_history import LongHistory
+    from labrys.checkers.run._evidence import Recorded
+    from labrys.checkers.run._liveness import NotRecovered
     from labrys.control.spec.spec import Spec
 
 # What only runs need is imported where it is used: it would double the time for a small file.
@@ -37,6 +39,8 @@ EXIT_CODES: Final = {
     Verdict.UNKNOWN: 3,
     Verdict.ERROR: 4,
 }
+_PAUSE_MAX_S: Final = 2.5
+"""If no operation begins for so much longer than one may take, the clients stood still."""
 
 
 @contextmanager
@@ -75,13 +79,18 @@ def judge_run(
     end_states: Mapping[str, Mapping[str, Any] | None],
     budget: Limits,
     started_at: datetime | None = None,
+    not_recovered: "NotRecovered | None" = None,
+    recorded: "Recorded | None" = None,
 ) -> dict[str, CheckResult]:
     """Return the results of all checkers of this test by name, the main one first.
 
-    `started_at` is the wall clock time at time 0 of the history, to place log lines.
+    `started_at` is the wall clock time at time 0 of the history, to place log lines. `recorded` is
+    what a stored run said of itself.
     """
+    from labrys.checkers.run import _evidence, _liveness
     from labrys.checkers.run.damage import damage_hint
     from labrys.checkers.run.power import power_hint
+    from labrys.control.judging._causes import with_cause_of_failures, with_proven_names
 
     evidence = Evidence(
         faults=faults,
@@ -94,6 +103,7 @@ def judge_run(
     checkers = checkers_of(spec)
     if not spec.no_invariants:
         checkers += _called_for(evidence, checkers)
+    checkers = _named(checkers + _of_whole_run(spec, not_recovered, recorded))
     if isinstance(history, History):
         results = _judge(checkers, history, evidence)
     else:
@@ -102,12 +112,18 @@ def judge_run(
         with no_collection():
             results = judge_long(main_checker(spec), checkers[1:], history, evidence)
         history = with_named(results, history)
+    if results[_liveness.NAME].verdict is Verdict.VALID and not results[_liveness.NAME].data:
+        del results[_liveness.NAME]  # it has nothing to say
     if spec.regression:
         results = as_regression(results, spec)
+    main = checkers[0].name
+    results[_evidence.NAME] = _evidence.completed(results, _of_history(checkers))
+    results[main] = with_proven_names(results[main], results[_evidence.NAME])
+    results = with_cause_of_failures(results)
     if spec.env == "sim" and _has_violation(results):
         ended = "the run ended at a broken invariant; to judge only what clients saw"
         results = _with_hint(results, f"{ended}: --no-invariants")
-    main, found = next(iter(results.items()))
+    found = results[main]
     if found.verdict is Verdict.INVALID:
         hints = (found.hint, power_hint(faults), damage_hint(faults))
         hint = "; ".join(filter(None, hints)) or None
@@ -171,11 +187,13 @@ def judge_test(
     faults: Sequence[FaultEvent] = (),
     started_at: datetime | None = None,
     end_states: Mapping[str, Mapping[str, Any] | None] | None = None,
+    recorded: "Recorded | None" = None,
 ) -> dict[str, CheckResult]:
     """Check a test that injected its faults itself, so without the checkers of load and faults.
 
     Its history by `main`, if there are client operations; and the nodes as in every run.
     """
+    from labrys.checkers.run import _evidence
     from labrys.checkers.run.agreement import Agreement
     from labrys.control.systems.registry import find_system
 
@@ -189,20 +207,61 @@ def judge_test(
         if checker.name != Agreement.name or len(evidence.end_states) > 1
     ]
     checkers += _called_for(evidence, checkers)
-    return _with_faults(_judge(checkers, history, evidence), history, faults, logs, started_at)
+    checkers = _named([*checkers, _evidence.Collector(recorded or _evidence.Recorded(), None)])
+    results = _judge(checkers, history, evidence)
+    results[_evidence.NAME] = _evidence.completed(results, _of_history(checkers))
+    return _with_faults(results, history, faults, logs, started_at)
 
 
 def _called_for(evidence: Evidence, checkers: Sequence[Checker]) -> list[Checker]:
     """Return the checkers for what the nodes left behind, if they are not among `checkers`."""
     from labrys.checkers.run.agreement import Agreement
+    from labrys.checkers.run.logs import LogPatterns
     from labrys.checkers.run.properties import Properties, has_properties
 
-    more: list[Checker] = []
+    more: list[Checker] = [LogPatterns()]
     if has_properties(evidence.logs):
         more.append(Properties())
     if len(evidence.end_states) > 1:
         more.append(Agreement())
-    return [one for one in more if all(one.name != checker.name for checker in checkers)]
+    return [one for one in more if not any(isinstance(each, type(one)) for each in checkers)]
+
+
+def _of_whole_run(
+    spec: "Spec", not_recovered: "NotRecovered | None", recorded: "Recorded | None"
+) -> list[Checker]:
+    """Return the checkers of liveness and of the evidence."""
+    from labrys.checkers.run._evidence import Collector, Recorded
+    from labrys.checkers.run._liveness import Liveness
+    from labrys.control.systems.registry import find_system, find_workload
+
+    is_read = find_workload(spec.workload, spec.system).has_no_effect
+    liveness = Liveness(
+        spec.node_names,
+        is_read,
+        pause_max_s=spec.op_timeout + _PAUSE_MAX_S,
+        progress_within_s=spec.progress_within or find_system(spec.system).progress_within_s,
+        not_recovered=not_recovered,
+    )
+    return [liveness, Collector(recorded or Recorded(), is_read, spec.node_names)]
+
+
+def _named(checkers: Sequence[Checker]) -> list[Checker]:
+    """Return the checkers with names of their own; the first, and those of labrys, keep theirs."""
+    from labrys.control.judging._names import uniquely_named
+
+    ours = {each.name: each for each in reversed(checkers) if _is_of_run(each)}
+    return uniquely_named(checkers, {**ours, checkers[0].name: checkers[0]}.values())
+
+
+def _of_history(checkers: Sequence[Checker]) -> list[str]:
+    """Return the names of the checkers that judge the clients' operations."""
+    return [checker.name for checker in checkers if not _is_of_run(checker)]
+
+
+def _is_of_run(checker: Checker) -> bool:
+    """Whether it is one of labrys that takes figures, or looks at faults, logs or end states."""
+    return type(checker).__module__.startswith("labrys.checkers.run.")
 
 
 def _with_faults(
@@ -236,7 +295,7 @@ def ended_early(
     found = results[main.name]
     if found.verdict is Verdict.INVALID and not was_read:
         certain = tuple(filter(main.is_final, found.findings)) or found.findings
-        if any(finding.kind == LOST for finding in certain):
+        if any(finding.kind in (LOST, MISSING) for finding in certain):
             # A node that is cut off may answer last, and the others have it.
             stale = f"what is lost here may only be missing in stale reads: {hint}"
             found = msgspec.structs.replace(

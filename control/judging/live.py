@@ -16,7 +16,6 @@ from typing import Any, Final, Protocol
 
 from labrys.checkers import kinds
 from labrys.checkers.checker import DataChecker
-from labrys.checkers.counting.set_full import SetFull
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.history import HistoryError
 from labrys.checkers.live.again import ChangedKeys
@@ -72,8 +71,6 @@ class Onlooker:
         self.violation: str | None = None
         """What was wrong first."""
         checker = workload.checker(options)
-        self.needs_final_reads = isinstance(checker, SetFull)
-        """Whether only they can name a violation: an element that comes back was not lost."""
         self._monitor = _monitor(checker, may_pause=run is None)
         self._beside: Beside | None = None
 

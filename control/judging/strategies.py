@@ -16,7 +16,7 @@ import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers.budget import Budget
-from labrys.checkers.checker import DataChecker, Evidence, KeyChecker, Limits, run_checker
+from labrys.checkers.checker import Checker, DataChecker, Evidence, KeyChecker, Limits, run_checker
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.json_events import may_have_halves
 from labrys.checkers.formats.read import with_line
@@ -122,16 +122,26 @@ class _WholeApart(msgspec.Struct, frozen=True):
     checker: DataChecker
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        alone = msgspec.structs.replace(evidence, spread=None)
-        return apart(lambda: self._judge_here(events.path, alone))
+        return _judge_apart(self.checker, events.path, evidence)
 
-    def _judge_here(self, path: Path, evidence: Evidence) -> CheckResult:
+
+def _judge_apart(checker: Checker, path: Path, evidence: Evidence) -> CheckResult:
+    """Give a checker the whole history, in another process; unknown if it does not fit there."""
+    alone = msgspec.structs.replace(evidence, spread=None)
+
+    def judge_here() -> CheckResult:
         try:
             with memory.limited(evidence.limits.memory_mib):
                 memory.assert_fits(path)
-                return run_checker(self.checker, read_history(path), evidence)
+                return run_checker(checker, read_history(path), alone)
         except memory.OutOfMemory as error:
             return CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint)
+
+    try:
+        return apart(judge_here)
+    except MemoryError as error:
+        hint = "a shorter run, or a machine with as much memory as --check-memory says"
+        return CheckResult(Verdict.UNKNOWN, str(error), hint=hint)
 
 
 class _ByKey(msgspec.Struct, frozen=True):

@@ -56,7 +56,7 @@ class TargetedFault(FaultPackage):
 
     def settle(self, plan: Mapping[str, Any]) -> Planned:
         """Look up the leader if it is the target."""
-        settled = targets.settle(plan, self.leaders() if targets.needs_leader(plan) else ())
+        settled = self._with_leader(plan)
         return Planned(targets=tuple(settled["nodes"]), plan=settled)
 
 

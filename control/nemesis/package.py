@@ -18,8 +18,10 @@ import msgspec
 from labrys.control.environments import registry as environments
 from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.errors import LabrysError, UsageError
+from labrys.control.nemesis import targets
 from labrys.control.nemesis.down import DownNodes
 from labrys.control.systems.base import KnowsLeaders, System, lacking
+from labrys.control.systems.own_file import in_words
 
 T = TypeVar("T")
 
@@ -114,6 +116,8 @@ class FaultPackage(ABC):
     """Whether it needs the database as a process of the node, not in a container of its own."""
     nodes_min: ClassVar[int] = 1
     """The smallest cluster that this fault works on."""
+    _leaders_error: Exception | None = None
+    """What kept the system from naming its leaders, when it was last asked."""
 
     def __init__(self, env: Environment, system: System, options: Options) -> None:
         """Raises UsageError for options that do not match these nodes, or for too few nodes."""
@@ -233,14 +237,27 @@ class FaultPackage(ABC):
 
     def leaders(self) -> tuple[str, ...]:
         """Return the leaders, newest first; empty if the system cannot name any."""
+        self._leaders_error = None
         if not isinstance(self.system, KnowsLeaders):
             return ()
         try:
             return self.system.leaders()
         except UsageError:  # of a system file that returns something else
             raise
-        except Exception:  # during faults any answer is possible; plans name a fallback
+        except Exception as error:  # during faults any answer is possible; plans name a fallback
+            self._leaders_error = error
             return ()
+
+    def _with_leader(self, plan: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the plan with its nodes; see `targets.settle`."""
+        if not targets.needs_leader(plan):
+            return dict(plan)
+        return targets.settle(plan, self.leaders()) | self._why_no_leader()
+
+    def _why_no_leader(self) -> dict[str, Any]:
+        """Return the field of a plan for the error of the last call of `leaders`, if it had one."""
+        error = self._leaders_error
+        return {} if error is None else {"raised": [type(error).__name__, in_words(error)]}
 
 
 def deal(groups: Sequence[Sequence[T]], turn: int, seed: str) -> T:
@@ -276,7 +293,7 @@ def each(
         except LabrysError as error:
             return _Failure(str(error).removeprefix(f"{node}: "))
         except Exception as error:  # reported by node: an undo must reach the others
-            return _Failure(f"{type(error).__name__}: {error}")
+            return _Failure(in_words(error))
 
     found = on_nodes(nodes, guarded) if in_parallel else {node: guarded(node) for node in nodes}
     results = {node: result for node, result in found.items() if not isinstance(result, _Failure)}

@@ -57,7 +57,7 @@ def needs_leader(plan: Plan) -> bool:
 def settle(plan: Plan, leaders: Sequence[str]) -> dict[str, Any]:
     """Return the plan with its nodes; the first of `leaders` is the leader, if the plan needs it.
 
-    Without a leader another node is used, and a note says so.
+    Without a leader another node is used: a note says so, and the field `no_leader`.
     """
     if not needs_leader(plan):
         return dict(plan)
@@ -66,7 +66,8 @@ def settle(plan: Plan, leaders: Sequence[str]) -> dict[str, Any]:
     if leaders:
         return {**plan, "nodes": [leaders[0]]}
     fallback = plan["fallback"]
-    return {**plan, "nodes": [fallback], "note": f"no leader found; chose {fallback} instead"}
+    note = f"no leader found; chose {fallback} instead"
+    return {**plan, "nodes": [fallback], "note": note, "no_leader": True}
 
 
 def _minority(plan: Plan, leaders: Sequence[str]) -> dict[str, Any]:
@@ -76,5 +77,5 @@ def _minority(plan: Plan, leaders: Sequence[str]) -> dict[str, Any]:
     others = [node for node in order if node != leader]
     count = len(order) - majority(len(order))
     chosen = [leader, *others] if plan["targets"] == WITH_LEADER else others
-    note = {} if leaders else {"note": f"no leader found; took {leader} for it"}
+    note = {} if leaders else {"note": f"no leader found; took {leader} for it", "no_leader": True}
     return {**plan, "nodes": sorted(chosen[:count], key=lambda node: (len(node), node)), **note}

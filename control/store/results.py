@@ -53,6 +53,8 @@ class Results(msgspec.Struct, frozen=True):
     """What each node said of itself after recovery; None: it did not answer."""
     probes: dict[str, int] = {}
     """How often nodes reached rare states."""
+    not_recovered: dict[str, Any] | None = None
+    """Of a cluster that stayed down after the heal: what the liveness checker is given."""
 
     def __post_init__(self) -> None:
         checkers = {name: migrated(result) for name, result in self.checkers.items()}

@@ -279,6 +279,12 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines) -> Non
             system.only_env in (None, "docker", "netns", "ssh", "sim"),
             "docker, netns, ssh or sim",
         ),
+        (
+            "progress_within_s",
+            system.progress_within_s,
+            system.progress_within_s is None or _is_seconds(system.progress_within_s),
+            "a number of seconds above 0, or None",
+        ),
         ("port", system.port, _is_port(system.port), "a whole number from 1 to 65535"),
         ("health_path", system.health_path, _is_page(system.health_path), "a string such as '/ok'"),
         (
@@ -326,6 +332,10 @@ def _misfit(name: str, found: object, meant: Any) -> str | None:
 
 def _is_port(value: object) -> bool:
     return isinstance(value, int) and not isinstance(value, bool) and 1 <= value <= 65535
+
+
+def _is_seconds(value: object) -> bool:
+    return isinstance(value, int | float) and not isinstance(value, bool) and 0 < value < 1e9
 
 
 def _is_page(value: object) -> bool:

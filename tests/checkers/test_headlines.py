@@ -115,6 +115,25 @@ def test_register(name: str) -> None:
     assert {op.index: op.time for op in history.ops}[finding.moment] == moment_s * 1e9
 
 
+_NEWER_WAS_READ = [write(2, 1, 2), write(3, 3, 4), read(3, 5, 6), read(2, 7, 8)]
+
+
+@pytest.mark.parametrize(
+    ("later", "kind", "may_be_lost"),
+    [
+        ([read(3, 9, 10)], "stale", False),
+        ([write(4, 9, 10), read(2, 11, 12), read(4, 13, 14)], "stale", False),
+        ([read(2, 9, 10)], "lost", False),
+        ([write(4, 9, None), read(2, 11, 12)], "lost", False),
+        ([write(4, 9, 10), read(4, 11, 12)], "stale", True),
+        ([], "stale", True),
+    ],
+)
+def test_later_reads_tell_a_loss_from_a_stale_read(later, kind, may_be_lost) -> None:
+    finding = first(played(*_NEWER_WAS_READ, *later), "register")
+    assert (finding.kind, finding.data.get("may_be_lost", False)) == (kind, may_be_lost)
+
+
 def test_processes_are_named_where_no_node_is_known() -> None:
     history = played(write(2, 1, 2), write(3, 3, 4), read(3, 5, 6), read(2, 7, 8), nodes=False)
     assert first(history, "register").message.splitlines()[0] == (

@@ -17,7 +17,7 @@ from labrys.checkers.verdict import Verdict
 from labrys.workloads import generator as gen
 from labrys.workloads.client import DefiniteError, IndefiniteError
 from labrys.workloads.generator.simulate import System, always, simulate
-from labrys.workloads.keyed_workload import FINAL_KEYS_EVERYWHERE, FINAL_KEYS_MAX, final_reads
+from labrys.workloads.keyed_workload import FINAL_KEYS_EVERYWHERE, final_reads
 from labrys.workloads.register import REGISTER, RegisterClient, RegisterOptions
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import parse_options
@@ -160,13 +160,22 @@ def test_every_key_is_read_at_the_end_and_the_newest_by_every_worker() -> None:
     assert all(readers[key] == set(range(10)) for key in newest)
 
 
-def test_of_very_many_keys_those_used_last_are_read() -> None:
-    count = FINAL_KEYS_MAX + 500
+def test_of_very_many_keys_all_are_read() -> None:
+    count = 2_500
     recorded = [*written(count), *written(1)]
     source = gen.clients(final_reads(RegisterOptions(), 10, recorded))
     keys = {op.key for op in simulate(source, clients=10)}
-    newest = {f"k{number}" for number in range(count - FINAL_KEYS_MAX + 1, count)}
-    assert keys == newest | {"k0"}
+    assert keys == {f"k{number}" for number in range(count)}
+
+
+def test_a_key_that_nobody_can_read_keeps_no_other_from_being_asked() -> None:
+    def answer(op: Op) -> tuple[Op, int]:
+        kind = OpType.FAIL if op.key in ("k8", "k9") else OpType.OK
+        return msgspec.structs.replace(op, type=kind), MS
+
+    reads = gen.time_limit(10, gen.clients(final_reads(RegisterOptions(), 2, written(10))))
+    read = {op.key for op in simulate(reads, clients=2, system=answer) if op.type is OpType.OK}
+    assert read == {f"k{number}" for number in range(8)}
 
 
 def test_a_final_read_is_retried_at_a_moderate_pace_until_it_succeeds() -> None:

@@ -59,9 +59,10 @@ class _Relay(Generator, frozen=True):
         count = len(runners)
         others = [(thread + step) % count for step in range(1, count)]
         others = [other for other in others if runners[other].has_succeeded]
-        if not others:
-            return
         giver = runners[thread]
+        if not others:  # it may be this op that fails, and not the node: the next one has a turn
+            runners[thread] = msgspec.structs.replace(giver, ops=(*giver.ops[1:], giver.ops[0]))
+            return
         kept = 1 if giver.has_succeeded else len(giver.ops)
         runners[thread] = msgspec.structs.replace(giver, ops=giver.ops[kept:], failing_since=NEVER)
         handed_on = [op for op in giver.ops[:kept] if op not in self.by_all]
@@ -76,7 +77,8 @@ def relay(ops: Sequence[Op], threads: int, *, by_all: int = 0, pause_s: float = 
 
     Every thread does the first `by_all` itself. After two seconds of failures a thread without any
     success hands all its other ops on, and one with successes only the op that fails: to threads
-    with successes, if there are any. So another node does what one refuses.
+    with successes. So another node does what one refuses. If there are none, it tries its ops in
+    turn.
     """
     runners = [
         _Runner(tuple(ops[:by_all]) + tuple(ops[by_all:][(thread - by_all) % threads :: threads]))

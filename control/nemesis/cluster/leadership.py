@@ -49,7 +49,8 @@ class Leadership(FaultPackage):
         others = [node for node in plan["order"] if node != leader]
         fit = whole_nodes(self.system, others) & {*(self.system.members() or ())}
         successor = next((node for node in others if node in fit), others[0])
-        return Planned((successor,), {**plan, "from": leader, "to": successor})
+        settled = {**plan, "from": leader, "to": successor, **self._why_no_leader()}
+        return Planned((successor,), settled)
 
     def _leader(self) -> str | None:
         """Wait for a leader and return it; None if there is none for too long."""

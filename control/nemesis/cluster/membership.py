@@ -116,7 +116,7 @@ class Membership(FaultPackage):
         mode = plan.get("mode", REMOVE)
         settled = dict(plan)
         if targets.needs_leader(plan):
-            settled = targets.settle(plan, self.leaders())
+            settled = self._with_leader(plan)
         wanted: Sequence[str] = settled["order"] if mode == SHRINK else settled.get("nodes", ())
         if mode == LEADER:
             wanted = self.leaders()[:1]

@@ -100,7 +100,7 @@ class Partition(RuleFault):
         """Look up the leader if the shape needs it, and compute the grudge."""
         settled = dict(plan)
         if targets.needs_leader(plan):
-            settled = targets.settle(plan, self.leaders())
+            settled = self._with_leader(plan)
             grudge = LEADER_SHAPES[plan["shape"]](self.env.nodes, settled["nodes"][0])
             settled["grudge"] = grudges.to_json(grudge)
         settled["mechanism"] = ", ".join(sorted(set(self.backends.values())))

@@ -67,7 +67,7 @@ class Power(ProcessFault):
     undo_order = 2
     shade = "#8fb3c9"
     mechanism = "a FUSE file system under the data, SIGKILL"
-    evidence = "state of the process, bytes lost"
+    evidence = "state of the process, a disk in use, bytes lost"
     cure_word = "starting the database"
     options_type = PowerOptions
     hurt_state = State.DEAD
@@ -93,7 +93,8 @@ class Power(ProcessFault):
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target, and what happens to writes that were not flushed."""
         unsynced = random.Random(f"{seed}/unsynced/{turn}").choice(self._unsynced)
-        return {**super().plan(turn, seed), "unsynced": unsynced, "seed": f"{seed}/{turn}"}
+        lie = {} if self._writeback_s is None else {"lie": True}
+        return {**super().plan(turn, seed), "unsynced": unsynced, "seed": f"{seed}/{turn}", **lie}
 
     def apply(self, planned: Planned) -> Outcome:
         """Stop the disks of the targets, kill their databases, and drop unflushed writes."""

@@ -34,6 +34,7 @@ _STRONGEST: Final = (
     (kinds.LOST, kinds.DIVERGENCE, kinds.STATES_DIFFER, kinds.TWO_LEADERS, kinds.VIOLATION),
     (),  # whatever is named nowhere here
     (kinds.STALE, kinds.TOO_EARLY, kinds.CRASH, kinds.ASSERTION),
+    (kinds.MISSING,),
     (kinds.NO_ORDER,),
 )
 """Kinds of findings, the strongest first."""

@@ -52,9 +52,10 @@ class Files:
         """Leave what survives a power failure; return what was lost. No process may run."""
         rng = random.Random(seed)
         facts = {"lost_names": 0, "lost_bytes": 0, "torn_files": 0}
-        for path in self._all():
-            if path in (self._installed or ()):
-                continue
+        written = [path for path in self._all() if path not in (self._installed or ())]
+        if not written:
+            facts["never_written"] = 1
+        for path in written:
             inode = path.stat().st_ino
             file = self._updated(inode, path.read_bytes())
             content, lost_bytes, is_torn = volume.surviving(file, unsynced, rng)

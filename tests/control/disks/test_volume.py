@@ -117,7 +117,19 @@ def test_what_was_flushed_is_never_lost(
     plain.volume.sync_all()
     facts = plain.volume.power_failure(unsynced, str(seed))
     assert contents(plain.volume) == before
+    facts.pop("never_written", None)
     assert facts == {"lost_names": 0, "lost_bytes": 0, "torn_files": 0, "never_flushed": 0}
+
+
+@pytest.mark.parametrize("is_written", [False, True])
+def test_a_disk_says_if_nothing_was_written_since_the_test_began(is_written: bool) -> None:
+    volume = Volume()
+    file = File(2, 0o644, 0, 0)
+    volume.write(file, 0, b"at the start")
+    volume._begin_test()
+    if is_written:
+        volume.write(file, 0, b"later")
+    assert ("never_written" in volume.power_failure("lose", "1")) is not is_written
 
 
 @given(_STEPS)

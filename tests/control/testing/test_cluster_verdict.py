@@ -43,7 +43,7 @@ def test_replicas_are_compared_after_the_faults_that_a_test_left(
         client = cluster.client(cluster.leader())
         client.put("x", 1)
         client.get("x")
-    names = ("linearizable", "agreement", "raft", "logs")
+    names = ("linearizable", "agreement", "raft", "logs", "evidence")
     assert verdicts(cluster, capsys) == dict.fromkeys(names, "valid")
 
 

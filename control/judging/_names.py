@@ -1,0 +1,31 @@
+"""Gives each checker of a run a name of its own: results are kept by name."""
+
+from collections.abc import Collection, Sequence
+from itertools import count
+
+from labrys.checkers.checker import Checker, Evidence
+from labrys.checkers.history import History
+from labrys.checkers.verdict import CheckResult
+
+
+def uniquely_named(checkers: Sequence[Checker], ours: Collection[Checker]) -> list[Checker]:
+    """Return the checkers; one whose name is taken becomes NAME-2, unless it is `ours`."""
+    taken = {checker.name for checker in ours}
+    named = []
+    for checker in checkers:
+        if all(checker is not one for one in ours):
+            names = (f"{checker.name}-{n}" if n > 1 else checker.name for n in count(1))
+            name = next(name for name in names if name not in taken)
+            taken.add(name)
+            checker = checker if name == checker.name else _Renamed(name, checker)
+        named.append(checker)
+    return named
+
+
+class _Renamed:
+    def __init__(self, name: str, checker: Checker) -> None:
+        self.name = name
+        self._checker = checker
+
+    def check(self, history: History, evidence: Evidence) -> CheckResult:
+        return self._checker.check(history, evidence)

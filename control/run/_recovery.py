@@ -1,0 +1,64 @@
+"""Waits for a cluster after the heal, and notes what is needed to judge one that stays down."""
+
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext, suppress
+
+from labrys.checkers.run._liveness import NotRecovered
+from labrys.control.environments.base import on_nodes
+from labrys.control.environments.process import State
+from labrys.control.errors import ClusterError, _NotHealthyError
+from labrys.control.run._doubts import Ticker, doubts_of_nodes
+from labrys.control.systems.process_system import ProcessSystem
+
+
+class Recovery:
+    """The recovery of one cluster."""
+
+    def __init__(
+        self, system: ProcessSystem, *, is_real: bool, give_up: Callable[[], bool] = bool
+    ) -> None:
+        self._system = system
+        self._is_real = is_real
+        self._give_up = give_up
+        self._ticker = Ticker()
+        self._healed_s = system.monotonic_s()
+        self.failure: NotRecovered | None = None
+        """What is known of a cluster that has not recovered."""
+
+    def watched(self) -> AbstractContextManager[None]:
+        """Return the context of a wait for the cluster: the machine has to have time in it."""
+        return self._ticker.running() if self._is_real else nullcontext()
+
+    def await_healthy(self, heal: Callable[[], object], first_s: float, then_s: float) -> bool:
+        """Wait until the cluster is healthy; False after a `failure` or an interruption.
+
+        After `first_s` it heals once more: a node that was paused may have received a membership
+        change, and carried it out after the undo, and no write succeeds through a removed node. By
+        then every node has carried out all earlier requests. A dead process is started, too.
+        """
+        system, self.failure = self._system, None
+        try:
+            with self.watched():
+                is_well = False
+                with suppress(ClusterError):  # the second wait reports what is still wrong then
+                    if not (is_well := system.await_healthy(first_s, give_up=self._give_up)):
+                        return False
+                heal()
+                if not is_well:
+                    on_nodes(system.nodes, self._start_if_dead)
+                return system.await_healthy(then_s, give_up=self._give_up)
+        except _NotHealthyError as error:
+            self.has_failed(error.nodes, logs=error.logs)
+            return False
+
+    def has_failed(self, nodes: Mapping[str, str], *, logs: str = "", doubt: str = "") -> None:
+        """Note what is wrong with these nodes, and whether the machines may be the cause."""
+        waited_s = round(self._system.monotonic_s() - self._healed_s, 3)
+        doubts = [doubt] if doubt else []
+        if self._is_real:
+            doubts += [*self._ticker.doubts(), *doubts_of_nodes(self._system)]
+        self.failure = NotRecovered(dict(nodes), waited_s, tuple(doubts), logs)
+
+    def _start_if_dead(self, node: str) -> None:
+        if self._system.state(node) is State.DEAD:
+            self._system.start(node)

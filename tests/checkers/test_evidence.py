@@ -1,0 +1,126 @@
+"""What a valid run has to show: each lack, beside a twin that has it."""
+
+import pytest
+from tests.checkers.played_run import NODES, Played, is_read
+
+from labrys.checkers.history import HEAL
+from labrys.checkers.run._evidence import NAME, Collector, Recorded, completed
+from labrys.checkers.run.coverage import FaultCoverage
+from labrys.checkers.verdict import CheckResult, Verdict
+
+
+def evidence(run, **recorded):
+    return run.judged(Collector(Recorded(**recorded), is_read, NODES))
+
+
+def missing(result):
+    found = [name for name, item in result.data.items() if item["holds"] is False]
+    assert result.verdict is (Verdict.UNKNOWN if found else Verdict.VALID)
+    return found
+
+
+def written():
+    return Played().op("write", "n1", "a").op("write", "n2", "b").op("read", "n3", "c")
+
+
+def test_a_whole_run_with_all_keys_and_nodes_has_its_evidence():
+    result = evidence(written().heal().op("read", "n1", "a").op("read", "n2", "b"), operations=5)
+    assert missing(result) == []
+    assert result.summary == "the run is whole; 2 keys read after the heal; 2 nodes answered"
+    assert result.data["nodes"]["not_asked"] == ["n3"]
+
+
+@pytest.mark.parametrize(
+    ("recorded", "words"),
+    [({"has_ended": False}, "it has no results"), ({"operations": 9}, "it had 9 operations")],
+)
+def test_a_run_that_was_killed_or_cut_is_not_whole(recorded, words):
+    result = evidence(written().heal().op("read", "n1", "a").op("read", "n2", "b"), **recorded)
+    assert missing(result) == ["whole"]
+    assert words in result.summary
+
+
+def test_a_run_that_ended_before_its_final_reads_is_not_whole():
+    assert evidence(written()).summary.endswith("it ended before the heal")
+    assert evidence(written().mark(HEAL)).summary.endswith("it ended before the final reads")
+
+
+@pytest.mark.parametrize("is_asked", [False, True])
+def test_a_written_key_has_to_be_read_after_the_heal(is_asked):
+    run = written().op("read", "n1", "b").heal().op("read", "n1", "a")
+    if is_asked:
+        run.op("read", "n1", "b", error="checksum")
+    assert missing(evidence(run)) == ["keys"]
+    assert evidence(run).summary == "1 of 2 written keys not read after the heal: b"
+
+
+def test_a_key_whose_writes_all_failed_needs_no_read():
+    assert missing(evidence(Played().op("write", error="refused").heal())) == []
+
+
+@pytest.mark.parametrize(("error", "lacks"), [(None, []), ("timeout", ["keys"])])
+def test_each_final_read_without_a_key_needs_an_answer(error, lacks):
+    run = Played().op("write", key=None).heal().op("read", key=None, value=["x"])
+    run.op("read", key=None, value=["y"], error="timeout")
+    run.op("read", key=None, value=["y"], error=error)
+    assert missing(evidence(run)) == lacks
+
+
+@pytest.mark.parametrize(("error", "lacks"), [("not-leader", []), ("given-up", ["nodes"])])
+def test_a_node_has_to_answer_or_to_refuse_as_followers_did_before_the_faults(error, lacks):
+    run = Played().op("write", "n1").op("read", "n2", error="not-leader")
+    run.fault("partition", ["n1"], 1, 2).now = 3 * 10**9
+    run.op("read", "n1", error="given-up")
+    run.heal().op("read", "n2").op("read", "n1", error=error)
+    assert missing(evidence(run)) == lacks
+
+
+def test_an_error_of_a_node_that_served_too_is_no_usual_refusal():
+    run = Played().op("read", "n2", error="timeout").op("write", "n2")
+    run.heal().op("read", "n1").op("read", "n2", error="timeout")
+    assert evidence(run).summary.startswith("n2 answered nothing after the heal: 0 of 1 ")
+
+
+@pytest.mark.parametrize(
+    ("checker", "item"), [("logs", "ends"), ("coverage", "faults"), ("own", "checkers")]
+)
+def test_what_other_checkers_could_not_show_is_missing(checker, item):
+    results = dict.fromkeys(("own", "logs", "coverage"), CheckResult(Verdict.VALID, "fine"))
+    results[NAME] = evidence(Played().heal())
+    assert missing(completed(results, ["own"])) == []
+    results[checker] = CheckResult(Verdict.UNKNOWN, "not seen")
+    assert missing(completed(results, ["own"])) == [item]
+
+
+AIMED = {"targets": "leader"}
+MISSED = {**AIMED, "no_leader": True}
+MISTAKE = {**MISSED, "raised": ["AttributeError", "db.py:7: AttributeError: nodez"]}
+NO_ANSWER = {**MISSED, "raised": ["TimeoutError", "db.py:7: TimeoutError"]}
+
+
+@pytest.mark.parametrize(
+    ("plans", "verdict"),
+    [
+        ([AIMED], Verdict.VALID),
+        ([MISSED], Verdict.UNKNOWN),
+        ([{}, MISSED, NO_ANSWER], Verdict.VALID),
+        ([{}, MISSED, MISSED, MISSED], Verdict.UNKNOWN),
+        ([AIMED, MISSED, MISSED, MISSED], Verdict.VALID),
+        ([{}, MISTAKE], Verdict.UNKNOWN),
+        ([AIMED, MISTAKE], Verdict.VALID),
+    ],
+)
+def test_a_fault_aimed_at_the_leader_counts_only_if_one_was_known(plans, verdict):
+    run = Played()
+    for number, plan in enumerate(plans):
+        run.fault("kill", ["n1"], number, number + 0.5, plan=plan)
+    result = run.judged(FaultCoverage())
+    assert result.verdict is verdict
+    assert ("db.py:7" in (result.hint or "")) is any("raised" in plan for plan in plans)
+
+
+@pytest.mark.parametrize(("n2", "verdict"), [(0, Verdict.VALID), (1, Verdict.UNKNOWN)])
+def test_a_power_failure_counts_only_on_a_disk_that_was_written_to(n2, verdict):
+    seen = {"n1": {"never_written": 1}, "n2": {"never_written": n2}}
+    run = Played().fault("power", ["n1", "n2"], 1, 2, observed=seen)
+    assert run.judged(FaultCoverage()).verdict is verdict

@@ -1,0 +1,126 @@
+"""Stalls and clusters that do not recover: each conviction beside a twin that passes."""
+
+import random
+from itertools import combinations
+
+import pytest
+from tests.checkers.played_run import NODES, SECOND, Played, is_read
+
+from labrys.checkers.history import History
+from labrys.checkers.run._liveness import Liveness, NotRecovered
+from labrys.checkers.run._stalls import Stalls
+from labrys.checkers.verdict import Verdict
+
+
+def judged(run, **more):
+    return run.judged(Liveness(NODES, is_read, pause_max_s=4, **more))
+
+
+def stalled(seconds=12, *, reads_work=False):
+    """n1 fails from 1 s on."""
+    run = Played()
+    for _ in range(10):
+        run.op("write")
+    for _ in range(seconds * 5):
+        run.op("write", error="no-peer").op("read", error=None if reads_work else "no-peer")
+    return run.op("write")
+
+
+def test_a_stall_beside_a_healthy_majority_is_named_and_breaks_a_promise():
+    run = stalled().fault("kill", ["n3"], 1, 13)
+    says = "nothing succeeded for 11.9 s from 1.0 s on, while no fault touched n1, n2"
+    assert (judged(run).verdict, judged(run).summary) == (Verdict.VALID, says)
+    assert judged(run, progress_within_s=15).verdict is Verdict.VALID
+    (finding,) = judged(run, progress_within_s=10).findings
+    assert finding.kind == "stall"
+
+
+def test_reads_that_work_hide_no_stall_of_the_writes():
+    result = judged(stalled(reads_work=True), progress_within_s=10)
+    assert result.verdict is Verdict.INVALID
+    assert result.summary.startswith("no write succeeded")
+
+
+@pytest.mark.parametrize(
+    "faults",
+    [
+        [("kill", ["n2", "n3"], 1, 13)],
+        [("kill", ["n2"], 1, 13), ("pause", ["n3"], 1, 13)],
+        [("kill", ["n2"], 1, 7), ("kill", ["n3"], 7, 13)],
+        [("kill", ["n1"], 1, 13)],  # only the clients of the dead node tried
+        [("membership", ["n3"], 1, 13)],
+        [("corrupt", ["n2"], 0, 0.5), ("kill", ["n3"], 1, 13)],
+    ],
+)
+def test_a_stall_without_a_healthy_majority_breaks_no_promise(faults):
+    run = stalled()
+    for fault in faults:
+        run.fault(*fault)
+    assert judged(run, progress_within_s=10).verdict is Verdict.VALID
+
+
+def test_nodes_that_do_not_hear_each_other_are_no_healthy_majority():
+    grudge = {"n1": ["n2"], "n3": ["n2"]}
+    run = stalled().fault("partition", ["n3"], 1, 13, plan={"grudge": grudge})
+    assert judged(run, progress_within_s=10).verdict is Verdict.VALID
+
+
+def test_clients_that_stood_still_show_no_stall():
+    run = Played()
+    for _ in range(4):
+        run.op("write", error="timeout").op("write", error="timeout").now += 20 * SECOND
+    assert judged(run, progress_within_s=10).verdict is Verdict.VALID
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_the_longest_stall_is_that_of_a_search_through_all_stretches(seed):
+    rng, run, hits = random.Random(seed), Played(), []
+    for _ in range(rng.randrange(5)):
+        start = rng.randrange(60)
+        hits.append((start, start + rng.randint(1, 20), rng.sample(NODES[1:], rng.randint(1, 2))))
+        run.fault("kill", hits[-1][2], start / 10, hits[-1][1] / 10)
+    works = [rng.random() < 0.04 for _ in range(60)]
+    for is_ok in works:
+        run.op("write", error=None if is_ok else "timeout")
+    stalls = Stalls(NODES, sorted(run.faults, key=lambda event: event.time), SECOND // 2, SECOND)
+    for operation in History(run.ops).operations:
+        stalls.see(operation)
+    lengths = [
+        last - first
+        for first, last in combinations(range(60), 2)
+        if last - first >= 5 and not any(works[first : last + 1])
+        if len({n for start, end, nodes in hits if start < last and end > first for n in nodes}) < 2
+    ]
+    found = stalls.longest()
+    assert (found and found.length_ns * 10 // SECOND) == max(lengths, default=None)
+
+
+STUCK = NotRecovered({"n2": "no answer"}, 35.0)
+
+
+@pytest.mark.parametrize(
+    ("kind", "more", "is_excused"),
+    [
+        ("kill", {}, False),
+        ("corrupt", {}, True),
+        ("disk", {"observed": {"n2": {"failed": 0, "held": 5}}}, False),
+        ("disk", {"observed": {"n2": {"failed": 1}}}, True),
+        ("power", {"plan": {"unsynced": "tear"}}, False),
+        ("power", {"plan": {"unsynced": "holes"}}, True),
+        ("power", {"plan": {"unsynced": "lose", "lie": True}}, True),
+        ("clock", {"plan": {"mode": "drift"}}, False),
+        ("clock", {"plan": {"mode": "jump"}}, True),
+    ],
+)
+def test_a_cluster_has_to_recover_from_what_any_database_can_survive(kind, more, is_excused):
+    result = judged(Played().fault(kind, ["n2"], 1, 2, **more), not_recovered=STUCK)
+    assert result.verdict is (Verdict.UNKNOWN if is_excused else Verdict.INVALID)
+    assert result.findings[0].kind == "not-recovered"
+
+
+def test_a_fault_that_stays_or_a_doubt_about_the_machines_convicts_nobody():
+    left = judged(Played().fault("partition", ["n2"], 1, None), not_recovered=STUCK)
+    assert left.verdict is Verdict.UNKNOWN
+    assert left.summary.endswith("but a partition fault was not undone")
+    doubted = NotRecovered({"n2": "no answer"}, 35.0, ("n1 does not reach n2",))
+    assert judged(Played(), not_recovered=doubted).verdict is Verdict.UNKNOWN

@@ -1,0 +1,154 @@
+"""Whole runs of a store in the clients' memory, which lacks one piece of evidence at a time."""
+
+import json
+import socket
+from contextlib import closing
+
+import pytest
+from tests.control.judging.flags import reading
+from tests.control.run.rig import Rig
+
+from labrys.checkers.live import long_history
+from labrys.control.judging.check import check_paths
+from labrys.control.run import _doubts, _node_probe, lifecycle
+
+STORE = """\
+import time
+from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.system import DefiniteError, ProcessSystem
+
+DATA, HEALED = {}, []
+
+class Client:
+    def __init__(self, node): self.node = node
+    def open(self): pass
+    def close(self): pass
+    def put(self, key, value): DATA[key] = value
+    def get(self, key):
+        if HEALED and (FAILS):
+            raise DefiniteError("broken")
+        return DATA.get(key)
+
+class Counting:
+    name = "linearizable"
+    def check(self, history, evidence):
+        return CheckResult(Verdict.VALID, str(len(history.operations)))
+
+class Store(ProcessSystem):
+    offers = {"get", "put"}
+    waits = 0
+    def command(self, node): return ["sleep", "100"]
+    def client(self, node, access): return Client(node)
+    def health(self, node): return "replaying" if HEALED and (HANGS) else None
+    def await_healthy(self, *args, **more):
+        self.waits += 1
+        if self.waits == 2:
+            HEALED.append(time.monotonic())
+        return super().await_healthy(*args, **more)
+    @classmethod
+    def checkers(cls): return (Counting(),)
+"""
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    rig = Rig(tmp_path / "runs", monkeypatch)
+    for limit in ("SLEEPERS_TIMEOUT_S", "HEALTHY_TIMEOUT_S"):
+        monkeypatch.setattr(lifecycle, limit, 0.1)
+    monkeypatch.setattr(lifecycle._Run, "_faults_generator", lambda run: [])  # ends with its ops
+    # A busy machine is a doubt, and would be one here.
+    monkeypatch.setattr(_doubts, "_STOOD_STILL_MAX", 1)
+    monkeypatch.setattr(_doubts, "_SHARE_MIN", 0)
+
+    def run(*, hangs="False", fails="False", final_s=30):
+        monkeypatch.setattr(lifecycle, "FINAL_TIMEOUT_S", final_s)
+        file = tmp_path / "store.py"
+        file.write_text(STORE.replace("HANGS", hangs).replace("FAILS", fails))
+        operations = [
+            {"at_s": 0, "worker": number % 3, "f": "write", "key": f"k{number}", "value": 1}
+            for number in range(10)
+        ] + [{"at_s": 0, "worker": number, "f": "read", "key": "k0"} for number in range(3)]
+        fields = {"workload": "read-write", "operations": operations, "time_limit": 10}
+        return rig.run(system=str(file), **fields)
+
+    return run
+
+
+def checked(outcome, capsys, **flags):
+    code = check_paths([str(outcome.run.path)], outcome.run.path, reading(**flags), as_json=True)
+    out, err = capsys.readouterr()
+    return code, json.loads(out)["checkers"] if out else err
+
+
+def test_a_sound_store_is_valid_until_its_run_is_cut_short(run, capsys, monkeypatch):
+    outcome = run()
+    checkers = outcome.results["checkers"]
+    assert outcome.exit_code == 0, checkers
+    items = checkers["evidence"]["data"]
+    assert {*items} == {"whole", "ends", "keys", "nodes", "faults", "checkers"}
+    assert all(item["holds"] for item in items.values())
+    everything = str(items["whole"]["operations"])
+    assert checkers["linearizable-2"]["summary"] == everything, "beside ours, not in its place"
+    with monkeypatch.context() as patch:
+        patch.setattr(long_history, "LONG_BYTES", 0)
+        patch.setattr(long_history, "_BEGINNING_EVENTS", 4)
+        code, again = checked(outcome, capsys)
+    assert (code, again["linearizable-2"]["summary"]) == (0, everything)
+
+    code, said = checked(outcome, capsys, initial="77")
+    assert code == 2
+    assert "--initial: a run is read as its workload recorded it" in said
+
+    whole = outcome.run.history.read_text()
+    outcome.run.history.write_text("".join(whole.splitlines(keepends=True)[:-1]))
+    assert checked(outcome, capsys)[0] == 3
+    outcome.run.history.write_text(whole)
+    (outcome.run.path / "results.json").unlink()
+    assert checked(outcome, capsys)[0] == 3
+
+
+def test_a_node_that_stays_unhealthy_is_a_finding_also_when_checked_again(run, capsys):
+    outcome = run(hangs="node == 'n2'")
+    assert (outcome.exit_code, outcome.results["errors"]) == (1, [])
+    (finding,) = outcome.results["checkers"]["liveness"]["findings"]
+    assert finding["kind"] == "not-recovered"
+    assert "n2: replaying (the process is running)" in finding["message"]
+    code, again = checked(outcome, capsys)
+    assert (code, again["liveness"]["findings"]) == (1, [finding])
+
+
+def test_it_is_unknown_if_a_link_is_down(run, monkeypatch):
+    monkeypatch.setattr(_node_probe, "carries_packets", lambda address, port: False)
+    outcome = run(hangs="node == 'n2'")
+    assert outcome.exit_code == 3
+    assert "n2 is not reached by the clients" in outcome.results["checkers"]["liveness"]["summary"]
+
+
+@pytest.mark.slow
+def test_a_store_that_passes_its_health_check_but_serves_nobody_has_not_recovered(run):
+    outcome = run(fails="True", final_s=1)
+    assert outcome.exit_code == 1
+    assert outcome.results["checkers"]["liveness"]["data"]["not_recovered"] == ["n1", "n2", "n3"]
+
+
+@pytest.mark.slow
+def test_a_node_that_needs_longer_than_the_others_is_asked_until_it_answers(run):
+    outcome = run(fails="self.node == 'n2' and time.monotonic() < HEALED[0] + 3")
+    assert outcome.exit_code == 0, outcome.results["checkers"]["evidence"]
+
+
+def test_an_open_port_and_a_refusal_both_show_a_link():
+    with closing(socket.create_server(("127.0.0.1", 0))) as server:
+        port = server.getsockname()[1]
+        assert _node_probe.carries_packets("127.0.0.1", port)
+    assert _node_probe.carries_packets("127.0.0.1", port)
+
+
+@pytest.mark.parametrize(("taken_s", "is_doubted"), [(0.11, False), (20, True)])
+def test_a_machine_that_stood_still_is_a_doubt(monkeypatch, taken_s, is_doubted):
+    ticker, times = _doubts.Ticker(), iter([0, taken_s])
+    monkeypatch.setattr(_doubts, "monotonic", lambda: next(times))
+    ended = lifecycle.Interruption().asked
+    ended.set()
+    ticker._tick(ended)
+    assert bool(ticker.doubts()) is is_doubted
