@@ -11,6 +11,7 @@ from tests.control.run.rig import Rig
 from labrys.checkers.live import long_history
 from labrys.control.judging.check import check_paths
 from labrys.control.run import _doubts, _node_probe, lifecycle
+from labrys.workloads import generator
 
 STORE = """\
 import time
@@ -50,12 +51,17 @@ class Store(ProcessSystem):
 """
 
 
+def forty_operations(run):
+    """However long they take."""
+    return generator.limit(40, generator.clients(run._workload.generator(run._options, 3)))
+
+
 @pytest.fixture
 def run(tmp_path, monkeypatch):
     rig = Rig(tmp_path / "runs", monkeypatch)
     for limit in ("SLEEPERS_TIMEOUT_S", "HEALTHY_TIMEOUT_S"):
         monkeypatch.setattr(lifecycle, limit, 0.1)
-    monkeypatch.setattr(lifecycle._Run, "_faults_generator", lambda run: [])  # ends with its ops
+    monkeypatch.setattr(lifecycle._Run, "_main_generator", forty_operations)
     # A busy machine is a doubt, and would be one here.
     monkeypatch.setattr(_doubts, "_STOOD_STILL_MAX", 1)
     monkeypatch.setattr(_doubts, "_SHARE_MIN", 0)
@@ -64,12 +70,7 @@ def run(tmp_path, monkeypatch):
         monkeypatch.setattr(lifecycle, "FINAL_TIMEOUT_S", final_s)
         file = tmp_path / "store.py"
         file.write_text(STORE.replace("HANGS", hangs).replace("FAILS", fails))
-        operations = [
-            {"at_s": 0, "worker": number % 3, "f": "write", "key": f"k{number}", "value": 1}
-            for number in range(10)
-        ] + [{"at_s": 0, "worker": number, "f": "read", "key": "k0"} for number in range(3)]
-        fields = {"workload": "read-write", "operations": operations, "time_limit": 10}
-        return rig.run(system=str(file), **fields)
+        return rig.run(system=str(file), workload="read-write")
 
     return run
 
