@@ -35,6 +35,15 @@ class NotRecovered(msgspec.Struct, frozen=True):
     logs: str = ""
     """The last lines of these nodes, for people."""
 
+    @property
+    def problems(self) -> str:
+        """What is wrong with the nodes, in a line."""
+        return "; ".join(f"{node}: {problem}" for node, problem in self.nodes.items())
+
+    def in_words(self) -> str:
+        """Return it as the message of an error."""
+        return f"the cluster is not healthy after {self.waited_s:.3g} s: {self.problems}"
+
 
 class Liveness(Measuring):
     """Judges the recovery and the stalls of a run."""
@@ -79,7 +88,7 @@ class _Progress:
 
     def result(self) -> CheckResult:
         stuck = self._test.not_recovered
-        parts = [] if stuck is None else [_recovery(stuck, self._faults)]
+        parts = [] if stuck is None else [judge_recovery(stuck, self._faults)]
         if (progress := self._progress()) is not None:
             parts.append(progress)
         if not parts:
@@ -132,9 +141,9 @@ def _stalled(stall: Stall, what: str, promised_s: float | None) -> CheckResult:
     return CheckResult(Verdict.INVALID, says, findings=(finding,), data=data)
 
 
-def _recovery(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> CheckResult:
+def judge_recovery(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> CheckResult:
+    """Convict a cluster that has not recovered, unless there is a doubt."""
     says = f"{', '.join(stuck.nodes)} did not recover within {stuck.waited_s:.0f} s after the heal"
-    problems = "; ".join(f"{node}: {problem}" for node, problem in stuck.nodes.items())
     logs = stuck.logs.replace("\n  ", "\n")
     doubts = [*dict.fromkeys([*_doubts(faults), *stuck.doubts])]
     data = {"not_recovered": list(stuck.nodes), "doubts": doubts}
@@ -143,11 +152,11 @@ def _recovery(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> CheckResult:
             Verdict.UNKNOWN,
             f"{says}, but {'; '.join(doubts)}",
             hint="run it again without that cause: then a cluster that does not recover is invalid",
-            findings=(Finding(f"{problems}{logs}", kind=kinds.NOT_RECOVERED),),
+            findings=(Finding(f"{stuck.problems}{logs}", kind=kinds.NOT_RECOVERED),),
             data=data,
         )
     finding = Finding(
-        f"No recovery: {says}: {problems}.\nThe cluster was healthy at first, every fault is "
+        f"No recovery: {says}: {stuck.problems}.\nThe cluster was healthy at first, every fault is "
         f"undone, the links carry packets, and the machines had time.{logs}",
         data={"anomaly": kinds.NOT_RECOVERED, "nodes": list(stuck.nodes)},
     )

@@ -339,11 +339,10 @@ def _judged_again(
     from labrys.control.store.run_files import wall_time
 
     main = judge.main_checker(spec, results.model)
-    stuck = msgspec.convert(results.not_recovered, NotRecovered | None)
     by_evidence = (
         partial(judge.judge_test, spec, main, run.read_history())
         if run.is_of_cluster
-        else partial(judge.judge_run, spec, run.stored_history(), not_recovered=stuck)
+        else partial(judge.judge_run, spec, run.stored_history())
     )
     checkers = by_evidence(
         faults=read_ledger(run.ledger),
@@ -351,6 +350,7 @@ def _judged_again(
         end_states=results.end_states,
         budget=budget,
         started_at=wall_time(results.started_at or ""),
+        not_recovered=msgspec.convert(results.not_recovered, NotRecovered | None),
         recorded=Recorded(results.verdict is not None, operations_of(results.checkers)),
     )
     if results.ended_at_violation:

@@ -187,13 +187,14 @@ def judge_test(
     faults: Sequence[FaultEvent] = (),
     started_at: datetime | None = None,
     end_states: Mapping[str, Mapping[str, Any] | None] | None = None,
+    not_recovered: "NotRecovered | None" = None,
     recorded: "Recorded | None" = None,
 ) -> dict[str, CheckResult]:
     """Check a test that injected its faults itself, so without the checkers of load and faults.
 
     Its history by `main`, if there are client operations; and the nodes as in every run.
     """
-    from labrys.checkers.run import _evidence
+    from labrys.checkers.run import _evidence, _liveness
     from labrys.checkers.run.agreement import Agreement
     from labrys.control.systems.registry import find_system
 
@@ -209,6 +210,8 @@ def judge_test(
     checkers += _called_for(evidence, checkers)
     checkers = _named([*checkers, _evidence.Collector(recorded or _evidence.Recorded(), None)])
     results = _judge(checkers, history, evidence)
+    if not_recovered is not None:
+        results[_liveness.NAME] = _liveness.judge_recovery(not_recovered, faults)
     results[_evidence.NAME] = _evidence.completed(results, _of_history(checkers))
     return _with_faults(results, history, faults, logs, started_at)
 
