@@ -1,7 +1,7 @@
 """What checkers have in common that judge the operations of each key by themselves."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 import msgspec
@@ -17,7 +17,11 @@ from labrys.checkers.wording import key_name
 
 TOLD_MAX: Final = 10
 """Findings of one kind that are listed one by one; the rest is counted."""
+UNJUDGED: Final = "unjudged"
+"""The field of `CheckResult.data` with what was not judged: by kind, how many of how many."""
 _NAMED_MAX: Final = 3
+_JUDGED_MIN: Final = 0.25
+"""With a smaller part of the evidence judged, a history is not called valid."""
 _VALID: Final = CheckResult(Verdict.VALID, "")
 
 
@@ -33,6 +37,10 @@ class ByKey:
     """Whether it can begin with something: whether `initial` means anything."""
     repairable: ClassVar[frozenset[str]] = frozenset()
     """The kinds of findings that later operations can disprove."""
+    _gaps: ClassVar[Mapping[str, str]] = {}
+    """For each kind under UNJUDGED, the words that follow `3 of 20`."""
+    _essential: ClassVar[str | None] = None
+    """The kind of which a good part has to be judged."""
 
     def __init__(self, level: str | None = None, initial: Any = None) -> None:
         """Judge as strictly as `level` says, from the start `initial`.
@@ -75,6 +83,7 @@ class ByKey:
         """Judge a history that comes in portions, each with all operations of some keys."""
         results: dict[str | None, CheckResult] = {}
         missing: dict[str | None, str] = {}
+        unjudged: dict[str, list[int]] = {}
         for history in portions:
             try:
                 self.assert_fits(history)
@@ -84,8 +93,12 @@ class ByKey:
                     f"the history does not fit {self.name}: {error}",
                     hint="choose another model, or say how the history is keyed",
                 )
+            judge = self._judge_in(history)
             for key, operations in history.operations_by_key().items():
-                result = self.judge(operations)
+                result = judge(operations)
+                for kind, (count, total) in result.data.get(UNJUDGED, {}).items():
+                    before = unjudged.get(kind, [0, 0])
+                    unjudged[kind] = [before[0] + count, before[1] + total]
                 what = self.missing(operations) if result.verdict is Verdict.VALID else None
                 if what is not None:
                     missing[key] = what
@@ -97,8 +110,27 @@ class ByKey:
             return vacuous(next(iter(missing.values()), NOTHING_TRIED))
         if len(results) == 1 and not missing:
             ((key, result),) = results.items()
-            return msgspec.structs.replace(result, findings=of_key(key, result.findings))
-        return combined(results, missing)
+            result = msgspec.structs.replace(result, findings=of_key(key, result.findings))
+            return self._with_gaps(result, unjudged)
+        return self._with_gaps(combined(results, missing), unjudged)
+
+    def _judge_in(self, history: History) -> Callable[[Sequence[Operation]], CheckResult]:
+        """Return what judges the keys of a history, for checkers that need its marks."""
+        return self.judge
+
+    def _with_gaps(self, result: CheckResult, unjudged: Mapping[str, list[int]]) -> CheckResult:
+        """Add to a result what was not judged, of all keys together."""
+        gaps = {kind: counts for kind, counts in unjudged.items() if counts[0]}
+        data = {name: value for name, value in result.data.items() if name != UNJUDGED}
+        if not gaps:
+            return msgspec.structs.replace(result, data=data)
+        data[UNJUDGED] = gaps
+        said = [f"{count} of {total} {self._gaps[kind]}" for kind, (count, total) in gaps.items()]
+        count, total = gaps.get(self._essential or "", (0, 0))
+        if result.verdict is Verdict.VALID and total - count < _JUDGED_MIN * total:
+            return vacuous("; ".join([*said, result.summary]), data)
+        summary = "; ".join([result.summary, *said])
+        return msgspec.structs.replace(result, summary=summary, data=data)
 
 
 def seen_since_changed(operations: Iterable[Operation], read: str = "read") -> str | None:
