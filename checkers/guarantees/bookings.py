@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
-from labrys.checkers.by_key import LOST_AT, ByKey, Tally, seen_since_changed
+from labrys.checkers.by_key import LOST_AT, UNJUDGED, ByKey, Tally, seen_since_changed
 from labrys.checkers.history import Operation
 from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
@@ -56,6 +56,8 @@ class Bookings(ByKey):
 
     name = "bookings"
     functions: ClassVar[Mapping[str, str]] = {"book": "book", "read": "read"}
+    _gaps: ClassVar[Mapping[str, str]] = {"bookings": "bookings were never looked for"}
+    _essential = "bookings"
 
     def assert_sound(self, operation: Operation) -> None:
         if operation.f == "book":
@@ -110,6 +112,8 @@ class Bookings(ByKey):
         for key, booking in certain.items():
             without = (read for read, keys in shown if key not in keys)
             _look_for_loss(booking, without, tally)
+        latest = max((read.call for read in reads), default=-1)
+        unread = sum(one.by is one.book and _ret(one.book) > latest for one in certain.values())
         counts = [f"{count} {kind}" for kind, count in tally.counts.items()]
         return CheckResult(
             Verdict.INVALID if counts else Verdict.VALID,
@@ -119,6 +123,7 @@ class Bookings(ByKey):
                 "bookings": len(certain),
                 **{kind: tally.counts[kind] for kind in _KINDS},
                 LOST_AT: tally.moments.get("lost", []),
+                UNJUDGED: {"bookings": [unread, len(certain)]},
             },
         )
 

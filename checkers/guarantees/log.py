@@ -421,7 +421,7 @@ class _Group:
 
 
 def _groups(operations: Sequence[Operation]) -> list[_Group]:
-    """Return the groups of all members that had an answer."""
+    """Return all groups, also those whose members never had an answer."""
     groups: dict[str, _Group] = {}
     for one in sorted(_ok(operations), key=_ret):
         if one.f == "poll":
@@ -432,6 +432,9 @@ def _groups(operations: Sequence[Operation]) -> list[_Group]:
             group = groups.setdefault(name, _Group(name))
             for offset in offsets:
                 group.commits.setdefault(offset, []).append(one)
+    for one in operations:
+        if one.f == "poll" and one.invoke.value not in groups:
+            groups[one.invoke.value] = _Group(one.invoke.value)
     return list(groups.values())
 
 

@@ -2,17 +2,20 @@
 
 Clients take turns on a table, so its statements have one order, in which SQLite executes them
 again. The check of a table ends where the order is not certain: at a change with an unknown
-outcome, which may still happen, and where two operations overlap.
+outcome, which may still happen, and where two changes overlap. A query that overlaps a change is
+left out, and so is one whose answer SQL leaves open. The result says how many these are.
 """
 
+import re
 import sqlite3
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from typing import Any, ClassVar, Final
 
-from labrys.checkers.by_key import ByKey, Tally
-from labrys.checkers.history import Operation
+from labrys.checkers.by_key import UNJUDGED, ByKey, Tally
+from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import ended
@@ -22,6 +25,13 @@ from labrys.checkers.wording import answered, shortened, shown
 
 _STEPS_MAX: Final = 50_000_000
 """Instructions of SQLite's machine for one statement: a history may come from anywhere."""
+_REPLAYED_MAX: Final = 20_000
+"""So many statements are executed again to find the changes that a wrong answer depends on."""
+_LISTED_MAX: Final = 100
+_TOKEN: Final = re.compile(
+    r"""--[^\n]*|/\*.*?\*/|'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|(\w+|[()])""", re.DOTALL
+)
+"""Words and parentheses, as its group; comments and what is quoted, without it."""
 
 
 class Sql(ByKey):
@@ -29,6 +39,11 @@ class Sql(ByKey):
 
     name = "sql"
     functions: ClassVar[Mapping[str, str]] = {"query": "query", "execute": "execute"}
+    _gaps: ClassVar[Mapping[str, str]] = {
+        "answers": "answers were not compared (after a change with unknown outcome, beside a "
+        "change, or with rows that the query leaves open)"
+    }
+    _essential = "answers"
 
     def assert_sound(self, operation: Operation) -> None:
         if not isinstance(operation.invoke.value, str):
@@ -50,6 +65,7 @@ class Sql(ByKey):
         changes: list[str] = []
         tally = Tally()
         count = 0
+        answers = sum(one.f == "query" and one.is_ok for one in operations)
         with closing(_reference()) as reference:
             for operation in _in_order(operations):
                 statement = operation.invoke.value
@@ -64,37 +80,109 @@ class Sql(ByKey):
                 if operation.f == "execute":
                     changes.append(statement)
                     continue
-                count += 1
-                if rows != operation.value:
+                is_right = _is_right(reference, statement, rows, operation.value)
+                count += is_right is not None
+                if is_right is False:
                     _tell(tally, operation, rows, _needed(changes, statement, rows))
+                    answers = count
                     break  # later answers may be wrong for the same reason
         wrong = tally.counts["different"]
         return CheckResult(
             Verdict.INVALID if wrong else Verdict.VALID,
             "another answer than SQLite's" if wrong else f"{counted(count, 'answer')} as SQLite's",
             findings=tally.findings(["different"]),
-            data={"answers": count, "changes": len(changes), "different": wrong},
+            data={
+                "answers": count,
+                "changes": len(changes),
+                "different": wrong,
+                UNJUDGED: {"answers": [answers - count, answers]},
+            },
         )
 
 
 def _in_order(operations: Sequence[Operation]) -> Iterator[Operation]:
-    """Yield what was executed, as long as the order is certain."""
+    """Yield the changes as long as their order is certain, and the queries between them."""
+    queries: list[Operation] = []
     last: Operation | None = None
+    """The change before them."""
     for operation in operations:
         if operation.is_fail or (operation.f == "query" and not operation.is_ok):
             continue
-        if last is not None:
-            if last.ret is None or operation.call < last.ret:
-                return
-            yield last
-        last = operation
-    if last is not None and last.ret is not None:
-        yield last
+        is_beside_last = last is not None and operation.call < _ret(last)
+        if operation.f == "query":
+            queries += [] if is_beside_last else [operation]
+            continue
+        if is_beside_last:
+            return
+        yield from [last] if last is not None else []
+        yield from (query for query in queries if _ret(query) < operation.call)
+        last, queries = operation, []
+    yield from [last] if last is not None and last.is_ok else []
+    yield from queries
+
+
+def _ret(operation: Operation) -> int:
+    return FOREVER if operation.ret is None else operation.ret
+
+
+def _is_right(
+    reference: sqlite3.Connection, query: str, rows: list[list[Any]], answer: list[Any]
+) -> bool | None:
+    """Whether an answer is SQLite's `rows`; None if the query allows other rows than these."""
+    if answer == rows:
+        return True
+    has_same_rows = _bag(answer) == _bag(rows)
+    if has_same_rows and "order" not in _outer_words(query):
+        return True
+    if len(answer) != len(rows):
+        return False
+    # Where SQLite can give other answers, by ties in the order or by a LIMIT, so can anybody.
+    others = _other_answers(reference, query, len(rows[0]))
+    is_open = any(one != rows if has_same_rows else _bag(one) != _bag(rows) for one in others)
+    return None if is_open else False
+
+
+def _other_answers(
+    reference: sqlite3.Connection, query: str, columns: int
+) -> list[list[list[Any]]]:
+    """Return SQLite's answers when it reads tables backwards, and when it breaks ties otherwise."""
+    queries = [query] + [
+        query.rstrip("; \n") + "".join(f"\n, {column + 1} {way}" for column in range(columns))
+        for way in ("ASC", "DESC")
+        if _outer_words(query) & {"order", "limit"} == {"order"}
+    ]
+    answers = []
+    reference.execute("PRAGMA reverse_unordered_selects = ON")
+    for one in queries:
+        with suppress(sqlite3.Error):  # then that is no other answer
+            answers.append(_rows(reference, one))
+    reference.execute("PRAGMA reverse_unordered_selects = OFF")
+    return answers
+
+
+def _outer_words(statement: str) -> set[str]:
+    """Return the words of a statement that stand outside of all parentheses, in lower case."""
+    words, depth = set(), 0
+    for token in _TOKEN.findall(statement):
+        depth += (token == "(") - (token == ")")
+        if not depth:
+            words.add(token.lower())
+    return words
+
+
+def _bag(rows: list[Any]) -> Counter[Any]:
+    """Return rows without their order; 1 and 1.0 are the same, as when rows are compared."""
+    return Counter(tuple(map(_cell, row)) if isinstance(row, list) else repr(row) for row in rows)
+
+
+def _cell(value: Any) -> Any:
+    return (repr(value),) if isinstance(value, list | dict) else value
 
 
 def _reference() -> sqlite3.Connection:
     """Return an empty database in memory, from which no statement reaches a file."""
-    reference = sqlite3.connect(":memory:", isolation_level=None)
+    # No cache: SQLite counts the steps of a statement over all the times that it is used.
+    reference = sqlite3.connect(":memory:", isolation_level=None, cached_statements=0)
     reference.setlimit(sqlite3.SQLITE_LIMIT_ATTACHED, 0)
     # No function in Python: Ctrl-C would be raised in it, and SQLite drops what is raised there.
     reference.set_progress_handler(partial(bool, 1), _STEPS_MAX)
@@ -106,12 +194,20 @@ def _rows(reference: sqlite3.Connection, statement: str) -> list[list[Any]]:
 
 
 def _needed(changes: Sequence[str], query: str, rows: list[list[Any]]) -> list[str]:
-    """Return as few of the changes as lead to the same answer, in their order."""
-    needed = list(changes)
-    for place in reversed(range(len(changes))):
-        fewer = needed[:place] + needed[place + 1 :]
-        if _answer(fewer, query) == rows:
-            needed = fewer
+    """Return fewer of the changes that lead to the same answer, in their order.
+
+    It tries to leave out each half, then each quarter, and so on, within `_REPLAYED_MAX`.
+    """
+    needed, size, left = list(changes), len(changes), _REPLAYED_MAX
+    while size > 1:
+        size = (size + 1) // 2
+        for place in reversed(range(0, len(needed), size)):
+            fewer = needed[:place] + needed[place + size :]
+            left -= len(fewer)
+            if left < 0:
+                return needed
+            if _answer(fewer, query) == rows:
+                needed = fewer
     return needed
 
 
@@ -128,6 +224,8 @@ def _answer(changes: Sequence[str], query: str) -> list[list[Any]] | None:
 
 def _tell(tally: Tally, query: Operation, rows: list[list[Any]], changes: Sequence[str]) -> None:
     message = f"Different answer: {answered(query, shown(query.value))}, but SQLite {shown(rows)}."
+    if len(changes) > _LISTED_MAX:
+        changes = [*changes[:_LISTED_MAX], f"-- and {len(changes) - _LISTED_MAX} more changes"]
     message += "\n" + "\n".join([*changes, query.invoke.value])
     facts = [ended(query, f"the answer is {shown(query.value)}, and SQLite's {shown(rows)}")]
     tally.tell("different", message, [query.call], facts, moment=query.ret)

@@ -38,6 +38,7 @@ class Mixed(Model):
     }
     pure = frozenset({"read", *(f"{_REFUSED}{f}" for f in functions)})
     observers = pure | {*functions}
+    accumulates = True
     initial: Hashable = frozenset()
 
     def __init__(self, initial: Any = None) -> None:
@@ -57,6 +58,12 @@ class Mixed(Model):
         if not isinstance(result, dict) or len(result) != 1:
             raise wanted(operation, '{"ok": value} or a refusal as its result', result)
         return Action(f if "ok" in result else f"{_REFUSED}{f}", call, json_text(result))
+
+    def observes(self, action: Action) -> bool:
+        if action.f == "txn":
+            assert isinstance(action.arg, str), f"no call: {action.arg}"
+            return any(word == "r" for word, _, _ in msgspec.json.decode(action.arg))
+        return action.f not in ("write", "append")
 
     def step(self, state: Hashable, action: Action) -> Hashable | Illegal:
         assert isinstance(state, frozenset), f"no state of a store: {state}"

@@ -3,9 +3,11 @@
 from typing import Any
 
 import pytest
+from tests.checkers import written
 
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence
+from labrys.checkers.guarantees import sql
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
@@ -82,3 +84,78 @@ def test_statement_of_a_history_reaches_no_file_and_ends(
     assert result.verdict is Verdict.ERROR
     assert "SQLite refuses" in result.summary
     assert not list(tmp_path.iterdir())
+
+
+def change(statement: str, outcome: str = "ok") -> tuple[Any, ...]:
+    return "execute", statement, statement, outcome
+
+
+def query(answer: Any) -> tuple[Any, ...]:
+    return "query", ALL, answer
+
+
+@pytest.mark.parametrize("beside", [query([[1]]), change(ONE.replace("INTO", "OR IGNORE INTO"))])
+@pytest.mark.parametrize(("last", "verdict"), [(1, Verdict.VALID), (999, Verdict.INVALID)])
+def test_check_goes_on_after_a_query_that_overlaps(
+    beside: Any, last: int, verdict: Verdict
+) -> None:
+    before = written.ran(change(CREATE), change(ONE), query([[1]]))
+    ops = [
+        *before,
+        *written.overlapping(query([[1]]), beside),
+        *written.overlapping(query([[last]])),
+    ]
+    assert written.judged(ops, "sql").verdict is verdict
+
+
+@pytest.mark.parametrize(("later", "verdict"), [(1, Verdict.VALID), (20, Verdict.UNKNOWN)])
+def test_answers_that_were_not_compared_are_counted_over_all_tables(
+    later: int, verdict: Verdict
+) -> None:
+    sound = [change(CREATE), query([])]
+    cut = written.ran(*sound, change(ONE, "info"), *[query([[7]])] * later, key="b")
+    result = written.judged([*written.under("a", written.ran(*sound)), *cut], "sql")
+    assert result.verdict is verdict
+    assert f"{later} of {later + 2} answers were not compared" in result.summary
+    assert result.data["unjudged"] == {"answers": [later, later + 2]}
+
+
+@pytest.mark.parametrize(
+    ("statement", "answer", "outcome"),
+    [
+        ("SELECT id FROM t", [[2], [1]], "right"),
+        ("SELECT id FROM t", [[2], [2]], "wrong"),
+        ("SELECT id FROM t", [[2], {"a": []}], "wrong"),
+        ("SELECT id FROM t WHERE 'order by' <> '' -- order by", [[2], [1]], "right"),
+        ("SELECT id FROM (SELECT id FROM t ORDER BY id)", [[2], [1]], "right"),
+        ("SELECT id FROM t order\nby id;", [[2], [1]], "wrong"),
+        ("SELECT id FROM t ORDER BY id LIMIT 1", [[2]], "wrong"),
+        ("SELECT id FROM t LIMIT 1", [[2]], "open"),
+        ("SELECT id FROM t LIMIT 1", [], "wrong"),
+        ("SELECT id FROM t ORDER BY id > 0", [[2], [1]], "open"),
+        ("SELECT id FROM t ORDER BY id > 0", [[2], [3]], "wrong"),
+        ("SELECT number FROM t GROUP BY number ORDER BY count(*)", [[5], [None]], "open"),
+    ],
+)
+def test_only_what_a_query_determines_is_demanded(
+    statement: str, answer: list[Any], outcome: str
+) -> None:
+    result = judged((CREATE, None), (ONE, None), (TWO, None), (NOT_FIVE, []), (statement, answer))
+    assert result.verdict is (Verdict.INVALID if outcome == "wrong" else Verdict.VALID)
+    assert ("unjudged" in result.data) == (outcome == "open")
+
+
+def test_the_limit_of_steps_is_for_one_use_of_a_statement(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sql, "_STEPS_MAX", 500)
+    assert judged((CREATE, None), (ONE, None), *[(ALL, [[1]])] * 200).verdict is Verdict.VALID
+
+
+def test_explaining_a_wrong_answer_takes_a_limited_number_of_replays(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    replayed: list[int] = []
+    monkeypatch.setattr(sql, "_answer", lambda changes, query: replayed.append(len(changes)))
+    inserts = [(f"INSERT INTO t VALUES ({n}, 1)", None) for n in range(1000)]
+    result = judged((CREATE, None), *inserts, ("SELECT count(*) FROM t", [[999]]))
+    assert result.verdict is Verdict.INVALID
+    assert sum(replayed) <= sql._REPLAYED_MAX
