@@ -31,6 +31,8 @@ _BY_KEY: Final = {
     "sql": "guarantees.sql.Sql",
 }
 """Where each stands: imported when it is asked for, since a check needs only one of them."""
+_EVENTUAL: Final = ("register", "counter", "counter-bounds")
+"""Those that have another checker for the level `eventual`."""
 _NIL_MODELS: Final = ("register", "cas-register", "kv", "multi-register", "txn")
 
 
@@ -52,6 +54,8 @@ def levels_of(model: Kind) -> tuple[str, ...]:
     """Return what `level` may be for a model, the default first; empty where there is no choice."""
     if model in _TRANSACTIONS:
         return (STRONGEST, *(level for level in LEVELS if level != STRONGEST))
+    if model in _EVENTUAL:
+        return ("linearizable", "eventual")
     return _by_key(model).levels if isinstance(model, str) and model in _BY_KEY else ()
 
 
@@ -96,8 +100,10 @@ def checker_for(
         from labrys.checkers.transactions.checker import Transactions
 
         return Transactions(model, level or STRONGEST)
+    if model in _EVENTUAL and level == "eventual":
+        return _eventual(model, initial, nil_read)
     if model in _BY_KEY:
-        return _by_key(model)(level, initial)
+        return _by_key(model)(None if model in _EVENTUAL else level, initial)
     how: dict[str, Any] = {"initial": initial}
     if nil_read is not None:
         how["nil_read"] = _one_of("nil_read", nil_read, NIL_READ)
@@ -110,6 +116,16 @@ def _by_key(model: str) -> type["ByKey"]:
     module, _, name = _BY_KEY[model].rpartition(".")
     found: type[ByKey] = getattr(import_module(f"labrys.checkers.{module}"), name)
     return found
+
+
+def _eventual(model: str, initial: Any, nil_read: str | None) -> DataChecker:
+    from labrys.checkers.counting._eventual_counter import EventualCounter
+    from labrys.checkers.counting._eventual_register import EventualRegister
+
+    if model != "register":
+        return EventualCounter(initial)
+    nil_read = _one_of("nil_read", nil_read or NIL_READ[0], NIL_READ)
+    return EventualRegister(initial, nil_says_nothing=nil_read == "any")
 
 
 def _own(

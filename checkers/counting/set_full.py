@@ -2,16 +2,20 @@
 
 After Jepsen's set-full. An element is *known* from the moment its add was acknowledged or a read
 returned with it, whichever came first. What a read that began later lacks is lost, unless some read
-that has it may have come after that one: then it was only stale.
+that has it may have come after that one: then it was only stale. At the level `eventual` the final
+reads have the last word: see `_convergence`.
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Final
+
+import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
-from labrys.checkers.history import FOREVER, Operation
+from labrys.checkers.counting import _convergence, _final_reads
+from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact, began, ended
 from labrys.checkers.run.quantiles import quantiles_ms
@@ -24,12 +28,13 @@ from labrys.checkers.wording import (
     failed_before,
     failed_writes,
     shortened,
+    shown,
     unwritten,
     unwritten_kind,
 )
 
-EVENTUAL: Final = "eventual"
-LINEARIZABLE: Final = "linearizable"
+EVENTUAL: Final = _final_reads.EVENTUAL
+LINEARIZABLE: Final = _final_reads.LINEARIZABLE
 
 
 class _Element:
@@ -62,6 +67,12 @@ class _Element:
         return self.missed is not None and self.missed.call > self.known
 
     @property
+    def came_back(self) -> bool:
+        """Whether a read with it may have come after the last one without it."""
+        seen, missed = self.last_seen, self.missed
+        return seen is not None and missed is not None and (seen.ret or 0) > missed.call
+
+    @property
     def hidden_ns(self) -> int:
         """How long after it was known a read could still begin and not have it."""
         if self.missed is None or not self.is_missed:
@@ -79,6 +90,7 @@ class SetFull(ByKey):
     name = "set-full"
     functions: ClassVar[Mapping[str, str]] = {"add": "add", "read": "read", "broadcast": "add"}
     levels = (EVENTUAL, LINEARIZABLE)
+    _gaps = _convergence.GAPS
 
     def assert_sound(self, operation: Operation) -> None:
         if operation.f == "read" and operation.is_ok and not isinstance(operation.value, list):
@@ -89,7 +101,8 @@ class SetFull(ByKey):
 
         Then it was only stale.
         """
-        return self.level == LINEARIZABLE or finding.data["anomaly"] not in ("lost", "stale")
+        repairable = (kinds.STALE, *_convergence.REPAIRABLE)
+        return self.level == LINEARIZABLE or finding.data["anomaly"] not in repairable
 
     def missing(self, operations: Sequence[Operation]) -> str | None:
         reads = [one for one in operations if one.f == "read" and one.is_ok]
@@ -111,6 +124,28 @@ class SetFull(ByKey):
         return None
 
     def judge(self, operations: Sequence[Operation]) -> CheckResult:
+        return self._judge(operations, may_come_back=False)
+
+    def _judge_in(self, history: History) -> Callable[[Sequence[Operation]], CheckResult]:
+        if self.level == LINEARIZABLE:
+            return self.judge
+        since = _final_reads.final_phase(history)
+        return lambda operations: self._judge_eventual(operations, since)
+
+    def _judge_eventual(self, operations: Sequence[Operation], since: int | None) -> CheckResult:
+        end = _final_reads.final_reads(operations, since)
+        if end.asked is not None or (since is not None and not end.reads):
+            during = self._judge(operations, may_come_back=True)
+        else:
+            # Nobody promised to read again, so what is in no later read is lost.
+            during = self.judge(operations)
+            if since is not None and during.data.get("lost"):
+                return msgspec.structs.replace(during, hint=_convergence.NOT_REPEATED)
+            if during.verdict is Verdict.INVALID or not (end.reads or _ends_stale(operations)):
+                return during
+        return _convergence.with_end(during, _convergence.judge_end(_Sets(), operations, since))
+
+    def _judge(self, operations: Sequence[Operation], *, may_come_back: bool) -> CheckResult:
         elements, reads = _elements(operations), _reads(operations)
         failed = failed_writes(operations)
         tally = Tally()
@@ -130,7 +165,8 @@ class SetFull(ByKey):
             if element.known == FOREVER:
                 continue  # never acknowledged and never read: it need not have happened
             if element.is_missed:
-                _tell_of(value, element, tally)
+                if element.came_back or not may_come_back:
+                    _tell_of(value, element, tally)
             elif element.last_seen is None and latest < element.known:
                 never_read += 1
                 continue
@@ -158,25 +194,86 @@ class SetFull(ByKey):
         )
 
 
+class _Sets:
+    """What a set has to be in the end; implements `_convergence.Data`."""
+
+    def state(self, read: Operation) -> frozenset[Any]:
+        return frozenset(map(as_key, read.value))
+
+    def difference(self, read: Operation, other: Operation) -> str:
+        found = self.state(read)
+        lacking = [value for value in other.value if as_key(value) not in found]
+        without = f" without {shown(lacking)}" if lacking else ""
+        return f"{counted(len(found), 'element')}{without}"
+
+    def look_for_loss(
+        self, operations: Sequence[Operation], reads: Sequence[Operation], tally: Tally
+    ) -> None:
+        found = frozenset[Any]().union(*map(self.state, reads))
+        for value, element in _known(operations, without=found).items():
+            if element.known < reads[0].call:
+                element.missed = reads[-1]
+                _tell_of_loss(value, element, tally)
+
+    def may_be_late(self, operations: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+        states = [self.state(read) for read in reads]
+        everywhere = frozenset.intersection(*states)
+        return all(
+            element.known > reads[0].call or not any(value in state for state in states)
+            for value, element in _known(operations, without=everywhere).items()
+        )
+
+
+def _ends_stale(operations: Sequence[Operation]) -> bool:
+    """Whether the read that began last lacks an element that was known by then."""
+    return any(
+        element.known < last.call
+        for last in [one for one in operations if one.f == "read" and one.is_ok][-1:]
+        for element in _known(operations, without=_Sets().state(last)).values()
+    )
+
+
+def _known(operations: Sequence[Operation], *, without: frozenset[Any]) -> dict[Any, _Element]:
+    """Return the other elements that were added, with when they were known and last seen."""
+    elements = {value: one for value, one in _elements(operations).items() if value not in without}
+    for read, seen, _ in _reads(operations) if elements else ():
+        for value in seen & elements.keys():
+            elements[value].note(read)
+            elements[value].last_seen = read
+    return elements
+
+
 def _tell_of(value: Any, element: _Element, tally: Tally) -> None:
     """Say of an element that was missing whether it came back."""
-    missed, seen, known_by = element.missed, element.last_seen, element.known_by
+    missed, seen = element.missed, element.last_seen
     assert missed is not None, "it was missing"
-    assert known_by is not None, "it had to be there"
-    how = "first returned" if known_by.f == "read" else "acknowledged"
-    name = f"{_name(value)}, {how} {by(known_by)},"
-    proof = _proof(told(value), element)
-    ops = [element.adds[0].call, missed.call, *(() if seen is None else (seen.call,))]
-    if seen is not None and (seen.ret or 0) > missed.call:
-        message = f"Stale read: {answered(missed, counted(len(missed.value), 'element'))} without "
-        message += f"{name} before the read began; {_name(value)} was returned again {by(seen)}."
-        tally.tell("stale", message, ops, proof, moment=missed.ret)
+    if seen is None or not element.came_back:
+        _tell_of_loss(value, element, tally)
         return
-    if seen is None or seen is known_by:
+    message = f"Stale read: {answered(missed, counted(len(missed.value), 'element'))} without "
+    message += f"{_introduced(value, element)} before the read began; "
+    message += f"{_name(value)} was returned again {by(seen)}."
+    ops = [element.adds[0].call, missed.call, seen.call]
+    tally.tell("stale", message, ops, _proof(told(value), element), moment=missed.ret)
+
+
+def _tell_of_loss(value: Any, element: _Element, tally: Tally) -> None:
+    missed, seen = element.missed, element.last_seen
+    assert missed is not None, "it was missing"
+    name = _introduced(value, element)
+    if seen is None or seen is element.known_by:
         message = f"Lost: {name} is in no later read."
     else:
         message = f"Lost: {name} was last returned {by(seen)} and is in no later read."
-    tally.tell("lost", message, ops, proof, moment=element.known)
+    ops = [element.adds[0].call, missed.call, *(() if seen is None else (seen.call,))]
+    tally.tell("lost", message, ops, _proof(told(value), element), moment=element.known)
+
+
+def _introduced(value: Any, element: _Element) -> str:
+    known_by = element.known_by
+    assert known_by is not None, "it had to be there"
+    how = "first returned" if known_by.f == "read" else "acknowledged"
+    return f"{_name(value)}, {how} {by(known_by)},"
 
 
 def _name(value: Any) -> str:

@@ -59,9 +59,10 @@ def test_sets(steps: Any, level: str, verdict: Verdict, words: str) -> None:
     assert_told(judged(ran(*steps), "set-full", level=level), verdict, words)
 
 
-def test_set_reads_that_overlap_cannot_say_what_came_last() -> None:
+def test_last_reads_of_a_set_that_overlap_have_to_agree() -> None:
     ops = [*ran(add(1)), *overlapping(read(1), read())]
-    assert judged(ops, "set-full").verdict is VALID
+    assert judged(ops, "set-full").verdict is INVALID
+    assert judged([*ops, *overlapping(read(1), read(1))], "set-full").verdict is VALID
     assert judged(ops, "set-full", level="linearizable").verdict is INVALID
 
 
