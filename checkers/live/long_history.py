@@ -14,6 +14,7 @@ from typing import IO, Final
 
 import msgspec
 
+from labrys.checkers.counting._final_reads import ANNOUNCEMENT
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.json_events import decode_event
 from labrys.checkers.history import (
@@ -150,7 +151,7 @@ class LongHistory:
             for op in self:
                 line = encode_op(op) + b"\n"
                 if not op.is_client:
-                    if op.f == PHASE:
+                    if op.f == PHASE or op.value == ANNOUNCEMENT:
                         divided.add_to_all(line)
                 elif op.type is OpType.INVOKE:
                     place = open_[op.process] = zlib.crc32((op.key or "").encode()) % count
