@@ -579,3 +579,16 @@ def test_the_loop_sleeps_while_nothing_can_happen() -> None:
     asks: list[int] = []
     rig.run(gen.any_of(W, _CountsAsks(asks)))
     assert len(asks) < 20, "the scheduler polls while it waits"
+
+
+@pytest.mark.parametrize(("by_node", "asked"), [(True, ["n3", "n2", "n3"]), (False, ["n1"] * 3)])
+def test_an_op_goes_to_the_node_that_it_names_only_if_that_is_asked_for(
+    by_node: bool, asked: list[str]
+) -> None:
+    rig = Rig()
+    reads = [msgspec.structs.replace(R, node=node) for node in ("n3", "n2", "n3")]
+    rig.interpreter.run(gen.clients(reads), by_node=by_node)
+    assert [op.node for op in rig.completions()] == asked
+    assert rig.opened == Counter(asked if by_node else asked[:1])
+    rig.run(gen.clients(R))
+    assert rig.completions()[-1].node == "n1"
