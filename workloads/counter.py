@@ -3,15 +3,29 @@
 An addition is not idempotent: if a repeated one is executed twice, every later read shows it.
 """
 
+from functools import partial
 from typing import Any
 
 from labrys.checkers.op import Op
+from labrys.workloads import _eventual
+from labrys.workloads._owed import OwedSum
 from labrys.workloads.generator import Source, mix, repeat, template
-from labrys.workloads.keyed_workload import ReadOptions, final_reads, keyed_ops, validate
+from labrys.workloads.keyed_workload import ReadOptions, keyed_ops
+from labrys.workloads.set import Level
 from labrys.workloads.store import KeyValueClient
 from labrys.workloads.workload import Workload
 
 READ_SHARE = 0.4
+
+
+class CounterOptions(ReadOptions, frozen=True, forbid_unknown_fields=True):
+    """Options of the counter workload."""
+
+    level: Level = Level.LINEARIZABLE
+    """When a read must count an addition: linearizable, at once; eventual, in the final reads."""
+    converge_s: float | None = None
+    """With level=eventual: for how many seconds the final reads are repeated while the nodes
+    differ or lack something. The default is 30."""
 
 
 class CounterClient(KeyValueClient):
@@ -35,21 +49,22 @@ def main_ops(options: ReadOptions, concurrency: int) -> Source:
     """Return the ops of the main phase."""
     reads, adds = repeat(template("read")), repeat(template("add", 1))
     ops = mix(reads, adds, weights=[READ_SHARE, 1 - READ_SHARE])
-    return keyed_ops(options, concurrency, lambda key: ops)
+    return _eventual.announced(options, keyed_ops(options, concurrency, lambda key: ops))
 
 
-COUNTER = Workload(
+COUNTER: Workload[CounterOptions] = Workload(
     name="counter",
     description="adds one to many counters and reads them; linearizable per key",
     model="counter",
     reads=frozenset({"read"}),
     writes=frozenset({"add"}),
-    options=ReadOptions,
-    validate=validate,
+    options=CounterOptions,
+    validate=_eventual.validate,
     generator=main_ops,
-    final_generator=final_reads,
+    final_generator=partial(_eventual.final_reads, OwedSum()),
     client=CounterClient,
     needs=frozenset({"get", "add"}),
     consistency=lambda options: options.consistency,
     sessions=lambda options: options.sessions,
+    level=_eventual.level,
 )

@@ -2,25 +2,74 @@
 
 Each cas is replaced by a write. The values are still distinct, so each read shows which write it
 saw.
+
+At the level `eventual` a later write hides the loss of an earlier one, so some writes go to keys
+of their own, which nobody writes again.
 """
 
+from functools import partial
 from typing import Final
 
 import msgspec
 
 from labrys.checkers.op import Op
-from labrys.workloads.generator import Source, map_ops
-from labrys.workloads.register import REGISTER, RegisterOptions
+from labrys.workloads import _eventual
+from labrys.workloads._owed import OwedValue
+from labrys.workloads.generator import (
+    Generator,
+    Pending,
+    Source,
+    Step,
+    assign,
+    map_ops,
+    mix,
+    template,
+)
+from labrys.workloads.generator.context import Context
+from labrys.workloads.register import REGISTER, RegisterOptions, Values
+from labrys.workloads.set import Level
 from labrys.workloads.workload import Workload
+
+_WRITE_ONCE_SHARE: Final = 0.1
+
+
+class ReadWriteOptions(RegisterOptions, frozen=True, forbid_unknown_fields=True):
+    """Options of the read-write workload."""
+
+    level: Level = Level.LINEARIZABLE
+    """When a read must show a write: linearizable, at once; eventual, in the final reads."""
+    converge_s: float | None = None
+    """With level=eventual: for how many seconds the final reads are repeated while the nodes
+    differ or lack something. The default is 30."""
+
+
+class _WritesOnce(Generator, frozen=True):
+    """One write to each of the keys w1, w2, ... Endless."""
+
+    number: int = 1
+
+    def op(self, ctx: Context) -> Step | None:
+        op = assign(ctx, template("write", self.number, key=f"w{self.number}"))
+        return op, self if type(op) is Pending else _WritesOnce(self.number + 1)
 
 
 def main_ops(options: RegisterOptions, concurrency: int) -> Source:
     """Return the ops of the register workload, with each cas as a write of its new value."""
-    return map_ops(_without_cas, REGISTER.generator(options, concurrency))
+    ops = map_ops(_without_cas, REGISTER.generator(options, concurrency))
+    if _eventual.level(options) is None:
+        return ops
+    ops = mix(ops, _WritesOnce(), weights=[1 - _WRITE_ONCE_SHARE, _WRITE_ONCE_SHARE])
+    return _eventual.announced(options, ops)
 
 
 def _without_cas(op: Op) -> Op:
     return msgspec.structs.replace(op, f="write", value=op.value[1]) if op.f == "cas" else op
+
+
+def _validate(options: RegisterOptions, concurrency: int) -> None:
+    _eventual.validate(options, concurrency)
+    if _eventual.level(options) is not None and options.values is Values.SMALL:
+        raise ValueError("level=eventual has to know which write a read saw: drop values=small")
 
 
 READ_WRITE: Final[Workload[RegisterOptions]] = msgspec.structs.replace(
@@ -30,5 +79,9 @@ READ_WRITE: Final[Workload[RegisterOptions]] = msgspec.structs.replace(
     model="register",
     writes=frozenset({"write"}),
     needs=frozenset({"get", "put"}),
+    options=ReadWriteOptions,
+    validate=_validate,
     generator=main_ops,
+    final_generator=partial(_eventual.final_reads, OwedValue()),
+    level=_eventual.level,
 )

@@ -5,12 +5,15 @@ read, at the latest in the final ones.
 """
 
 from enum import StrEnum
+from functools import partial
 from typing import Any
 
 from labrys.checkers.op import Op, OpType
+from labrys.workloads import _eventual
+from labrys.workloads._owed import OwedElements
 from labrys.workloads.generator import PENDING, Generator, Source, Step
 from labrys.workloads.generator.context import Context
-from labrys.workloads.keyed_workload import ReadOptions, final_reads, keyed_ops, validate
+from labrys.workloads.keyed_workload import ReadOptions, keyed_ops
 from labrys.workloads.store import KeyValueClient
 from labrys.workloads.workload import Workload
 
@@ -22,9 +25,9 @@ class Level(StrEnum):
     """The requirement for reads."""
 
     LINEARIZABLE = "linearizable"
-    """They return everything that was added before they began."""
+    """They show everything that was acknowledged before they began."""
     EVENTUAL = "eventual"
-    """They may be old; but an element that is missing in the final ones is lost."""
+    """They may be old; but in the end all nodes must agree, and have all that was acknowledged."""
 
 
 class SetOptions(ReadOptions, frozen=True, forbid_unknown_fields=True):
@@ -34,6 +37,9 @@ class SetOptions(ReadOptions, frozen=True, forbid_unknown_fields=True):
     """A key is replaced by a new one after 90 to 100 % of this number of operations."""
     level: Level = Level.LINEARIZABLE
     """When a read must return an element: linearizable, at once; eventual, in the final reads."""
+    converge_s: float | None = None
+    """With level=eventual: for how many seconds the final reads are repeated while the nodes
+    differ or lack something. The default is 30."""
 
 
 class DistinctOps(Generator, frozen=True):
@@ -73,7 +79,8 @@ class SetClient(KeyValueClient):
 
 def main_ops(options: SetOptions, concurrency: int) -> Source:
     """Return the ops of the main phase."""
-    return keyed_ops(options, concurrency, lambda key: DistinctOps("add", SET_READ_SHARE))
+    ops = keyed_ops(options, concurrency, lambda key: DistinctOps("add", SET_READ_SHARE))
+    return _eventual.announced(options, ops)
 
 
 SET = Workload(
@@ -84,9 +91,9 @@ SET = Workload(
     reads=frozenset({"read"}),
     writes=frozenset({"add"}),
     options=SetOptions,
-    validate=validate,
+    validate=_eventual.validate,
     generator=main_ops,
-    final_generator=final_reads,
+    final_generator=partial(_eventual.final_reads, OwedElements()),
     client=SetClient,
     needs=frozenset({"get", "append"}),
     consistency=lambda options: options.consistency,
