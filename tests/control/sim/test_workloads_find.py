@@ -94,3 +94,19 @@ def test_what_was_recorded_can_be_played_again(tmp_path: Path, workload: str) ->
     spec = as_recorded(once.run, "sim")
     again = run_test(spec, tmp_path, interruption=Interruption(), say=lambda line: None, draw=False)
     assert who_finds(again) == who_finds(once)
+
+
+@pytest.mark.parametrize("workload", ["set", "counter", "read-write"])
+def test_one_client_reads_every_node_until_stale_reads_have_converged(
+    workload: str, tmp_path: Path
+) -> None:
+    options = {"level": "eventual", "consistency": "stale"}
+    fields = {"faults": [], "concurrency": 1, "nodes": 3, "time_limit": 1}
+    outcome = run(tmp_path, workload, 1, workload_options=options, **fields)
+    assert outcome.results["verdict"] == "valid"
+    history = outcome.run.read_history()
+    final = [one for one in history if history.phase_of(one.call) == "final" and one.is_ok]
+    keys = history.operations_by_key()
+    assert {(one.key, one.invoke.node) for one in final} == {
+        (key, node) for key in keys for node in ("n1", "n2", "n3")
+    }
