@@ -11,7 +11,7 @@ from labrys.checkers.op import NEMESIS, Op
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.package import FaultPackage
 from labrys.workloads.booleans import as_boolean
-from labrys.workloads.generator import Generator, Pending, Step, assign, template
+from labrys.workloads.generator import MARKS, Generator, Pending, Step, assign, template
 from labrys.workloads.generator.context import Context
 
 SECONDS_MAX: Final = 1e6
@@ -85,7 +85,7 @@ def faults_of(
             if op.value == HEAL:
                 end_ns = op.time
                 break
-        else:
+        elif op.f not in MARKS:
             # The nemesis does one thing at a time: an invocation is followed by its completion.
             if not is_completion:
                 invocations.append(op)

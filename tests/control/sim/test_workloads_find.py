@@ -10,6 +10,7 @@ from labrys.control.interruption import Interruption
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.run.replay import as_recorded
 from labrys.control.spec.spec import resolve
+from labrys.control.store.plans import faults_in
 
 pytestmark = pytest.mark.slow
 
@@ -110,3 +111,12 @@ def test_one_client_reads_every_node_until_stale_reads_have_converged(
     assert {(one.key, one.invoke.node) for one in final} == {
         (key, node) for key in keys for node in ("n1", "n2", "n3")
     }
+
+
+def test_a_remark_in_the_history_does_not_change_its_faults(tmp_path: Path) -> None:
+    fields = {"faults": ["partition"], "time_limit": 2, "rate": 20}
+    outcome = run(tmp_path, "set", 1, workload_options={"level": "eventual"}, **fields)
+    assert any(op.f == "log" for op in outcome.run.read_history().ops)
+    faults = faults_in(outcome.run)
+    assert faults
+    assert not any("done" in (fault.plan or {}) for fault in faults)
