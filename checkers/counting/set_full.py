@@ -159,13 +159,15 @@ class SetFull(ByKey):
             _look(elements, failed, read, seen, tally)
         _look_for_absence(elements, reads)
         latest = max((read.call for read, _, _ in reads), default=-1)
-        stable = never_read = 0
+        stable = never_read = absent = 0
         visible_ns: list[int] = []
         for value, element in elements.items():
             if element.known == FOREVER:
                 continue  # never acknowledged and never read: it need not have happened
             if element.is_missed:
-                if element.came_back or not may_come_back:
+                if may_come_back and not element.came_back:
+                    absent += 1
+                else:
                     _tell_of(value, element, tally)
             elif element.last_seen is None and latest < element.known:
                 never_read += 1
@@ -180,7 +182,8 @@ class SetFull(ByKey):
         counts = {"stable": stable, "never read": never_read} | {
             kind: tally.counts[kind] for kind in ("lost", "stale", "unexpected", "duplicated")
         }
-        what = ", ".join(f"{count} {kind}" for kind, count in counts.items() if count)
+        shown_counts = counts | {"not in the last read": absent}
+        what = ", ".join(f"{count} {kind}" for kind, count in shown_counts.items() if count)
         return CheckResult(
             Verdict.INVALID if any(tally.counts[kind] for kind in bad) else Verdict.VALID,
             f"{what or 'nothing known'} of {len(elements)} elements",
