@@ -533,3 +533,8 @@ def test_what_cannot_be_shrunk_is_refused(tmp_path: Path) -> None:
     assert "has no verdict" in refused(str(fine.path))
     (fine.path / "test.yaml").unlink()
     assert "it has no test.yaml, only a history" in refused(str(fine.path))
+
+
+def test_level_eventual_is_kept_or_a_store_that_lags_would_fail() -> None:
+    spec = Spec(workload="set", workload_options={"level": "eventual", "ops_per_key": 20})
+    assert [each.workload_options for each in smaller.plainer(spec)] == [{"level": "eventual"}]
