@@ -67,7 +67,10 @@ class ZooKeeper(AsInstalled):
         return f"{self.home(node)}/data"
 
     def client(self, node: str, access: Access) -> "ZooKeeperClient":
-        """Return a session with the server. Reads follow a `sync`, unless they may be stale."""
+        """Return a session with the server. Reads follow a `sync`, unless they may be stale.
+
+        That does not make them linearizable: `sync` asks no quorum, so a deposed leader may answer.
+        """
         from labrys.control.systems.builtin.zookeeper_client import ZooKeeperClient  # imports kazoo
 
         is_synced = access.consistency is not Consistency.STALE

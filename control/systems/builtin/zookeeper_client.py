@@ -46,7 +46,7 @@ class ZooKeeperClient:
     def get(self, key: str) -> Any:
         """Return the value or the list of a key, or None."""
         try:
-            if self._is_synced:
+            if self._is_synced:  # catches up with the leader, which may be a deposed one
                 self._do(self._session.sync_async, f"/{key}")
             data, state = self._do(self._session.get_async, f"/{key}")
             if not state.numChildren:
