@@ -93,10 +93,10 @@ include:
   - {name: patroni-compare-synchronous-valid, system: patroni, system_options: {synchronous-mode: true}, workload: compare, nodes: 3, rate: 50, time_limit: 18, fault_plan: *cut-off, expect: valid}
   - {name: galera-stale-invalid, system: galera, nodes: 3, rate: 2000, concurrency: 30, time_limit: 20, faults: none, expect: invalid}
   - {name: galera-sync-wait-valid, system: galera, system_options: {sync-wait: 1}, nodes: 3, rate: 2000, concurrency: 30, time_limit: 20, faults: none, expect: valid}
-  - {name: galera-flush-invalid, system: galera, system_options: {flush: 0}, workload: set, workload_options: {level: eventual}, nodes: 3, rate: 100, time_limit: 5, fault_plan: &all-die [{at_s: 3, hold_s: 0.5, kind: kill, options: {targets: [all]}}], expect: invalid}
-  - {name: galera-flush-valid, system: galera, workload: set, workload_options: {level: eventual}, nodes: 3, rate: 100, time_limit: 5, fault_plan: *all-die, expect: valid}
+  - {name: galera-flush-invalid, system: galera, system_options: {flush: 0}, workload: set, workload_options: {level: eventual}, nodes: 3, rate: 100, time_limit: 15, fault_plan: &all-die [{at_s: 3, hold_s: 0.5, kind: kill, options: {targets: [all]}}], expect: invalid}
+  - {name: galera-flush-valid, system: galera, workload: set, workload_options: {level: eventual}, nodes: 3, rate: 100, time_limit: 15, fault_plan: *all-die, expect: valid}
   - {name: galera-compare-invalid, system: galera, system_options: {flush: 0}, workload: compare, nodes: 3, rate: 100, time_limit: 5, fault_plan: *all-die, expect: invalid}
-  - {name: galera-compare-valid, system: galera, workload: compare, nodes: 3, rate: 100, time_limit: 5, fault_plan: *all-die, expect: valid}
+  - {name: galera-compare-valid, system: galera, workload: compare, nodes: 3, rate: 100, time_limit: 15, fault_plan: *all-die, expect: valid}
   - {name: galera-bookings-invalid, system: galera, system_options: &strictest {isolation: serializable, sync-wait: 7}, workload: bookings, nodes: 3, rate: 100, time_limit: 5, faults: none, expect: invalid}
   - {name: galera-bookings-alone-valid, system: galera, system_options: *strictest, workload: bookings, nodes: 1, rate: 100, time_limit: 5, faults: none, expect: valid}
   # Only with `before` does a primary that is cut off, or a secondary, give no old answers.
