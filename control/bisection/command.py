@@ -11,8 +11,9 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.bisection.commits import commits
-from labrys.control.bisection.progress import Conclusion, Progress, Revision
+from labrys.control.bisection.progress import SHOWS_WITHIN, Conclusion, Progress, Revision
 from labrys.control.bisection.revisions import Releases, Revisions
+from labrys.control.bisection.search import RUNS_MAX
 from labrys.control.environments import registry as environments
 from labrys.control.errors import EXIT_INTERRUPTED, LabrysError
 from labrys.control.interruption import Interrupted, Interruption, _unless_interrupted
@@ -35,10 +36,13 @@ def bisect_and_print(
     build: str | None,
     tries: int,
     as_json: bool,
+    kind: str | None = None,
+    confirm: int = SHOWS_WITHIN,
 ) -> int:
     """Find the first bad release (`version`) or commit (`git`); return the exit code.
 
-    Ends after `tries` runs. Raises UsageError for a test that cannot run.
+    Ends after `tries` runs; see `Progress` for `kind` and `confirm`. Raises
+    UsageError for a test that cannot run.
     """
     say = partial(click.echo, err=as_json)
     interruption = Interruption()
@@ -55,17 +59,21 @@ def bisect_and_print(
         names = revisions.names
         say(text.first_line(msgspec.to_builtins(spec)))
         say(f"bisect     {len(names)} {revisions.noun}s, {names[0]} to {names[-1]}")
-        progress = Progress(names)
+        progress = Progress(names, kind=kind, confirm=confirm)
         stack.enter_context(interruption.installed())
         count = 0
         while (revision := progress.next()) is not None and count < tries:
             seeded = _with_seed(spec, revision, count)
-            ended = _run(revisions, revision, seeded, runs_dir, interruption)
+            ended = _run(progress, revisions, revision, seeded, runs_dir, interruption)
             if interruption.count:
                 break
             count += ended is not None
             _show(revision, ended, seeded, as_json=as_json)
-    why_over = "interrupted" if interruption.count else f"--tries {2 * tries} continues longer"
+            if kind is None and (kind := progress.kind) is not None:
+                say(f"follow     findings of the kind {kind}; --kind chooses another")
+    more = min(2 * tries, RUNS_MAX)
+    why_over = f"--tries {more} continues longer" if more > tries else f"after {tries} runs"
+    why_over = "interrupted" if interruption.count else why_over
     if progress.next() is None:
         why_over = ""
     conclusion = progress.conclusion(revisions.sought, why_over)
@@ -73,6 +81,7 @@ def bisect_and_print(
     if as_json:
         facts = {
             "conclusion": conclusion.sentence,
+            "kind": progress.kind,
             "suspects": conclusion.suspects,
             "revisions": progress.revisions,
             "exit": code,
@@ -94,6 +103,7 @@ def _with_seed(spec: Spec, revision: Revision, count: int) -> Spec:
 
 
 def _run(
+    progress: Progress,
     revisions: Revisions,
     revision: Revision,
     spec: Spec,
@@ -112,14 +122,15 @@ def _run(
             revision.skipped = one_line(str(error))
         return None
     ended = run_forked(prepared, runs_dir, interruption)
+    invalid = revision.invalid
     if not interruption.count:
-        revision.add(ended.verdict, ended.why)
+        progress.add(revision, ended.verdict, ended.why, ended.kinds)
     if ended.path is None:
         return ended
     run = RunDirectory(Path(ended.path))
     if ended.verdict is not Verdict.VALID:
         run.call_latest()
-        revision.path = ended.path if ended.verdict is Verdict.INVALID else revision.path
+        revision.path = ended.path if revision.invalid > invalid else revision.path
         return ended
     run.remove()
     with suppress(OSError):  # other runs of this revision are kept
@@ -143,9 +154,10 @@ def _show(revision: Revision, ended: Ended | None, spec: Spec, *, as_json: bool)
 
 def _table(progress: Progress, noun: str, conclusion: Conclusion) -> Iterator[str]:
     """Yield a line for each revision that was tried, and where the report of the culprit is."""
-    yield f"\n{noun:<12}invalid"
+    yield f"\n{noun:<12}invalid" + (f" ({progress.kind})" if progress.kind else "")
     for each in progress.revisions:
-        more = [f"{each.inconclusive} without a verdict"] if each.inconclusive else []
+        more = [f"{each.inconclusive} not counted"] if each.inconclusive else []
+        more += [f"{count} with --kind {kind}" for kind, count in each.other_kinds.items()]
         more += [f"skipped: {each.skipped}"] if each.skipped else []
         if each.runs or more:
             yield f"{each.name:<12}{each.ratio:<10}{'; '.join(more)}".rstrip()

@@ -1,4 +1,10 @@
-"""What is known of each revision, which one to run next, and the conclusion at any moment."""
+"""What is known of each revision, which one to run next, and the conclusion at any moment.
+
+The search assumes that all bad revisions fail equally often. They need not: a later commit may make
+a rare bug frequent, and then looks like the one that brought it. So the answer is confirmed on
+both sides: the revision has to fail again, and the one before it has to pass a number of runs that
+the results of no other revision can lower. If it fails, the search goes on.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -9,10 +15,14 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.bisection import search
 from labrys.control.judging.judge import EXIT_CODES
 
-SHOWS_WITHIN: Final = 30
-"""After this number of valid runs the last revision is considered to be good."""
+SHOWS_WITHIN: Final = search._CONFIRM
+"""After this number of valid runs a revision is considered to be good."""
 INCONCLUSIVE_MAX: Final = 3
 """After this number of runs without any verdict a revision is skipped."""
+_OTHERS_MAX: Final = 8
+"""The same for runs that all had only findings of other kinds: another bug may be frequent."""
+_FAILS_MIN: Final = 2
+"""The invalid runs that confirm a bad revision."""
 _NAMED_MAX: Final = 12
 """The revisions that the conclusion names, if it cannot decide."""
 
@@ -25,11 +35,14 @@ class Revision(msgspec.Struct):
     runs: int = 0
     """The runs that were valid or invalid."""
     inconclusive: int = 0
-    """The runs that ended as unknown or error; they count as neither."""
+    """The runs that ended as unknown or error, or only with findings of other kinds, which may hide
+    the one that is followed; they count as neither."""
     skipped: str | None = None
     """Why it cannot be tested."""
     path: str | None = None
     """The run directory of its last invalid run."""
+    other_kinds: dict[str, int] = {}
+    """How many runs had a finding of each kind that is not followed."""
 
     def add(self, verdict: Verdict, why: str) -> None:
         """Add the result of a run."""
@@ -59,15 +72,43 @@ class Conclusion(msgspec.Struct, frozen=True):
 class Progress:
     """The state of a search over revisions in order, the good end first."""
 
-    def __init__(self, names: Sequence[str]) -> None:
+    def __init__(
+        self, names: Sequence[str], *, kind: str | None = None, confirm: int = SHOWS_WITHIN
+    ) -> None:
+        """`confirm` is how many valid runs make a revision good, at least."""
         assert len(names) > 1, f"a search needs two ends, not {names}"
         self.revisions = [Revision(name) for name in names]
+        self.kind = kind
+        """The kind of finding that is followed; unless it is given, the first that is seen."""
+        self._confirm = confirm
+
+    def add(self, revision: Revision, verdict: Verdict, why: str, kinds: Sequence[str]) -> None:
+        """Add the result of a run whose findings have these kinds."""
+        self.kind = self.kind or next(iter(kinds), None)
+        others = [kind for kind in kinds if kind != self.kind]
+        for kind in others:
+            revision.other_kinds[kind] = revision.other_kinds.get(kind, 0) + 1
+        if not others or self.kind in kinds:
+            revision.add(verdict, why)
+            return
+        revision.inconclusive += 1
+        if not revision.runs and revision.inconclusive >= _OTHERS_MAX:
+            revision.skipped = (
+                f"{revision.inconclusive} runs were neither valid nor of the kind {self.kind}, "
+                f"the last one: {why}"
+            )
 
     def next(self) -> Revision | None:
         """Return the revision to run next, or None if the search is over."""
-        if self._ends_in_vain() is not None or len(self._suspects()) == 1:
+        if self._ends_in_vain() is not None:
             return None
-        return self._tested[search.next_run(self._results)]
+        found = self._suspects()
+        if len(found) > 1:
+            return self._tested[search.next_run(self._results)]
+        good, bad = self._sides(found[0])
+        if good.runs < self._confirm:
+            return good
+        return bad if bad.invalid < _FAILS_MIN else None
 
     def conclusion(self, sought: str, why_over: str = "") -> Conclusion:
         """Return what is known now.
@@ -86,9 +127,17 @@ class Progress:
             return Conclusion(
                 f"cannot decide between these {len(names)}: {shown} ({why})", names, 3
             )
-        bad, good = self._tested[found[0]], self._tested[found[0] - 1]
+        good, bad = self._sides(found[0])
         told = f"invalid in {bad.ratio} runs, {good.name} in {good.ratio}"
+        if good.runs < self._confirm or bad.invalid < _FAILS_MIN:
+            sentence = f"{bad.name} may be the {sought}, not confirmed yet: {told} ({why_over})"
+            return Conclusion(sentence, [], 3)
         return Conclusion(f"{bad.name} is the {sought}: {told}", names, 0)
+
+    def _sides(self, place: int) -> tuple[Revision, Revision]:
+        """Return the revision before the only suspect, and the suspect."""
+        tested = self._tested
+        return tested[place - 1], tested[place]
 
     @property
     def _tested(self) -> list[Revision]:
@@ -121,7 +170,7 @@ class Progress:
         if good.invalid:
             told = f"{good.name} is not good: invalid in {good.ratio} runs"
             return Conclusion(told, [], 3)
-        if not bad.invalid and bad.runs >= SHOWS_WITHIN:
+        if not bad.invalid and bad.runs >= max(self._confirm, SHOWS_WITHIN):
             told = f"{bad.name} is not bad: invalid in {bad.ratio} runs"
             return Conclusion(told, [], 3)
         return None

@@ -5,7 +5,7 @@ from typing import Any
 
 import click
 
-from labrys.control.bisection.search import RUNS_MAX
+from labrys.control.bisection.search import _CONFIRM, RUNS_MAX
 from labrys.control.commands.options import JSON, RUNS_DIR
 from labrys.control.commands.spec_options import spec_fields, spec_options
 from labrys.control.commands.test import with_project_defaults
@@ -32,10 +32,23 @@ from labrys.control.errors import UsageError
 @click.option(
     "--tries",
     type=click.IntRange(min=1, max=RUNS_MAX),
-    default=200,
+    default=400,
     show_default=True,
     metavar="N",
     help="Stop after N runs.",
+)
+@click.option(
+    "--kind",
+    help="Follow findings of this kind, e.g. lost or crash.  [default: the first that BAD shows]",
+)
+@click.option(
+    "--confirm",
+    type=click.IntRange(min=1, max=RUNS_MAX),
+    default=_CONFIRM,
+    show_default=True,
+    metavar="N",
+    help="Valid runs that the revision before the first bad one needs. Fewer may overlook a bug "
+    "that was rare at first.",
 )
 @spec_options
 @RUNS_DIR
@@ -46,6 +59,8 @@ def bisect(
     git: tuple[Path, str] | None,
     build: str | None,
     tries: int,
+    kind: str | None,
+    confirm: int,
     as_json: bool,
     **given: Any,
 ) -> int:
@@ -72,5 +87,13 @@ def bisect(
 
     fields = with_project_defaults(spec_fields(runs_dir, **given), to_stderr=as_json)
     return bisect_and_print(
-        fields, runs_dir, version=version, git=git, build=build, tries=tries, as_json=as_json
+        fields,
+        runs_dir,
+        version=version,
+        git=git,
+        build=build,
+        tries=tries,
+        as_json=as_json,
+        kind=kind or None,
+        confirm=confirm,
     )

@@ -4,14 +4,14 @@ import os
 import signal
 import time
 import traceback
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final, Protocol
 
 import msgspec
 
-from labrys.checkers.verdict import Verdict
+from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.errors import LabrysError
 from labrys.control.forking import Died, _Child, _Pipe, _ready
 from labrys.control.interruption import Interrupted, Interruption, _unless_interrupted
@@ -19,6 +19,7 @@ from labrys.control.report import text
 from labrys.control.report.labels import one_line
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import Spec, fetch_for
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RESULTS, RunDirectory
 
 TOLD_CHARS_MAX: Final = 8_000
@@ -39,6 +40,8 @@ class Ended(msgspec.Struct, frozen=True):
     seconds: float = 0.0
     rerun: str | None = None
     """The command that repeats it, if it came so far."""
+    kinds: tuple[str, ...] = ()
+    """The kinds of the findings that make it invalid; the name of a checker that gives none."""
 
 
 class Attempt(Protocol):
@@ -170,7 +173,18 @@ def _run(
         path=str(outcome.run.path) if keep(verdict) else None,
         interrupted=results["interrupted"],
         rerun=results["rerun"],
+        kinds=_kinds(msgspec.convert(results, Results).checkers),
     )
+
+
+def _kinds(checkers: Mapping[str, CheckResult]) -> tuple[str, ...]:
+    kinds = (
+        kind or name
+        for name, result in checkers.items()
+        if result.verdict is Verdict.INVALID
+        for kind in [finding.kind for finding in result.findings] or [""]
+    )
+    return tuple(dict.fromkeys(kinds))
 
 
 def _shortened(told: str) -> str:

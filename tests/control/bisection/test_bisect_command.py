@@ -19,7 +19,7 @@ from labrys.control.forking import _is_running
 from labrys.control.interruption import Interruption
 from labrys.control.run import lifecycle
 from labrys.control.run.attempt import Ended
-from labrys.control.spec.spec import Spec
+from labrys.control.spec.spec import Spec, resolve
 from labrys.control.systems import packages
 from labrys.control.systems.builtin.pysyncobj import PySyncObj
 
@@ -245,3 +245,27 @@ def test_only_the_worktrees_of_dead_bisects_are_cleared(bisect, repository, tmp_
         assert worktrees(repository) == {repository, Path(link).resolve(), *users}
         assert Path(link, "state").exists()
     assert not Path(dead[0]).exists()
+
+
+@pytest.mark.parametrize(
+    ("words", "kind", "first"), [((), "lost", "0.3.12"), (("--kind", "crash"), "crash", "0.3.10")]
+)
+def test_the_kind_is_followed_and_said(bisect, releases, monkeypatch, words, kind, first):
+    found = {"0.3.10": ("crash",), "0.3.12": ("lost", "crash")}
+    found |= {"0.3.11": ("crash",)} if words else {}
+
+    def play(spec, runs_dir, interruption):
+        kinds = found.get(spec.system_options["version"], ())
+        return Ended(Verdict.INVALID if kinds else Verdict.VALID, kinds=kinds)
+
+    monkeypatch.setattr(command, "run_forked", play)
+    code, out, _ = bisect(*OF_RELEASES, "0.3.8..0.3.12", "--json", "--confirm", "9", *words)
+    last = json.loads(out.splitlines()[-1])
+    assert (code, last["kind"], last["suspects"]) == (0, kind, [first])
+    assert last["conclusion"].endswith("in 0 of 9")
+
+
+def test_a_run_reports_the_kinds_of_its_findings(tmp_path):
+    spec = resolve({"env": "sim", "nodes": 3, "time_limit": 1, "bug": "early-ack", "seed": 1})
+    ended = command.run_forked(spec, tmp_path, Interruption())
+    assert (ended.verdict, ended.kinds) == (Verdict.INVALID, ("violation",))

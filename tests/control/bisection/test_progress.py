@@ -1,5 +1,8 @@
 """Which revision a search runs next, and its conclusion at any moment."""
 
+import random
+from itertools import islice
+
 import pytest
 
 from labrys.checkers.verdict import Verdict
@@ -9,7 +12,7 @@ from labrys.control.bisection.progress import INCONCLUSIVE_MAX, SHOWS_WITHIN, Pr
 def search(count, verdict):
     """Search `count` revisions, whose runs end as `verdict(name)` says; None: it is skipped."""
     progress = Progress([f"r{number}" for number in range(count)])
-    while (revision := progress.next()) is not None:
+    for revision in islice(iter(progress.next, None), 400):
         ended = verdict(revision.name)
         if ended is None:
             revision.skipped = "it does not build"
@@ -70,3 +73,59 @@ def test_an_early_end_tells_what_is_known():
         progress.next().add(verdict, "")
     early = progress.conclusion("", "interrupted").sentence
     assert early == "cannot decide between these 3: a, b, c (interrupted)"
+
+
+def test_an_answer_is_confirmed_on_both_sides():
+    good, bad = search(9, bad_from(5)).revisions[4:6]
+    assert (good.invalid, good.runs) == (0, SHOWS_WITHIN)
+    assert bad.invalid >= 2
+
+
+def test_a_revision_that_fails_only_once_is_not_named():
+    verdict, flukes = bad_from(5), [Verdict.INVALID]
+    progress = search(6, lambda name: flukes.pop() if name == "r4" and flukes else verdict(name))
+    assert progress.conclusion("").exit_code == 3
+
+
+def test_a_search_that_ends_before_the_confirmation_names_nothing():
+    progress, verdict = Progress(["r0", "r1"]), bad_from(1)
+    for _ in range(SHOWS_WITHIN):
+        revision = progress.next()
+        revision.add(verdict(revision.name), "")
+    conclusion = progress.conclusion("first bad commit", "interrupted")
+    assert (conclusion.exit_code, conclusion.suspects) == (3, [])
+    assert conclusion.sentence.startswith("r1 may be the first bad commit, not confirmed yet")
+
+
+def test_a_revision_that_makes_the_bug_frequent_is_not_blamed():
+    # benchmarks/bisection.py measures how often. Without the confirmation half of them are wrong.
+    rng = random.Random(1)
+    rates = {f"r{n}": 0 if n < 3 else 0.2 if n < 6 else 1 for n in range(9)}
+    for _ in range(20):
+        progress = search(
+            9, lambda name: Verdict.INVALID if rng.random() < rates[name] else Verdict.VALID
+        )
+        assert progress.conclusion("").suspects == ["r3"]
+
+
+def by_kind(kinds, **options):
+    """Search revisions of which each run has the findings that `kinds` lists for them."""
+    progress = Progress([str(number) for number in range(len(kinds))], **options)
+    while (revision := progress.next()) is not None:
+        found = kinds[int(revision.name)].split()
+        progress.add(revision, Verdict.INVALID if found else Verdict.VALID, "", found)
+    return progress.conclusion("")
+
+
+@pytest.mark.parametrize(
+    ("kinds", "options", "suspects"),
+    [
+        (["", "crash", "crash", "crash", "", "lost", "lost"], {}, ["5"]),
+        (["", "", "crash lost", "lost"], {}, ["2"]),
+        (["", "", "crash", "lost", "lost"], {}, ["2", "3"]),  # the crash may hide the loss
+        (["", "crash", "lost crash"], {"kind": "crash"}, ["1"]),
+        (["", "crash", "crash"], {"kind": "lsot"}, []),
+    ],
+)
+def test_one_kind_of_finding_is_followed(kinds, options, suspects):
+    assert by_kind(kinds, **options).suspects == suspects
