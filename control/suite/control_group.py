@@ -1,6 +1,6 @@
 """`labrys test --control`: the same test with one change, to show that it makes the difference."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from math import comb
 from pathlib import Path
@@ -11,7 +11,7 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict, combine
 from labrys.control.environments import registry as environments
-from labrys.control.errors import EXIT_INTERRUPTED
+from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.interruption import Interruption
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.run.attempt import Ended, run_forked
@@ -20,6 +20,7 @@ from labrys.control.spec.faults_notation import in_one_line
 from labrys.control.spec.spec import Spec, resolve
 
 _CONVINCING: Final = 0.05
+_JUDGED: Final = (Verdict.VALID, Verdict.INVALID)
 
 
 def with_changes(fields: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
@@ -44,19 +45,22 @@ def run_both_and_print(
     count: int,
     as_json: bool,
 ) -> int:
-    """Run test and control by turns with the same seeds; return the exit code of the tests.
+    """Run test and control by turns with the same seeds; return the exit code.
 
+    It is that of the tests, and of the controls without a verdict.
     Raises UsageError for a test that cannot run.
     """
     say = partial(click.echo, err=as_json)
+    if "seed" in changes:
+        raise UsageError("--control seed: test and control have the same seeds; use --count")
     test = resolve(fields)
     first = test.seed
     assert first is not None, "only a resolved spec can be run"
     control = resolve({**with_changes(fields, changes), "seed": first})
     env = environments.choose(test.env, say)
-    test, control = (
-        without_impossible(msgspec.structs.replace(spec, env=env), say) for spec in (test, control)
-    )
+    its_env = env if control.env == test.env else environments.choose(control.env, say)
+    test = without_impossible(msgspec.structs.replace(test, env=env), say)
+    control = without_impossible(msgspec.structs.replace(control, env=its_env), say)
     told = in_one_line(dict(changes))[1:-1]
     say(f"labrys: seeds {first} to {first + count - 1}, each also with {told}")
     ended: dict[str, list[Ended]] = {"test": [], "control": []}
@@ -76,17 +80,40 @@ def run_both_and_print(
                     word = result.verdict.shown
                     line = f"seed {seeded.seed:<8}{role:<9}{word:<9}{result.why}"
                     click.echo(line.rstrip())
-    failed = {role: sum(each.verdict is Verdict.INVALID for each in ended[role]) for role in ended}
-    say(f"invalid in {failed['test']} of {count}; with {told}, in {failed['control']} of {count}")
-    say(conclusion(failed["test"], failed["control"], count))
-    return EXIT_CODES[combine([each.verdict for each in ended["test"]])]
+    tests, controls = ([each.verdict for each in ended[role]] for role in ("test", "control"))
+    say(f"invalid in {_ratio(tests)}; with {told}, in {_ratio(controls)}")
+    failed = tests.count(Verdict.INVALID), controls.count(Verdict.INVALID)
+    say(conclusion(*failed, count, unjudged=(len(_unjudged(tests)), len(_unjudged(controls)))))
+    return EXIT_CODES[combine([*tests, *_unjudged(controls)])]
 
 
-def conclusion(test: int, control: int, count: int) -> str:
-    """Say whether the difference between test and control may be chance."""
-    chance = luck(test, control, count)
-    if test <= control:
+def _unjudged(verdicts: Sequence[Verdict]) -> list[Verdict]:
+    return [verdict for verdict in verdicts if verdict not in _JUDGED]
+
+
+def _ratio(verdicts: Sequence[Verdict]) -> str:
+    unjudged = len(_unjudged(verdicts))
+    more = f" ({unjudged} more without a verdict)" if unjudged else ""
+    return f"{verdicts.count(Verdict.INVALID)} of {len(verdicts) - unjudged}{more}"
+
+
+def conclusion(test: int, control: int, count: int, *, unjudged: tuple[int, int] = (0, 0)) -> str:
+    """Say whether the difference between the invalid runs of test and control may be chance.
+
+    `unjudged` counts the runs of both that have no verdict. The bug may be why they have none, so
+    they are not left out: a conclusion has to hold whichever verdict they would have had.
+    """
+    test_max, control_max = test + unjudged[0], control + unjudged[1]
+    if control and test_max <= control:
         return "the change does not help"
+    chance = luck(test, control_max, count)
+    if any(unjudged) and chance > _CONVINCING:
+        return (
+            f"no conclusion: {unjudged[0]} of the tests and {unjudged[1]} of the controls have no "
+            "verdict; their lines above say why"
+        )
+    if not test:
+        return "no conclusion: no run was invalid; find a test that fails first"
     if chance <= _CONVINCING:
         return (
             f"the change makes the difference: by chance it would look so in {chance:.1%} of cases"

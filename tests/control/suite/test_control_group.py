@@ -5,8 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from labrys.checkers.verdict import Verdict
 from labrys.control.commands.cli import main
-from labrys.control.spec.spec import resolve
+from labrys.control.run.attempt import Ended
+from labrys.control.spec.spec import Spec, resolve
 from labrys.control.suite.control_group import conclusion, luck, with_changes
 
 
@@ -63,3 +65,37 @@ def test_both_run_by_turns_with_the_same_seeds(
     ]
     assert lines[5] == "invalid in 2 of 2; with consistency: linearizable, in 0 of 2"
     assert ended.value.code == 1
+
+
+@pytest.mark.parametrize(
+    ("test", "control", "unjudged", "said"),
+    [
+        (0, 0, (0, 0), "no conclusion: no run was invalid"),
+        (0, 0, (8, 8), "no conclusion: 8 of the tests"),
+        (8, 0, (0, 8), "no conclusion: 0 of the tests and 8 of the controls"),
+        (4, 0, (0, 4), "no conclusion"),
+        (1, 1, (7, 0), "no conclusion"),
+        (8, 0, (0, 1), "the change makes the difference"),
+        (3, 4, (1, 1), "the change does not help"),
+    ],
+)
+def test_conclusion_holds_whatever_the_missing_verdicts_are(
+    test: int, control: int, unjudged: tuple[int, int], said: str
+) -> None:
+    assert conclusion(test, control, 8, unjudged=unjudged).startswith(said)
+
+
+@pytest.mark.parametrize(("verdict", "code"), [(Verdict.INVALID, 1), (Verdict.VALID, 4)])
+def test_controls_that_do_not_start_show_nothing(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], verdict: Verdict, code: int
+) -> None:
+    def play(spec: Spec, *rest: object) -> Ended:
+        return Ended(verdict if spec.env == "sim" else Verdict.ERROR)
+
+    monkeypatch.setattr("labrys.control.suite.control_group.run_forked", play)
+    monkeypatch.setattr("labrys.control.environments.registry.choose", lambda env, say: env)
+    with pytest.raises(SystemExit) as ended:
+        main(("test", "--env", "sim", "--control", "env=netns"))
+    *_, counts, concluded = capsys.readouterr().out.splitlines()
+    assert counts.endswith("in 0 of 0 (5 more without a verdict)")
+    assert (concluded.startswith("no conclusion"), ended.value.code) == (True, code)
