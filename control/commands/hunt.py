@@ -79,7 +79,7 @@ def hunt(
 
     if cluster is not None and jobs is not None:
         raise UsageError("--jobs: not with --cluster, whose workers run the seeds")
-    fields = spec_fields(runs_dir, **given)
+    fields = _with_defaults(spec_fields(runs_dir, **given), to_stderr=as_json)
     swarm = given["spec_file"] is None if swarm is None else swarm
     varied = partial(vary, asked_for=frozenset(fields)) if swarm else None
     left_out: list[str] = []
@@ -104,3 +104,21 @@ def hunt(
         findings_max=findings,
         as_json=as_json,
     )
+
+
+def _with_defaults(fields: dict[str, Any], *, to_stderr: bool) -> dict[str, Any]:
+    """Add the defaults of the project, except for where its nodes run. Raises UsageError."""
+    from labrys.control.spec._defaults import defaults_for, defaults_line
+    from labrys.control.spec.spec import read_project_defaults
+
+    where, defaults = read_project_defaults()
+    added = defaults_for(fields, defaults, but=("env", "hosts"))
+    for field in ("compose", "attach", "services"):
+        if added.get(field):
+            raise UsageError(
+                f"{where}: {field}: a hunt runs only in the simulation, which has no containers; "
+                "for many runs on them, use labrys suite with --count"
+            )
+    if added:
+        click.echo(defaults_line(where, added), err=to_stderr)
+    return {**added, **fields}

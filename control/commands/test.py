@@ -82,7 +82,7 @@ def test(
               labrys test --compose compose.yaml --services db1,db2,db3 --system ./mydb.py
               labrys test runs/latest/test.yaml                 # the same test again
     """
-    fields = with_project_defaults(spec_fields(runs_dir, **given), to_stderr=as_json)
+    fields = spec_fields(runs_dir, **given)
     if hosts is not None:
         fields["hosts"] = parse_hosts(hosts)
     if compose is not None:
@@ -91,6 +91,7 @@ def test(
         fields["attach"] = True
     if services is not None:
         fields["services"] = [word.strip() for word in services.split(",")]
+    fields = with_project_defaults(fields, to_stderr=as_json)
     if changes:
         if leave_cluster or fields.get("workload") == "all":
             raise UsageError("--control: not with --leave-cluster or --workload all")
@@ -121,13 +122,10 @@ def test(
 
 def with_project_defaults(fields: dict[str, Any], *, to_stderr: bool) -> dict[str, Any]:
     """Add what this project sets and nobody else did, and say so."""
-    from labrys.control.spec.faults_notation import in_one_line
+    from labrys.control.spec._defaults import defaults_for, defaults_line
     from labrys.control.spec.spec import read_project_defaults
 
     where, defaults = read_project_defaults()
-    added = {name: value for name, value in defaults.items() if name not in fields}
-    if fields.get("fault_plan"):
-        added.pop("faults", None)
-    if added:
-        click.echo(f"defaults from {where}: {in_one_line(added)[1:-1]}", err=to_stderr)
+    if added := defaults_for(fields, defaults):
+        click.echo(defaults_line(where, added), err=to_stderr)
     return {**added, **fields}

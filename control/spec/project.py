@@ -1,4 +1,4 @@
-"""Defaults of a project for `labrys test`: `labrys.yaml`, or `[tool.labrys]` in pyproject.toml."""
+"""Defaults for the tests of a project: `labrys.yaml`, or `[tool.labrys]` in pyproject.toml."""
 
 import tomllib
 from pathlib import Path
