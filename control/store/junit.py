@@ -3,11 +3,12 @@
 `Suite` is the form that Jenkins and GitHub's readers accept, for a run and for a suite.
 
 `invalid` is a failure; `error` is an error; `unknown` is an error of the type `unknown`, because an
-inconclusive check has not passed.
+inconclusive check has not passed. An error after which a run was repeated is written as Maven's
+Surefire does: `flakyError` if the case passed in the end, otherwise `rerunError`.
 """
 
 import xml.etree.ElementTree as ET
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labrys.checkers.verdict import CheckResult, Verdict
@@ -45,8 +46,12 @@ class Suite:
         *,
         seconds: float | None = None,
         output: str = "",
+        retried: Sequence[str] = (),
     ) -> None:
-        """Add a case; without a verdict it was skipped, and `summary` has the reason."""
+        """Add a case; without a verdict it was skipped, and `summary` has the reason.
+
+        `retried` are the errors of earlier attempts.
+        """
         element = ET.SubElement(
             self._element, "testcase", classname=_text(self._name), name=_text(name)
         )
@@ -59,6 +64,9 @@ class Suite:
             kind = "skipped" if verdict is None else verdict.value
             problem = ET.SubElement(element, tag, type=kind, message=_text(summary))
             problem.text = _text(detail)[:_OUTPUT_CHARS_MAX]
+        for error in retried:
+            earlier = "flakyError" if tag is None else "rerunError"
+            ET.SubElement(element, earlier, type=Verdict.ERROR.value, message=_text(error))
         if output:
             ET.SubElement(element, "system-out").text = _text(output)[:_OUTPUT_CHARS_MAX]
 

@@ -17,14 +17,16 @@ MESSAGE_CHARS_MAX: Final = 2_000
 def annotations(summary: Summary) -> Iterator[str]:
     """Yield an error for each run that is invalid or failed, and a warning for each unknown one.
 
-    A test that was expected to be invalid and never was is unknown, too.
+    A test that was expected to be invalid and never was is unknown, too. An error that was
+    retried is a warning.
     """
     findings = summary.findings
     unknown = [_of_a_run(result) for result in findings if result.verdict is Verdict.UNKNOWN]
     unmet = [(f"UNKNOWN {each.cell}", each.unmet) for each in summary.outcomes if each.unmet]
     others = [_of_a_run(result) for result in findings if result.verdict is not Verdict.UNKNOWN]
+    retried = [(f"RETRIED {run.id}", "\n".join(run.retried)) for run in summary._passed_on_retry]
     yield from _of_one_kind("error", others)
-    yield from _of_one_kind("warning", [*unmet, *unknown])
+    yield from _of_one_kind("warning", [*unmet, *unknown, *retried])
 
 
 def _of_a_run(result: Result) -> tuple[str, str]:

@@ -17,7 +17,7 @@ from labrys.control.suite.cells import Cell
 from labrys.control.suite.expectation import table_lines
 from labrys.control.suite.markdown import BYTES_MAX, markdown
 from labrys.control.suite.plan import Shard
-from labrys.control.suite.summary import Result, Summary, counts_text
+from labrys.control.suite.summary import Result, Summary
 from labrys.control.suite.writing import INDEX
 
 CHANGES_TOLD_MAX: Final = 20
@@ -78,7 +78,7 @@ class Teller:
         why = f": {summary.stopped}" if summary.stopped else ""
         asked = f" of {summary.passes_asked}" if summary.passes_asked else ""
         passes = "" if summary.passes_asked == 1 else f", in pass {summary.passes}{asked}"
-        self.say(f"{counts_text(summary.counts)} in {summary.seconds:.1f} s{passes}{why}")
+        self.say(f"{summary._counted} in {summary.seconds:.1f} s{passes}{why}")
         self.say(f"re-run     {summary.rerun}")
         self.say(f"index      {folder / INDEX}")
         self.say(

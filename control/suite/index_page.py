@@ -11,7 +11,7 @@ from typing import Final
 from labrys.checkers.verdict import Verdict
 from labrys.control.report.page import asset, csp_hash
 from labrys.control.suite.expectation import HEADS, WORST_FIRST
-from labrys.control.suite.summary import Summary, counts_text, grid
+from labrys.control.suite.summary import Summary, grid
 
 MARKS: Final = {
     Verdict.INVALID: "✗",
@@ -35,7 +35,8 @@ def index_page(summary: Summary) -> str:
     environment = jinja2.Environment(autoescape=True, undefined=jinja2.StrictUndefined)
     return environment.from_string(_asset("index.html.jinja")).render(
         summary=summary,
-        counts=counts_text(summary.counts),
+        counts=summary._counted,
+        retried=summary._passed_on_retry,
         heat=grid(summary.runs),
         runs=sorted(summary.runs, key=lambda result: WORST_FIRST.index(result.verdict)),
         marks=MARKS,

@@ -15,7 +15,6 @@ from labrys.control.suite.expectation import HEADS, WORST_FIRST, CellOutcome
 from labrys.control.suite.summary import (
     Result,
     Summary,
-    counts_text,
     grid,
 )
 
@@ -44,7 +43,11 @@ def markdown(summary: Summary, bytes_max: int = BYTES_MAX) -> str:
     out = "".join(f"{line}\n" for line in head)
     size = len(out.encode())
     unmet = [cell for cell in summary.outcomes if cell.unmet]
-    blocks = [*map(_block, summary.findings), *map(_unmet_block, unmet)]
+    blocks = [
+        *map(_block, summary.findings),
+        *map(_unmet_block, unmet),
+        *map(_retried_block, summary._passed_on_retry),
+    ]
     for number, lines in enumerate(blocks):
         block = "".join(f"{line}\n" for line in lines)
         left = f"\n{len(blocks) - number} more findings: see `index.html` and `summary.json`.\n"
@@ -61,7 +64,9 @@ def _head(summary: Summary) -> Iterator[str]:
     yield f"## {mark} {_plain(summary.suite)}: {summary.verdict.value.upper()}{how}"
     yield ""
     shard = "" if summary.shard == "1/1" else f", shard {summary.shard}"
-    yield f"{counts_text(summary.counts)}; {summary.seconds:.0f} s, seed {summary.seed}{shard}."
+    yield f"{summary._counted}; {summary.seconds:.0f} s, seed {summary.seed}{shard}."
+    if not summary.finished:
+        yield "The suite is still running, or was killed."
     if summary.stopped:
         yield f"Some runs were not started: {_plain(summary.stopped)}."
     for failure in summary.failures:
@@ -148,6 +153,12 @@ def _unmet_block(cell: CellOutcome) -> Iterator[str]:
     yield f"### {_MARKS[Verdict.UNKNOWN]} `{cell.cell}`: UNKNOWN"
     yield ""
     yield f"{cell.unmet}."
+
+
+def _retried_block(result: Result) -> Iterator[str]:
+    yield ""
+    yield f"### {_MARKS[Verdict.ERROR]} `{result.id}`: ERROR, then {result.verdict.value} on retry"
+    yield from _fenced("text", "\n".join(result.retried))
 
 
 def _fenced(language: str, text: str) -> Iterator[str]:

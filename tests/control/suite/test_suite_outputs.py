@@ -148,7 +148,10 @@ def test_schema_refuses_what_readers_refuse() -> None:
 def test_markdown_has_the_heat_table_and_a_block_for_each_finding() -> None:
     text = markdown(MIXED)
     assert text.startswith("## 🔴 nightly: INVALID\n")
-    assert "1 invalid, 1 error, 1 unknown, 2 valid, 2 skipped; 1234 s, seed 7." in text
+    assert (
+        "1 invalid, 1 error, 1 unknown, 2 valid, 2 skipped; 1 error retried; 1234 s, seed 7."
+        in text
+    )
     rows = [line for line in text.splitlines() if line.startswith("|")]
     assert rows == [
         "| faults | register, netns | register, sim |",
@@ -161,6 +164,7 @@ def test_markdown_has_the_heat_table_and_a_block_for_each_finding() -> None:
         "### 🔴 `wrong#2`: INVALID",
         "### 🟣 `broken`: ERROR",
         "### 🟡 `vacuous`: UNKNOWN",
+        "### 🟣 `retried`: ERROR, then valid on retry",
     ]
     for result_ in MIXED.findings:
         assert f"```sh\n{result_.rerun}\n```" in text
@@ -202,6 +206,7 @@ def test_annotations_are_errors_and_warnings_with_the_command() -> None:
         "error title=INVALID wrong#2",
         "error title=ERROR broken",
         "warning title=UNKNOWN vacuous",
+        "warning title=RETRIED retried",
     ]
     assert lines[0].endswith("%0Are-run: labrys test --name wrong --env sim --seed 8817")
 
