@@ -129,3 +129,11 @@ def by_kind(kinds, **options):
 )
 def test_one_kind_of_finding_is_followed(kinds, options, suspects):
     assert by_kind(kinds, **options).suspects == suspects
+
+
+def test_a_write_that_is_only_known_to_be_missing_counts_as_the_loss_that_is_followed():
+    progress = Progress(["a", "b"], kind="lost")
+    revision = progress.next()
+    for kind in ("missing", "stale"):
+        progress.add(revision, Verdict.INVALID, "", [kind])
+    assert (revision.invalid, revision.other_kinds) == (1, {"stale": 1})
