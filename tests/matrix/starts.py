@@ -49,9 +49,10 @@ def suite(folder, fields):
 def hunt(folder, fields):
     (folder / "spec.yaml").write_text(json.dumps(fields))
     done = _call(folder, "labrys", "hunt", "spec.yaml", "--seeds", "2", "--jobs", "1")
-    if done.returncode == 0:  # it keeps no such run
-        assert "2 valid" in done.stdout
-        return Ended("valid", done.stdout)
+    for verdict in ("valid", "unknown"):  # it keeps no such run
+        if done.returncode == _EXIT_CODES[verdict]:
+            assert f"2 {verdict}" in done.stdout.lower()
+            return Ended(verdict, done.stdout)
     return _of_command(folder, done)
 
 
@@ -110,9 +111,17 @@ def _run(folder):
 
 
 def _outcome(results):
-    invalid = [each for each in results["checkers"].values() if each["verdict"] == "invalid"]
-    kinds = sorted({each["findings"][0]["kind"] for each in invalid})
-    return ": ".join(filter(None, [results["verdict"], ", ".join(kinds)]))
+    """The verdict with the kinds of its findings, the evidence that it lacks, or what it shows."""
+    checkers, verdict = results["checkers"], results["verdict"]
+    if verdict == "unknown":
+        items = checkers["evidence"]["data"]
+        words = [name for name, item in items.items() if item["holds"] is False]
+    elif verdict == "valid":
+        words = ["survived"] if checkers["logs"]["data"].get("survived") else []
+    else:
+        invalid = [each for each in checkers.values() if each["verdict"] == "invalid"]
+        words = sorted({each["findings"][0]["kind"] for each in invalid})
+    return ": ".join(filter(None, [verdict, ", ".join(words)]))
 
 
 def _call(folder, *words):

@@ -12,17 +12,19 @@ import socket
 import sys
 import threading
 import time
+import traceback
 
 PORT = 8000
 NODE, PRIMARY, DATA, FLAW = sys.argv[1:]
 JOURNAL = f"{DATA}/journal"
+IS_NEW = not os.path.exists(JOURNAL)
 lists = {}
+heard = {}
 lock = threading.Lock()
 
 
 def start():
     os.makedirs(DATA, exist_ok=True)
-    is_new = not os.path.exists(JOURNAL)
     with open(JOURNAL, "a+") as journal:
         journal.seek(0)
         for key, value in map(json.loads, journal):
@@ -30,7 +32,9 @@ def start():
         os.fsync(journal.fileno())
     print(f"{NODE} has {len(lists)} lists", flush=True)
     # Only in the first life, so that it is missed if the next one overwrites the file.
-    always("the start is sound", not (FLAW == "false-assertion" and NODE == "n1" and is_new))
+    always("the start is sound", not (FLAW == "false-assertion" and NODE == "n1" and IS_NEW))
+    while FLAW == "no-recovery" and not IS_NEW:
+        time.sleep(60)
 
 
 def always(message, condition):
@@ -42,6 +46,19 @@ def always(message, condition):
 
 def as_primary(f, key, value):
     with lock:
+        if f == "state":
+            heard[key] = time.monotonic()
+        if f == "get" and FLAW == "unreadable-key" and key == "k0" and not IS_NEW:
+            return '"damaged"'
+        if f == "append" and value == 2 and FLAW == "internal-error":
+            return '"internal"'
+        if f == "append" and value == 2 and FLAW == "survived-error":
+            try:
+                lists.lookup(key)
+            except AttributeError:
+                traceback.print_exc()
+        if f == "append" and FLAW == "needs-all" and time.monotonic() > heard.get("n3", 0) + 0.8:
+            return '"no-peer"'
         if f == "append":
             if FLAW != "lost-write":
                 with open(JOURNAL, "a") as journal:
@@ -54,10 +71,10 @@ def as_primary(f, key, value):
 
 
 def as_backup(f, key, value):
-    if FLAW == "crash" and NODE == "n3" and f == "append" and not os.path.exists(f"{DATA}/died"):
-        os.mkdir(f"{DATA}/died")
-        print("panic: an append came", flush=True)
-        os._exit(2)
+    if FLAW in ("crash", "leaves") and NODE == "n3" and f == "append" and IS_NEW:
+        os._exit(2 if FLAW == "crash" else 7)  # without a word; the undo of a fault starts it again
+    if FLAW == "no-replication" and NODE == "n3" and f == "get":
+        return "null"
     if FLAW == "stale-read" and f == "get":
         return json.dumps(lists.get(key))
     return json.dumps(copy()) if f == "state" else ask_primary(f, key, value)
@@ -72,7 +89,7 @@ def ask_primary(*request):
 def copy():
     global lists
     with lock:
-        found = json.loads(ask_primary("state", None, None))
+        found = json.loads(ask_primary("state", NODE, None))
         step = -1 if FLAW == "diverging-replicas" and NODE == "n3" else 1
         lists = {key: values[::step] for key, values in found.items()}
         return lists

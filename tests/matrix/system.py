@@ -5,12 +5,31 @@ import socket
 import zlib
 from pathlib import Path
 
-from labrys.system import IndefiniteError, ProcessSystem, UnavailableError
+from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.system import DefiniteError, IndefiniteError, ProcessSystem, UnavailableError
+
+
+class NoInternalError:
+    name = "set-full"  # which is taken
+
+    def check(self, history, evidence):
+        found = [
+            Finding("Internal error.", kind="own") for op in history.ops if op.error == "internal"
+        ]
+        return CheckResult(Verdict.INVALID if found else Verdict.VALID, "", findings=tuple(found))
 
 
 class Store(ProcessSystem):
     offers = frozenset({"get", "append"})
     option_defaults = {"flaw": "none"}  # noqa: RUF012 (as plain as a user's file)
+    harmless_exit_codes = (7,)
+
+    @classmethod
+    def checkers(cls):
+        return (*super().checkers(), NoInternalError())
+
+    def leaders(self):
+        return self.nodez[:1] if self.options["flaw"] == "wrong-leaders" else self.nodes[:1]
 
     def install(self, node):
         self.upload(node, {"store.py": Path(__file__).with_name("store.py").read_bytes()})
@@ -64,6 +83,9 @@ class Client:
         try:
             with connection, connection.makefile() as answer:
                 connection.sendall(f"{json.dumps([f, key, value])}\n".encode())
-                return json.load(answer)
+                value = json.load(answer)
         except (OSError, ValueError) as error:
             raise IndefiniteError("no-answer", str(error)) from error
+        if isinstance(value, str):
+            raise DefiniteError(value)
+        return value

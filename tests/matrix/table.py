@@ -15,14 +15,21 @@ REFUSED = "refused"
 PARTITION = {"at_s": 0.8, "hold_s": 0.3, "kind": "partition"}
 KILL = {"at_s": 1.2, "hold_s": 0.1, "kind": "kill", "options": {"targets": [["n1"]]}}
 POWER = {**KILL, "kind": "power", "options": {"targets": [["n1"]], "unsynced": ["lose"]}}
+LEADER = {**KILL, "options": {"targets": ["leader"]}}
+BACKUP = {**KILL, "hold_s": 4, "options": {"targets": [["n3"]]}}
+
+PROMISE = {"progress_within": 2, "time_limit": 6}
+EVENTUAL = {"workload_options": {"level": "eventual", "converge_s": 5}}
 
 
 class Row(NamedTuple):
     flaw: str
     fault: dict
-    """What hits the primary, after a partition."""
+    """What hits a node, after a partition."""
     outcome: str
     """The verdict, and the kind of the findings."""
+    fields: dict = {}  # noqa: RUF012 (a default of a tuple)
+    """More of the spec."""
 
 
 ROWS = {
@@ -34,6 +41,17 @@ ROWS = {
     "crash": Row("crash", KILL, "invalid: crash"),
     "false assertion": Row("false-assertion", KILL, "invalid: property"),
     "diverging replicas": Row("diverging-replicas", KILL, "invalid: divergence"),
+    "leaves on purpose": Row("leaves", KILL, VALID),
+    "survived error": Row("survived-error", KILL, "valid: survived"),
+    "no recovery": Row("no-recovery", KILL, "invalid: not-recovered"),
+    "no flaw, promise": Row("none", BACKUP, VALID, PROMISE),
+    "stall": Row("needs-all", BACKUP, "invalid: stall", PROMISE),
+    "stale read, eventual": Row("stale-read", LEADER, VALID, EVENTUAL),
+    "no replication": Row("no-replication", LEADER, "invalid: divergence", EVENTUAL),
+    "no flaw, leader": Row("none", LEADER, VALID),
+    "wrong leaders()": Row("wrong-leaders", LEADER, "unknown: faults"),
+    "unreadable key": Row("unreadable-key", LEADER, "unknown: keys"),
+    "own checker": Row("internal-error", KILL, "invalid: own"),
 }
 PLACES = ("netns", "docker", "image", "compose", "ssh", "sim")
 STARTS = ("test", "suite", "hunt", "mark", "fixture", "check")
@@ -52,6 +70,17 @@ SAMPLE = {
     ("false assertion", "image", "fixture"),
     ("false assertion", "compose", "fixture"),
     ("diverging replicas", "sim", "fixture"),
+    ("leaves on purpose", "sim", "test"),
+    ("survived error", "sim", "test"),
+    ("no recovery", "sim", "fixture"),
+    ("no flaw, promise", "sim", "test"),
+    ("stall", "sim", "check"),
+    ("stale read, eventual", "sim", "test"),
+    ("no replication", "sim", "test"),
+    ("no flaw, leader", "sim", "test"),
+    ("wrong leaders()", "sim", "test"),
+    ("unreadable key", "sim", "test"),
+    ("own checker", "sim", "test"),
 }
 """The cells of `make test`."""
 
@@ -60,7 +89,7 @@ def refusal(row, place, start):
     """Return words of the error with which a cell is refused before the start, or None."""
     if start == "hunt" and place != "sim":
         return "a hunt runs only in the simulation"
-    if ROWS[row].fault is POWER and start == "fixture":
+    if ROWS[row].fault is not KILL and start == "fixture":
         return "unknown option 'fault_plan'"
     if ROWS[row].fault is POWER and place == "compose":
         return "power: not available"

@@ -19,10 +19,13 @@ def flaw(row):
 def assert_cell(row, place, start, store_fields, tmp_path, request):
     def assert_it():
         plan = {"fault_plan": [PARTITION, ROWS[row].fault], "time_limit": 4, "rate": 100}
-        ended = getattr(starts, start)(tmp_path, {**store_fields, **plan})
+        ended = getattr(starts, start)(tmp_path, {**store_fields, **plan, **ROWS[row].fields})
         request.node.user_properties.append(("matrix", (row, place, start, ended.outcome)))
         refusal = table.refusal(row, place, start)
-        assert ended.outcome == (REFUSED if refusal else ROWS[row].outcome), ended.said
+        expected = REFUSED if refusal else ROWS[row].outcome
+        if start == "hunt" and not expected.startswith("invalid"):
+            expected = expected.partition(":")[0]  # it keeps no such run, and tells no more
+        assert ended.outcome == expected, ended.said
         assert refusal is None or refusal in ended.said
 
     return assert_it
@@ -46,5 +49,5 @@ def test_the_sample_runs_each_row_and_column():
 
 
 def test_each_flaw_has_a_twin_without_it():
-    sound = [row.fault for row in ROWS.values() if row.flaw == "none"]
-    assert all(row.fault in sound for row in ROWS.values())
+    sound = [(row.fault, row.fields) for row in ROWS.values() if row.outcome == table.VALID]
+    assert all((row.fault, row.fields) in sound for row in ROWS.values())
