@@ -1,53 +1,41 @@
 """The logs checker: a node that crashes or fails an assertion has found a bug by itself.
 
-A traceback in a log is no crash: servers write one for each client that hung up. It counts if the
-process ended over it, which the rig writes into the log (`ENDED`, and `STARTED` at each start), or
-if it is of a failed assertion. In a log without such lines nobody can tell, and all of them count.
+labrys marks in the log where each process started, and how it ended if labrys did not end it
+(`_marks`). Such an end is a crash unless something explains it. Lines that report a crash or a
+failed assertion count as well: they may be of a child, whose end labrys does not see.
 
-A process that served once, but had ended by itself when the run was over, counts without any word.
+A stack trace alone is no crash: servers write one for each client that hung up. Those that a
+process survived are counted and shown. In a log without marks nobody can tell, and all count.
 """
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from typing import Final
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from signal import SIGBUS, SIGFPE, SIGINT, SIGKILL, SIGSEGV, SIGTERM
+from typing import Any, Final
 
 from labrys.checkers import kinds
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
+from labrys.checkers.run._excuses import Excuses
+from labrys.checkers.run._lives import ASSERTION, Life, LogReader, Survived
+from labrys.checkers.run._marks import ENDED as ENDED
+from labrys.checkers.run._marks import OOM, OWN_FAULT, SET_UP, End
+from labrys.checkers.run._marks import STARTED as STARTED
+from labrys.checkers.run._marks import without_time as without_time
+from labrys.checkers.run._traces import Entry
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
-STARTED: Final = "labrys: starts the process"
-ENDED: Final = "labrys: the process had ended by itself"
-"""Lines that the rig adds to the log of a process."""
-
-_TRACEBACK: Final = re.compile(r"Traceback \(most recent call last\)")
-_ASSERTION: Final = re.compile(
-    r"\bAssertionError\b|\bassert(ion)? (failed|violated)\b", re.IGNORECASE
-)
-_CRASHES: Final = (
-    _ASSERTION,
-    re.compile(r"\bpanic: |\bpanicked at "),
-    re.compile(r"^fatal error: |^Fatal Python error: |\bSegmentation fault\b|\bSIGSEGV\b"),
-    re.compile(r"=== REDIS BUG REPORT START"),
-    # PostgreSQL. Signal 9 comes from outside: from the rig, or for the lack of memory.
-    re.compile(r"\bPANIC:  |\bwas terminated by signal (?!9\b)"),
-)
-_TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z ")
-_BREAKS_DISKS: Final = frozenset({"disk", "corrupt"})
-"""Faults after which a database may be right to give up."""
+_ALWAYS_BUGS: Final = (SIGSEGV, SIGBUS, SIGFPE)
+"""No wrong setting and no missing peer is a reason to end so."""
+_STOPS: Final = (SIGKILL, SIGTERM, SIGINT)
+_IN_SET_UP: Final = "the cluster had not been healthy yet"
 _LINE_CHARS_MAX: Final = 300
 _TOLD_PER_NODE_MAX: Final = 10
 
 
-def without_time(line: str) -> str:
-    """Return a line as its program wrote it: the simulation puts the time before it."""
-    time = _TIME.match(line)
-    return line if time is None else line[time.end() :]
-
-
 class LogPatterns:
-    """Looks for crashes and failed assertions in the nodes' logs; any is invalid."""
+    """Looks for crashes and failed assertions of the nodes; any is invalid."""
 
     name = "logs"
 
@@ -57,121 +45,188 @@ class LogPatterns:
         harmless: Collection[str] = (),
         *,
         must_survive_bad_disks: bool = False,
+        harmless_exit_codes: Collection[int] = (),
+        harmless_exit_logs: Collection[str] = (),
     ) -> None:
         """`crashes` and `harmless` are regular expressions for lines of a system's log.
 
         What one of `harmless` matches is no finding, whatever else does. On a disk that failed a
-        database is right to crash, unless it `must_survive_bad_disks`.
+        database is right to crash; one that `must_survive_bad_disks` may only exit in order. It
+        leaves on purpose with one of `harmless_exit_codes`, or soon after a line that one of
+        `harmless_exit_logs` matches.
         """
-        self._crashes = (*_CRASHES, *map(re.compile, crashes))
-        self._harmless = tuple(map(re.compile, harmless))
+        self._reader = LogReader(crashes, harmless)
         self._must_survive = must_survive_bad_disks
+        self._exit_codes = frozenset(harmless_exit_codes)
+        self._exit_logs = tuple(map(re.compile, harmless_exit_logs))
 
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """Search the logs of `evidence`."""
-        counts: dict[str, int] = {}
-        findings: list[Finding] = []
-        excused: list[str] = []
-        broken = frozenset() if self._must_survive else _with_broken_disks(evidence)
+        tally = _Tally()
+        has_served = bool(history.operations)
         for node, lines in evidence.logs.items():
-            found = sorted(self._suspicious(lines))
-            if not found and history.operations and (end := _final_end(lines)):
-                found = [(end, ENDED.removeprefix("labrys: "))]
-            if found and node in broken:
-                excused.append(node)
-                found = []
-            counts[node] = len(found)
-            for number, text in found[:_TOLD_PER_NODE_MAX]:
-                shown = text[:_LINE_CHARS_MAX]
-                is_assertion = _ASSERTION.search(shown) is not None
-                what = "Failed assertion in" if is_assertion else "Crash of"
-                findings.append(
-                    Finding(
-                        f"{what} {node}: {shown} (log line {number}).",
-                        data={"node": node, "line": number, "text": shown},
-                        kind=kinds.ASSERTION if is_assertion else kinds.CRASH,
-                    )
-                )
-        total = sum(counts.values())
-        bad = [node for node, count in counts.items() if count]
+            excuses = Excuses(evidence.faults, node)
+            is_marked = any(without_time(line).startswith(STARTED) for line in lines)
+            for life in self._reader.lives(lines, is_marked=is_marked):
+                bad_disk = self._bad_disk(life, excuses)
+                explained = bad_disk or self._explained(life, excuses, has_served=has_served)
+                tally.add(node, life, explained, on_bad_disk=bad_disk is not None)
+        return tally.result()
+
+    def _bad_disk(self, life: Life, excuses: Excuses) -> str | None:
+        """Return what was wrong with the disk, if that excuses all that this process did."""
+        end = life.end or End()
+        if self._must_survive and (life.reports or life.fatal or end.signal):
+            return None
+        return excuses.bad_disk(life.number, end.age_ms)
+
+    def _explained(self, life: Life, excuses: Excuses, *, has_served: bool) -> str | None:
+        """Return why the end of a process is no crash, if it has one."""
+        end = life.end
+        if end is None:
+            return None
+        if end.code in self._exit_codes:
+            return "the system leaves with this code on purpose"
+        if end.signal in _ALWAYS_BUGS or any(ASSERTION.search(one.text) for one in life.reports):
+            return None
+        if any(exit.search(one.text) for exit in self._exit_logs for one in life.last_lines):
+            return "its log says that it left on purpose"
+        if life.fatal is not None and self._reader.is_harmless(life.fatal):
+            return "the system calls its last error harmless"
+        if SET_UP in end.during:
+            return _IN_SET_UP
+        if OOM in end.during and (end.signal is SIGKILL or excuses.had_oom_kills()):
+            return "the fault oom left it no memory"
+        own = [what.partition(":")[2] for what in end.during if what.startswith(OWN_FAULT)]
+        if own and (end.code == 0 or end.signal in _STOPS):
+            return f"the fault {own[0]} stopped it"
+        if end.life is None and life.fatal is None and not life.reports:  # an earlier release
+            if kind := excuses.ending_kind():
+                return f"the fault {kind} may have ended it"
+            return None if has_served else _IN_SET_UP
+        return None
+
+
+class _Tally:
+    """What all lives together say."""
+
+    def __init__(self) -> None:
+        self._counts: dict[str, int] = {}
+        self._findings: dict[str, list[Finding]] = {}
+        self._ends: list[dict[str, Any]] = []
+        self._on_bad_disks: dict[str, None] = {}
+        self._unflushed: list[str] = []
+        self._survived = Survived()
+        self._survivors: dict[object, dict[str, None]] = {}
+        """By group of errors: the nodes."""
+
+    def add(self, node: str, life: Life, explained: str | None, *, on_bad_disk: bool) -> None:
+        """Count a life; `explained` says why its end is no crash."""
+        self._counts.setdefault(node, 0)
+        if life.end is not None:
+            end = {"node": node, "line": life.end_line, "how": life.end.how}
+            self._ends.append({**end, "explained": explained})
+        for trace, count in life.survived.groups.values():
+            self._survivors.setdefault(self._survived.add(trace, count), {})[node] = None
+        if life.is_unflushed:
+            self._unflushed.append(node)
+        if on_bad_disk and (life.end or life.reports):
+            self._on_bad_disks[node] = None
+        if explained is None or not (on_bad_disk or _is_about_end(life)):
+            found = [*_findings(node, life, is_crash=explained is None)]
+            self._counts[node] += len(found) + life.report_count - len(life.reports)
+            told = self._findings.setdefault(node, [])
+            told += found[: _TOLD_PER_NODE_MAX - len(told)]
+
+    def result(self) -> CheckResult:
+        """Return the verdict."""
+        survived = [
+            {
+                "error": trace.error[:_LINE_CHARS_MAX],
+                "place": trace.place,
+                "count": count,
+                "nodes": [*self._survivors[key]],
+            }
+            for key, (trace, count) in sorted(
+                self._survived.groups.items(), key=lambda group: -group[1][1]
+            )
+        ]
+        data = {"nodes": self._counts, "ends": self._ends, "survived": survived}
+        if self._on_bad_disks:
+            data["crashed_on_bad_disks"] = [*self._on_bad_disks]
+        return CheckResult(
+            Verdict.INVALID if any(self._counts.values()) else Verdict.VALID,
+            self._summary(survived),
+            hint=self._hint(),
+            findings=tuple(one for told in self._findings.values() for one in told),
+            data=data,
+        )
+
+    def _summary(self, survived: Sequence[Mapping[str, Any]]) -> str:
+        bad = [node for node, count in self._counts.items() if count]
+        total = sum(self._counts.values())
         summary = (
             f"crashes or failed assertions in the logs of {', '.join(bad)}: {total}"
             if total
-            else f"no crash in {counted(len(counts), 'log')}"
+            else f"no crash in {counted(len(self._counts), 'log')}"
         )
-        if excused:
-            summary += f"; {', '.join(excused)} crashed after the disk had failed, as it may"
-        return CheckResult(
-            Verdict.INVALID if total else Verdict.VALID,
-            summary,
-            findings=tuple(findings),
-            data={"nodes": counts, **({"crashed_on_bad_disks": excused} if excused else {})},
+        if errors := sum(group["count"] for group in survived):
+            summary += (
+                f", {'and' if total else 'but'} the program survived {counted(errors, 'error')}"
+            )
+        if self._on_bad_disks:
+            nodes = ", ".join(self._on_bad_disks)
+            summary += f"; {nodes} crashed after the disk had failed, as it may"
+        reasons: dict[str, dict[str, None]] = {}
+        for end in self._ends:
+            if end["explained"] and end["node"] not in self._on_bad_disks:
+                reasons.setdefault(end["explained"], {})[end["node"]] = None
+        return summary + "".join(
+            f"; {', '.join(nodes)} ended: {reason}" for reason, nodes in reasons.items()
         )
 
-    def _suspicious(self, lines: Sequence[str]) -> Iterator[tuple[int, str]]:
-        """Yield (line number from 1, text); a traceback is one, with the error it ends in."""
-        is_marked = any(without_time(line).startswith(STARTED) for line in lines)
-        for place, line, deadly in _pieces(map(without_time, lines), is_marked):
-            if any(pattern.search(line) for pattern in self._harmless):
-                continue
-            if deadly or any(crash.search(line) for crash in self._crashes):
-                yield place + 1, line
+    def _hint(self) -> str | None:
+        if not self._unflushed:
+            return None
+        return (
+            f"{', '.join(self._unflushed)}: a file of assertions is empty or cut off, so a broken "
+            "one may be missing; the program has to flush each line, because labrys kills it"
+        )
 
 
-def _final_end(lines: Sequence[str]) -> int | None:
-    """Return the number of the line which says that the last process ended by itself, if it did.
-
-    The lines of other files may follow it, such as assertions.
-    """
-    end = None
-    for number, line in enumerate(lines, 1):
-        if "labrys: " in line and (mark := without_time(line)).startswith((STARTED, ENDED)):
-            end = number if mark.startswith(ENDED) else None
-    return end
+def _is_about_end(life: Life) -> bool:
+    """Whether all reports of a crash belong to the end of the process itself."""
+    return all(one in life.last_lines and not ASSERTION.search(one.text) for one in life.reports)
 
 
-def _with_broken_disks(evidence: Evidence) -> frozenset[str]:
-    """The nodes whose disks were seen to fail."""
-    bit = {event.id for event in evidence.faults if event.bit}
-    return frozenset(
-        node
-        for event in evidence.faults
-        if event.id in bit and event.kind in _BREAKS_DISKS
-        for node in event.targets
+def _findings(node: str, life: Life, *, is_crash: bool) -> Iterator[Finding]:
+    """Yield a finding for each report, and for the end if it `is_crash` and none tells of it."""
+    end = life.end if is_crash else None
+    told = [*life.reports, *([life.fatal] if end and life.fatal else [])]
+    last_words = next((one for one in reversed(told) if end and one in life.last_lines), None)
+    for entry in sorted(told, key=lambda entry: entry.line):
+        yield _finding(node, entry, end.how if end and entry is last_words else None)
+    if end is not None and last_words is None:
+        text = "the process had ended by itself" + (f", with {end.how}" if end.how else "")
+        said = life.last_lines[-1].text.strip() if life.last_lines and end.how else ""
+        yield Finding(
+            f"Crash of {node}: {text} (log line {life.end_line})."
+            + (f"\nIts last line: {said[:_LINE_CHARS_MAX]}" if said else ""),
+            data={"node": node, "line": life.end_line, "text": text},
+            kind=kinds.CRASH,
+        )
+
+
+def _finding(node: str, entry: Entry, how: str | None) -> Finding:
+    """Return the finding of a line; `how` the process ended after it, if it did."""
+    shown = entry.text.strip()[:_LINE_CHARS_MAX]
+    is_assertion = ASSERTION.search(entry.text) is not None
+    place = entry.trace.place if entry.trace and how else None
+    more = f"\nThe process ended with {how}{f', at {place}' if place else ''}." if how else ""
+    return Finding(
+        f"{'Failed assertion in' if is_assertion else 'Crash of'} {node}: {shown} "
+        f"(log line {entry.line}).{more}",
+        data={"node": node, "line": entry.line, "text": shown}
+        | ({"place": place} if place else {}),
+        kind=kinds.ASSERTION if is_assertion else kinds.CRASH,
     )
-
-
-def _pieces(lines: Iterable[str], is_marked: bool) -> Iterator[tuple[int, str, bool | None]]:
-    """Yield place and text of each line, with a whole traceback as one.
-
-    The last value says of a traceback whether the process ended over it, and is None for others.
-    Nobody can tell unless the log `is_marked` where processes started and ended.
-    """
-    last: tuple[int, str] | None = None
-    numbered = enumerate(lines)
-    for place, line in numbered:
-        if line.startswith((STARTED, ENDED)):
-            if last is not None:
-                yield *last, line.startswith(ENDED)
-            last = None
-        elif _TRACEBACK.search(line):
-            text = f"{line.strip()} ... {_error_of(line, numbered)}"
-            if is_marked:
-                if last is not None:
-                    yield *last, False
-                last = (place, text)
-            else:
-                yield place, text, True
-        else:
-            yield place, line.strip(), None
-    if last is not None:
-        yield *last, False
-
-
-def _error_of(traceback: str, numbered: Iterator[tuple[int, str]]) -> str:
-    """Return the line with the error that a traceback ends in, up to which it takes the lines."""
-    indent = len(traceback) - len(traceback.lstrip())
-    for _, line in numbered:
-        if line.strip() and len(line) - len(line.lstrip()) <= indent:
-            return line.strip()
-    return "(the log ends here)"

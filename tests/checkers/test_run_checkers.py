@@ -275,7 +275,7 @@ def test_process_that_served_and_ended_by_itself_is_a_crash_without_words() -> N
     def last(*lines: str) -> CheckResult:
         return LogPatterns().check(served, Evidence(logs={"n1": [START, *lines]}))
 
-    assert last("bad page", END, START).verdict is Verdict.VALID
+    assert last("bad page", END, START).verdict is Verdict.INVALID
     for end in (END, f"2026-12-23T17:26:42.974Z {END}"):  # the simulation puts the time first
         (finding,) = last("bad page", end).findings
         assert finding.message == "Crash of n1: the process had ended by itself (log line 3)."

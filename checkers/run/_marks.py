@@ -1,0 +1,77 @@
+"""The lines that labrys adds to the log of a node, and how they are written and read.
+
+    labrys: starts the process
+    labrys: the process had ended by itself: life=1 code=139 age_ms=2130 during=oom
+
+A life is one process, from its start to its end. One that labrys ended has no second line. Earlier
+releases wrote that line without fields.
+"""
+
+import re
+from collections.abc import Collection
+from contextlib import suppress
+from signal import Signals
+from typing import Final
+
+import msgspec
+
+STARTED: Final = "labrys: starts the process"
+ENDED: Final = "labrys: the process had ended by itself"
+UNFLUSHED: Final = "labrys: a file of assertions is empty or cut off"
+ASSERTIONS: Final = "properties-"
+"""How the names of those files begin."""
+
+SET_UP: Final = "set-up"
+OOM: Final = "oom"
+OWN_FAULT: Final = "own-fault"
+"""What may go on when a process ends: the cluster was never healthy yet, or a fault is in force.
+The name of a user's own fault follows after a colon."""
+
+BY_SIGNAL: Final = 128
+"""Shells and Docker report a signal as the exit code that is higher by so much."""
+_FIELD: Final = re.compile(r" (life|code|age_ms)=(\d{1,18})\b")
+_DURING: Final = re.compile(r" during=(\S+)")
+_TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z ")
+
+
+class End(msgspec.Struct, frozen=True):
+    """How a process ended by itself. None: not known."""
+
+    life: int | None = None
+    """Which process of its node it was, from 1. Only earlier releases do not say it."""
+    code: int | None = None
+    age_ms: int | None = None
+    during: Collection[str] = ()
+
+    @property
+    def signal(self) -> Signals | None:
+        """The signal that ended it."""
+        with suppress(ValueError):
+            return Signals((self.code or 0) - BY_SIGNAL)
+        return None
+
+    @property
+    def how(self) -> str | None:
+        """The signal or the exit code, in words."""
+        if self.signal is not None:
+            return f"signal {self.signal.name}"
+        return None if self.code is None else f"exit code {self.code}"
+
+    def line(self) -> str:
+        """Return the line for the log."""
+        numbers = {"life": self.life, "code": self.code, "age_ms": self.age_ms}
+        words = [f"{name}={value}" for name, value in numbers.items() if value is not None]
+        words += [f"during={what}" for what in sorted(self.during)]
+        return f"{ENDED}: {' '.join(words)}" if words else ENDED
+
+
+def read_end(line: str) -> End:
+    """Return what a line that begins with `ENDED` says."""
+    numbers = {name: int(value) for name, value in _FIELD.findall(line)}
+    return End(**numbers, during=tuple(_DURING.findall(line)))
+
+
+def without_time(line: str) -> str:
+    """Return a line as its program wrote it: the simulation puts the time before it."""
+    time = _TIME.match(line)
+    return line if time is None else line[time.end() :]
