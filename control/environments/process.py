@@ -18,6 +18,14 @@ The log shows which process wrote a line, and whether it ended by itself: each s
 there, and before it the end of the previous process, unless a signal from here ended it
 (`labrys.checkers.run.logs`). After a deadly signal there is a file NAME.pid.ended.
 
+Only its parent learns how a process ended. So a database is the child of a shell that waits for it,
+in another session, where no signal for the database arrives. NAME.pid.life has two lines:
+
+    3 88392.01            its number among the starts, and the machine's uptime then
+    139 88394.14          from that shell: the exit code, and the uptime at the end
+
+Files NAME.pid.during.WHAT say what goes on, for the record of an end.
+
 While SIGSTOP holds a process, there is a file NAME.pid.held beside the pid file. So a program that
 stops and continues a process many times a second, to slow it down, knows when to leave it stopped.
 While such a program runs, which the file NAME.pid.slowed shows, only a held process counts as
@@ -43,6 +51,8 @@ from labrys.control.errors import ClusterError
 KILL_TIMEOUT_S: Final = 5.0
 """How long a process may take to end after SIGKILL; only with a hung disk it takes longer."""
 _START_TIMEOUT_S: Final = 5.0
+_EXIT_WITHIN_S: Final = 3.0
+"""How long after the end of a process its exit code may become known."""
 _LOOK_FOR_KIN: Final = {"KILL": "find_kin", "STOP": "find_kin", "CONT": "list_kin"}
 """The signals that also go to descendants outside the group. A process passes others on itself."""
 _DEADLY: Final = frozenset({"KILL", "TERM", "QUIT", "INT", "ABRT"})
@@ -68,13 +78,16 @@ def start(
     argv: Sequence[str],
     log: str,
     variables: Mapping[str, str] | None = None,
+    *,
+    records_exit: bool = False,
 ) -> bool:
     """Start `argv` on `node` as the process `name`; return whether it was started.
 
     False means that it exists already, running or stopped: there is never a second one. The process
     outlives the script; its standard input is empty and its output is appended to `log`. It starts
     in the node's home, with `variables` in its environment. Raises ClusterError when it could not
-    be started at all; `state` shows whether it stays alive.
+    be started at all; `state` shows whether it stays alive. With `records_exit` the log will also
+    say how it ended.
     """
     assert argv, "the start command is empty"
     program = shlex.quote(argv[0])
@@ -83,6 +96,11 @@ def start(
     given = [f"{name}={value}" for name, value in (variables or {}).items()]
     words = ["env", *given, *argv] if given else argv
     polls = round(_START_TIMEOUT_S / _POLL_S)
+    become = f'setsid /bin/sh -c {shlex.quote(_BECOME)} "$file" {shlex.join(words)}'
+    launch = f'{become} </dev/null >>"$log" 2>&1 &'
+    if records_exit:
+        launch = f"""{_NEXT_LIFE}
+setsid /bin/sh -c {shlex.quote(_AWAIT)} "$log" {become} </dev/null >>"$file.life" 2>/dev/null &"""
     script = f"""{_probe(env, node, name)}
 probe
 if [ "$state" != dead ]; then echo already; exit 0; fi
@@ -94,10 +112,10 @@ esac
 mkdir -p {shlex.quote(str(PurePosixPath(log).parent))} || exit 1
 log={shlex.quote(log)}
 note_end
+end_line
 echo {shlex.quote(STARTED)} >>"$log"
 rm -f "$file" "$file.held" "$file.ended" || exit 1
-setsid /bin/sh -c {shlex.quote(_BECOME)} "$file" {shlex.join(words)} \
-    </dev/null >>"$log" 2>&1 &
+{launch}
 polls={polls}
 until [ -s "$file" ]; do
     polls=$((polls - 1))
@@ -142,6 +160,26 @@ def note_end(env: Environment, node: str, name: str, log: str) -> None:
     script = f"{_probe(env, node, name)}\nlog={shlex.quote(log)}\nprobe\n"
     script += '[ "$state" != dead ] || note_end\n'
     check(node, f"checking the end of {name}", env.run(node, script))
+
+
+def _note_during(env: Environment, node: str, name: str, what: str, *, goes_on: bool) -> None:
+    """Say whether `what` goes on, for the record of ends that are noted from now on."""
+    file = shlex.quote(f"{pid_file(env, node, name)}.during.{what}")
+    check(node, f"noting {what}", env.run(node, f": >{file}" if goes_on else f"rm -f {file}"))
+
+
+def _life(env: Environment, node: str, name: str) -> tuple[int, int | None]:
+    """Return the number of the last start with `records_exit`, and its age in ms unless dead."""
+    script = f"""{_probe(env, node, name)}
+probe
+read_life
+read -r now _ </proc/uptime
+if [ "$state" = dead ] || [ -z "$life" ]; then echo "${{life:-0}}"; exit 0; fi
+age "$now"
+echo "$life $age_ms"
+"""
+    number, *age = check(node, f"looking for {name}", env.run(node, script)).split()
+    return int(number), int(age[0]) if age else None
 
 
 def pid_file(env: Environment, node: str, name: str) -> str:
@@ -221,12 +259,33 @@ _PROBE: Final = (
     f"""\
 note_end() {{
     if [ ! -s "$file" ] || [ -e "$file.ended" ]; then return 0; fi
-    if [ -n "$(tail -c 1 "$log" 2>/dev/null)" ]; then echo >>"$log"; fi  # it ended within a line
-    echo {shlex.quote(ENDED)} >>"$log"
+    read_life
+    polls={round(_EXIT_WITHIN_S / _POLL_S)}
+    while [ "$life" ] && [ -z "$ended" ] && [ $polls -gt 0 ]; do
+        sleep {_POLL_S}
+        polls=$((polls - 1))
+        read_life
+    done
+    how=${{life:+: life=$life}}
+    if [ "$ended" ]; then age "$ended"; how="$how code=$code age_ms=$age_ms"; fi
+    for what in "$file".during.*; do
+        if [ -e "$what" ]; then how="$how during=${{what##*.}}"; fi
+    done
+    end_line
+    echo {shlex.quote(ENDED)}"$how" >>"$log"
     : >"$file.ended"
 }}
 """
     + """\
+end_line() {
+    if [ -n "$(tail -c 1 "$log" 2>/dev/null)" ]; then echo >>"$log"; fi  # it ended within a line
+}
+read_life() {
+    life= began= code= ended=
+    { read -r life began; read -r code ended; } 2>/dev/null <"$file.life"
+}
+# An uptime has two decimals; the 1 before them keeps 08 from being an octal number.
+age() { age_ms=$(((${1%.*} - ${began%.*}) * 1000 + (1${1#*.} - 1${began#*.}) * 10)); }
 probe() {
     state=dead pid= born=
     { read -r pid born; } 2>/dev/null <"$file" || return 0
@@ -274,6 +333,21 @@ probe_all() {
     rm -f "$file.kin"
 }"""
 )
+
+# A new file, because the shell that waited for the last process may not have written yet.
+_NEXT_LIFE: Final = """\
+read_life
+read -r now _ </proc/uptime
+rm -f "$file.life"
+echo "$((${life:-0} + 1)) $now" >"$file.life" || exit 1"""
+
+# The subshell keeps what a shell says about a signal, such as "Killed", out of the log.
+_AWAIT: Final = """\
+(exec "$@" >>"$0" 2>&1)
+code=$?
+read -r now _ </proc/uptime
+echo "$code $now"
+"""
 
 # Runs in the new session and becomes the process. The file is written under another name and
 # renamed, so that it is never read half-written.

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from enum import Enum, auto
 from signal import SIGKILL, SIGTERM, Signals
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 import msgspec
 
-from labrys.checkers.run.logs import ENDED, STARTED
+from labrys.checkers.run._marks import ASSERTIONS, ENDED, STARTED
 from labrys.checkers.run.properties import VARIABLE
 from labrys.control.environments import process
 from labrys.control.environments.base import Environment, check
@@ -45,6 +45,15 @@ class Origin(Enum):
     """The user's cluster has it, with its command, and perhaps with data."""
 
 
+class _Life(NamedTuple):
+    """The last process of a node."""
+
+    number: int
+    """From 1; 0 before the first start."""
+    age_ms: int | None
+    """None: it is dead."""
+
+
 class Supervisor(Protocol):
     """Runs one program on each node. Methods may be called in any state, and raise ClusterError."""
 
@@ -72,6 +81,14 @@ class Supervisor(Protocol):
         """Record in the log that it has ended by itself, if it has and that went unnoticed."""
         return
 
+    def note_during(self, node: str, what: str, *, goes_on: bool) -> None:
+        """Say whether `what` goes on; the record of an end has it. See `checkers.run._marks`."""
+        return
+
+    def life(self, node: str) -> _Life:
+        """Return which of its starts is the last one, as the log counts them, and how long ago."""
+        return _Life(0, None)
+
     def monotonic_s(self) -> float:
         """Return the seconds on the clock by which the programs run."""
         return time.monotonic()
@@ -86,12 +103,24 @@ def supervisor_of(env: Environment, process_name: str) -> Supervisor:
     return getattr(env, "supervisor", None) or _ShellSupervisor(env, process_name)
 
 
+def _note_fault(env: Environment, name: str, node: str, what: str, *, is_in_force: bool) -> None:
+    """Note that a fault begins or ends which may end the process `name` without a supervisor."""
+    supervisor = supervisor_of(env, name)
+    supervisor.note_end(node)  # an end so far belongs to the time before
+    supervisor.note_during(node, what, goes_on=is_in_force)
+
+
+def _next_life(env: Environment, name: str, node: str) -> int:
+    """Return the number that the next start of the process `name` gets."""
+    return supervisor_of(env, name).life(node).number + 1
+
+
 def assertion_variables(log_dir: str, start: int) -> dict[str, str]:
     """Return what tells a program where to write its assertions, to be collected with its logs.
 
     Each start has its own file: some SDKs begin theirs anew.
     """
-    return {VARIABLE: f"{log_dir}/properties-{start}"}
+    return {VARIABLE: f"{log_dir}/{ASSERTIONS}{start}"}
 
 
 def excerpt(log: Iterable[str], lines: int, since: int | None) -> tuple[str, ...]:
@@ -108,7 +137,8 @@ class _ShellSupervisor(Supervisor):
         self._name = name
 
     def start(self, node: str, launch: Launch) -> None:
-        process.start(self._env, node, self._name, launch.argv, self._log(node), launch.environ)
+        env, log = self._env, self._log(node)
+        process.start(env, node, self._name, launch.argv, log, launch.environ, records_exit=True)
 
     def signal(self, node: str, signal: Signals) -> None:
         if signal is not SIGKILL:
@@ -134,6 +164,12 @@ class _ShellSupervisor(Supervisor):
 
     def note_end(self, node: str) -> None:
         process.note_end(self._env, node, self._name, self._log(node))
+
+    def note_during(self, node: str, what: str, *, goes_on: bool) -> None:
+        process._note_during(self._env, node, self._name, what, goes_on=goes_on)
+
+    def life(self, node: str) -> _Life:
+        return _Life(*process._life(self._env, node, self._name))
 
     def _read_log(self, node: str, command: str) -> str:
         log = shlex.quote(self._log(node))

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Set
 from enum import Enum, auto
 from typing import Any, Final, Generic, Protocol, TypeVar
 
+from labrys.checkers.run._marks import End
 from labrys.control.environments.process import State
 from labrys.control.sim.clock import EPOCH_MS, Clock
 from labrys.control.sim.cpu import Cpu
@@ -64,6 +65,10 @@ class BaseMachine(ABC, Generic[ProcessT]):
         self.log: list[tuple[int, str]] = []
         """(wall clock in ms, the rest of the line). This is the true time: by the clocks of the
         nodes, lines of several nodes could not be sorted."""
+        self._lives = 0
+        self._born_ns = 0
+        self._during: set[str] = set()
+        """What goes on, for the record of an end."""
 
     @property
     def state(self) -> State:
@@ -133,6 +138,17 @@ class BaseMachine(ABC, Generic[ProcessT]):
     def write_text(self, text: str) -> None:
         """Write a line to the log."""
         self.log.append((EPOCH_MS + self.world.now_ns // MS_NS, text))
+
+    def _begin_life(self) -> None:
+        self._lives += 1
+        self._born_ns = self.world.now_ns
+
+    def _age_ms(self) -> int:
+        return (self.world.now_ns - self._born_ns) // MS_NS
+
+    def _note_end(self, code: int | None) -> None:
+        """Write to the log that the process has ended by itself."""
+        self.write_text(End(self._lives, code, self._age_ms(), self._during).line())
 
     # ---- the disk, which each kind of machine has in its own way --------------------------------
 

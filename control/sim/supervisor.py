@@ -5,7 +5,7 @@ from signal import SIGCONT, SIGSTOP, Signals
 from typing import Any, Generic, TypeVar
 
 from labrys.control.environments.process import State
-from labrys.control.environments.supervisor import Launch, Supervisor, excerpt
+from labrys.control.environments.supervisor import Launch, Supervisor, _Life, excerpt
 from labrys.control.sim.base_environment import BaseEnvironment
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.simulator import SECOND_NS
@@ -38,6 +38,14 @@ class SimSupervisor(Supervisor, Generic[_MachineT]):
 
     def log(self, node: str, lines: int, since: int | None = None) -> tuple[str, ...]:
         return excerpt((text for _, text in self._env.machines[node].log), lines, since)
+
+    def note_during(self, node: str, what: str, *, goes_on: bool) -> None:
+        during = self._env.machines[node]._during
+        (during.add if goes_on else during.discard)(what)
+
+    def life(self, node: str) -> _Life:
+        machine = self._env.machines[node]
+        return _Life(machine._lives, None if machine.process is None else machine._age_ms())
 
     def monotonic_s(self) -> float:
         return self._env.world.now_ns / SECOND_NS

@@ -7,10 +7,11 @@ Errors name the line in the file: `mydb.py:12: ...`.
 import ast
 import inspect
 import os
+import re
 import sys
 import traceback
 import zlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from functools import cache
 from importlib.machinery import SourceFileLoader
 from importlib.util import module_from_spec, spec_from_loader
@@ -32,6 +33,7 @@ from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads.made import functions_made
 from labrys.workloads.workload import Workload
 
+_PATTERNS: Final = "a list of regular expressions, e.g. ['^bye']"
 _WANTED: Final = {
     "client": "it returns a client of one worker",
 }
@@ -285,6 +287,16 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines) -> Non
             system.progress_within_s is None or _is_seconds(system.progress_within_s),
             "a number of seconds above 0, or None",
         ),
+        *(
+            (name, getattr(system, name), _is_patterns(getattr(system, name)), _PATTERNS)
+            for name in ("crash_logs", "harmless_logs", "harmless_exit_logs")
+        ),
+        (
+            "harmless_exit_codes",
+            system.harmless_exit_codes,
+            _is_codes(system.harmless_exit_codes),
+            "a list of numbers from 0 to 255, e.g. [0, 3]",
+        ),
         ("port", system.port, _is_port(system.port), "a whole number from 1 to 65535"),
         ("health_path", system.health_path, _is_page(system.health_path), "a string such as '/ok'"),
         (
@@ -299,6 +311,21 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines) -> Non
     system.offers = frozenset(system.offers)
     check_results(
         system, lambda name: f"{_shown(path)}:{lines.of(system.__name__, name)}: {system.__name__}"
+    )
+
+
+def _is_patterns(value: object) -> bool:
+    if isinstance(value, str) or not isinstance(value, Collection):
+        return False
+    try:
+        return all(isinstance(re.compile(pattern).pattern, str) for pattern in value)
+    except (re.error, TypeError):
+        return False
+
+
+def _is_codes(value: object) -> bool:
+    return isinstance(value, Collection) and all(
+        isinstance(code, int) and 0 <= code <= 255 for code in value
     )
 
 

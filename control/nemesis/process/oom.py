@@ -13,9 +13,11 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from labrys.checkers.run._marks import OOM
 from labrys.control.environments import process
 from labrys.control.environments.base import Environment, MemoryLimited, on_nodes
 from labrys.control.environments.process import State
+from labrys.control.environments.supervisor import _note_fault
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.helper import Helper
@@ -115,6 +117,7 @@ class Oom(AimedFault):
     def _fill(self, node: str, room_mib: float) -> State:
         """Use up the memory of one node; wait for the kill and return the database's state."""
         name = self.system.process_name
+        _note_fault(self.env, name, node, OOM, is_in_force=True)
         if self.system.state(node) is not State.DEAD:
             mib_max = str(round(room_mib) + _HOG_MORE_MIB)
             self._hog.start(node, process.pid_file(self.env, node, name), mib_max)
@@ -131,6 +134,8 @@ class Oom(AimedFault):
         killed = self._limit(node, None)
         facts = self._hog.stop(node)
         before = self._killed.pop(node, None)
+        if before is not None:
+            _note_fault(self.env, self.system.process_name, node, OOM, is_in_force=False)
         return {} if before is None else {**facts, "oom_kills": killed - before}
 
     def _limit(self, node: str, room_bytes: int | None) -> int:

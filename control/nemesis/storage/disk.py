@@ -2,6 +2,7 @@
 
 The file system of `control/disks` is mounted under the data of every node for the whole run. A
 database may rightly stop itself after a failed write or flush, so the undo restarts dead ones.
+Its evidence says which processes met errors, since only they may stop (`checkers.run._excuses`).
 """
 
 import random
@@ -13,6 +14,7 @@ from labrys.control.disks import fuse, layer
 from labrys.control.disks.layer import Layer
 from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.environments.process import State
+from labrys.control.environments.supervisor import supervisor_of
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, deal, each
@@ -85,6 +87,8 @@ class Disk(AimedFault):
         self._modes = [(mode,) for mode in options.modes]
         self._operations, self._slow_ms = options.operations, options.slow_ms
         self._layer = Layer(env, system)
+        self._first_lives: dict[str, int] = {}
+        """By node: the first process that can meet the fault."""
 
     @classmethod
     def obstacle(cls, environment: str) -> str | None:
@@ -107,9 +111,13 @@ class Disk(AimedFault):
     def apply(self, planned: Planned) -> Outcome:
         """Inject the fault into the disks of the targets, in parallel."""
         command, word = _command(planned.plan)
-        done, errors = each(
-            planned.targets, lambda node: self._layer.command(node, "fail", **command)
-        )
+
+        def inject(node: str) -> None:
+            life = supervisor_of(self.env, self.system.process_name).life(node)
+            self._first_lives[node] = life.number + (life.age_ms is None)
+            self._layer.command(node, "fail", **command)
+
+        done, errors = each(planned.targets, inject)
         return Outcome(done=dict.fromkeys(done, word), errors=errors)
 
     def undo(self) -> Outcome:
@@ -135,6 +143,11 @@ class Disk(AimedFault):
 
     def _repair(self, node: str) -> tuple[str, dict[str, Any]]:
         facts = self._layer.lift(node)
+        if facts.get("failed") or facts.get("short"):
+            life = supervisor_of(self.env, self.system.process_name).life(node)
+            facts["lives"] = [self._first_lives.get(node, 1), life.number]
+            if life.age_ms is not None:
+                facts["age_ms"] = life.age_ms
         deadline = self.system.monotonic_s() + _STOPS_WITHIN_S
         state = self.system.state(node)
         # It may be about to stop, and a start would do nothing until it has.

@@ -57,7 +57,7 @@ class ClientMachine(OwnMachine):
         # An error that a client should not raise: it keeps its name, for the user.
         raise type(outcome, (RuntimeError,), {})(*facts)
 
-    def has_exited(self) -> NoReturn:
+    def has_exited(self, code: int | None = None) -> NoReturn:
         """End the run: without clients it cannot go on."""
         told = "\n  ".join(text for _, text in self.log[-_TOLD_LINES:])
         raise ClusterError(f"the program of the clients has ended:\n  {told}")

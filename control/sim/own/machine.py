@@ -3,7 +3,6 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labrys.checkers.run.logs import ENDED
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.kernel.disk_condition import DiskCondition
 from labrys.control.sim.kernel.files import Files
@@ -44,13 +43,12 @@ class OwnMachine(BaseMachine[OwnProcess]):
         self.condition: DiskCondition | None = None
         """The current fault of the disk."""
         self.has_no_power = False
-        self._lives = 0
 
     def start(self, argv: Sequence[str], environ: Mapping[str, str]) -> None:
         """Start a Python program, unless one runs: the arguments after `python`."""
         if self.process is None:
             self.files.begin()
-            self._lives += 1
+            self._begin_life()
             self.process = OwnProcess(self, argv, environ, self._lives)
 
     def kill(self) -> None:
@@ -60,9 +58,9 @@ class OwnMachine(BaseMachine[OwnProcess]):
         if self.process is not None:
             self.process.kill()
 
-    def has_exited(self) -> None:
-        """Handle the end of a process that ended by itself."""
-        self.write_text(ENDED)
+    def has_exited(self, code: int | None = None) -> None:
+        """Handle the end of a process that ended by itself, with this code if it is known."""
+        self._note_end(code)
 
     def take_answer(self, call: int, answer: bytes) -> None:
         """Only the program of the clients answers calls; see `labrys.control.sim.own.clients`."""

@@ -19,7 +19,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
-from labrys.checkers.run.logs import STARTED
+from labrys.checkers.run._marks import BY_SIGNAL, STARTED
 from labrys.control.errors import ClusterError
 from labrys.control.sim.base_machine import Hold
 from labrys.control.sim.cpu import Cpu
@@ -45,6 +45,17 @@ _READ_BYTES: Final = 1 << 16
 _TOLD_LINES: Final = 3
 _ASKED_WITHIN_S: Final = 0.5
 _LINE: Final = re.compile(r'File "([^<"][^"]*)", line (\d+)')
+_CODES: Final = 256
+_SIGNALS: Final = {
+    "Segmentation fault": signal.SIGSEGV,
+    "Aborted": signal.SIGABRT,
+    "Bus error": signal.SIGBUS,
+    "Illegal instruction": signal.SIGILL,
+    "Floating point exception": signal.SIGFPE,
+    "Floating-point exception": signal.SIGFPE,
+}
+"""By what `faulthandler` calls them."""
+_FATAL: Final = re.compile(f"Fatal Python error: ({'|'.join(_SIGNALS)})")
 
 
 class _Flush(NamedTuple):
@@ -232,7 +243,7 @@ class OwnProcess:
 
     def _on_exit(self, code: int) -> None:
         self.kill()
-        self._machine.has_exited()
+        self._machine.has_exited(code % _CODES)
 
     def _on_answer(self, call: int, answer: bytes) -> None:
         self._machine.take_answer(call, answer)
@@ -287,9 +298,13 @@ class OwnProcess:
     def _has_died(self) -> None:
         """Handle an end without a request: a crash in C code, or a system call that is barred."""
         self.kill()
-        if lines := self._lines():
+        lines, code = self._lines(), None
+        if fatal := _FATAL.match(self._where.read_text(errors="replace")):
+            code = BY_SIGNAL + _SIGNALS[fatal[1]]
+            self.log(f"{fatal[0]}, at {_place(lines)}")
+        elif lines:
             self._on_escape("goes past Python to the real machine, in C code", lines)
-        self._machine.has_exited()
+        self._machine.has_exited(code)
 
     def _on_escape(self, what: str, lines: Iterable[tuple[str, int]]) -> None:
         """End the run, and name the line of the program."""

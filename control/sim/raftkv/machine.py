@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from labrys.checkers.run.logs import ENDED
 from labrys.control.disks import fuse, volume
 from labrys.control.sim.base_machine import HOG_NS_PER_MIB as HOG_NS_PER_MIB
 from labrys.control.sim.base_machine import MIB as MIB
@@ -35,12 +36,11 @@ class Machine(BaseMachine[Process]):
         self._is_cut = False
         """Whether the next kill is a power failure."""
         self._written_back_ns = 0
-        self._lives = 0
 
     def start(self, settings: Settings) -> None:
         """Start a process, unless there is one."""
         if self.process is None:
-            self._lives += 1
+            self._begin_life()
             self.process = Process(self, settings, f"{self.name}/{self._lives}")
 
     def kill(self) -> None:
@@ -168,7 +168,8 @@ class Machine(BaseMachine[Process]):
         """Describe the state of the node, for a cluster that did not recover."""
         process = self.process
         if process is None or process.engine is None:
-            return f"{self.name} is {self.state}: {self.log[-1][1] if self.log else 'no log'}"
+            said = (text for _, text in reversed(self.log) if not text.startswith(ENDED))
+            return f"{self.name} is {self.state}: {next(said, 'no log')}"
         raft = process.engine.raft
         hears = ",".join(link.source.name for link in process.links.incoming()) or "no peer"
         return (
@@ -186,6 +187,7 @@ class Machine(BaseMachine[Process]):
     def has_exited(self, code: int = 0) -> None:
         """Handle the end of a process that exited by itself."""
         self.process = None
+        self._note_end(code)
         if code == MachineError.exit_code and self.is_intact and self.condition is None:
             what = f"persisted state: {self.name} gave up, although no fault has damaged its disk"
             self.report_violation(Violation(what))

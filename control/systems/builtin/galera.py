@@ -49,6 +49,14 @@ class Galera(AsInstalled):
     port = 3306
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "sql"})
     healthy_within_s = 90.0
+    # A server that cannot join the others, or loses them while it copies their data, asks to be
+    # started again by ending itself.
+    harmless_exit_logs = (
+        "failed to reach primary view",
+        r"(Will never|Failed to) receive state\. Need to abort",
+        "State transfer (cannot be completed|request failed unrecoverably)",
+        "Receiving IST failed, node restart required",
+    )
     option_defaults: ClassVar[Mapping[str, Option]] = {
         "flush": 1,
         "sync-wait": 0,

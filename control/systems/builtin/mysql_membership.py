@@ -160,7 +160,7 @@ def main(user: str, names: str, *command: str) -> None:
             server.wait()
             server = subprocess.Popen(command)
         time.sleep(_POLL_S)
-    sys.exit(server.returncode)
+    sys.exit(server.returncode if server.returncode >= 0 else 128 - server.returncode)  # as a shell
 
 
 if __name__ == "__main__":

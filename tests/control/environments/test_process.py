@@ -1,6 +1,7 @@
 """Processes are started, signalled and watched by pid file, on this machine with /bin/sh."""
 
 import os
+import re
 import shutil
 import signal as signals
 import subprocess
@@ -15,6 +16,7 @@ from labrys.checkers.run.logs import ENDED, STARTED
 from labrys.control.environments import process
 from labrys.control.environments.base import Output
 from labrys.control.environments.process import State
+from labrys.control.environments.supervisor import Launch, supervisor_of
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.process.slower import Slower
 
@@ -128,6 +130,31 @@ def test_log_says_of_each_process_whether_it_ended_by_itself(env: LocalEnvironme
         process.note_end(env, "n1", "db", env.log)
     lines = Path(env.log).read_text().splitlines()
     assert lines == [STARTED, "torn", ENDED, STARTED, STARTED, ENDED]
+
+
+def test_supervisor_records_how_each_database_ended(env: LocalEnvironment) -> None:
+    supervisor = supervisor_of(env, "db")
+
+    def live(script: str) -> None:
+        supervisor.start("n1", Launch(("/bin/sh", "-c", f"ulimit -c 0; {script}")))
+
+    live("kill -s SEGV $$")
+    process.wait_gone(env, "n1", "db")
+    live("printf torn; exec sleep 1000")
+    eventually(lambda: Path(env.log).read_text().endswith("torn"), "it has written")
+    assert supervisor.life("n1").age_ms is not None
+    supervisor.signal("n1", signals.SIGKILL)
+    supervisor.note_during("n1", "oom", goes_on=True)
+    live("exit 3")
+    process.wait_gone(env, "n1", "db")
+    supervisor.note_end("n1")
+    assert supervisor.life("n1") == (3, None)
+    lines = re.sub(r" age_ms=\d+", "", Path(env.log).read_text()).splitlines()
+    assert lines == [
+        *(STARTED, f"{ENDED}: life=1 code=139"),
+        *(STARTED, "torn"),
+        *(STARTED, f"{ENDED}: life=3 code=3 during=oom"),
+    ]
 
 
 def test_process_begins_in_its_home(env: LocalEnvironment) -> None:

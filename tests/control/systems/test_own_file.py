@@ -89,6 +89,12 @@ def resolved(path: Path, **fields: object) -> Spec:
         (HEAD + "    port = 0\n", r"db.py:7: Db: port must be a whole number from 1 to 65535"),
         (HEAD + "    health_path = 'ok'\n", r"db.py:7: Db: health_path must be a string such as"),
         (HEAD + "    offers = 'get'\n", r"db.py:7: Db: offers must be a set of names"),
+        (HEAD + "    harmless_exit_logs = 'bye'\n", r"db.py:7: Db: harmless_exit_logs must be a l"),
+        (HEAD + "    crash_logs = ['(']\n", r"db.py:7: Db: crash_logs must be a list of regular"),
+        (
+            HEAD + "    harmless_exit_codes = 3\n",
+            r"db.py:7: Db: harmless_exit_codes must be a list",
+        ),
         (HEAD + "    only_env = 'doker'\n", r"only_env must be docker, netns, ssh or sim, not 'd"),
         (HEAD + "    option_defaults = {'a': []}\n", r"db.py:7: Db: option_defaults must be a ma"),
     ],

@@ -243,3 +243,34 @@ def test_starting_point_runs_as_it_stands(rig: OwnRig) -> None:
     for workload in ("register", "one-key"):
         outcome = rig.run(system=str(system), workload=workload, rate=100)
         assert outcome.results["verdict"] == "valid", outcome.results["errors"]
+
+
+SIGNALS = """
+import time
+from labrys.system import Fault
+
+class Stop(Fault):
+    signal = "KILL"
+    def apply(self, node):
+        self.system.run(node, f"kill -s {self.signal} {self.system.pid(node)}")
+        while self.system.pid(node):
+            time.sleep(0.01)
+    def undo(self, node): pass
+    def evidence(self, node): return True
+
+class Alarm(Stop):
+    signal = "ALRM"
+
+class Db("""
+
+
+def test_end_is_a_crash_after_a_restart_unless_a_fault_stopped_the_process(rig: OwnRig) -> None:
+    plan = [
+        {"at_s": 0.1, "hold_s": 0.1, "kind": kind, "options": {"targets": [[node]]}}
+        for kind, node in (("stop", "n1"), ("alarm", "n2"))
+    ]
+    outcome = rig.run_db(("\nclass Db(", SIGNALS), fault_plan=plan, time_limit=1.5)
+    logs = outcome.results["checkers"]["logs"]
+    ends = [(end["node"], end["how"], end["explained"] is None) for end in logs["data"]["ends"]]
+    assert ends == [("n1", "signal SIGKILL", False), ("n2", "signal SIGALRM", True)]
+    assert logs["verdict"] == "invalid"

@@ -66,6 +66,7 @@ def bar(where: str) -> None:
     file = os.open(where, os.O_CREAT | os.O_WRONLY | os.O_TRUNC)
     faulthandler.register(signal.SIGUSR1, file)  # labrys asks where a process hangs
     faulthandler.register(signal.SIGSYS, file, chain=True)
+    faulthandler.enable(file, all_threads=False)  # labrys is not the parent, which gets the signal
     libc = ctypes.CDLL(None)
     libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)  # it may compute for ever, and labrys be gone
     if _MACHINE != "x86_64":

@@ -23,6 +23,11 @@ from labrys.control.sim.own.guest.endpoints import fail, files
 from labrys.control.sim.own.guest.escapes import refuse
 from labrys.control.sim.own.guest.sockets import Host, Socket, close_file, socketpair
 
+_DEADLY: Final = frozenset(
+    getattr(signal, f"SIG{name}")
+    for name in ("HUP", "INT", "QUIT", "ILL", "ABRT", "BUS", "FPE", "KILL", "SEGV", "TERM")
+)
+"""Signals that end a process which has no handler for them."""
 _PID: Final = 100
 _CORES: Final = 4
 
@@ -99,6 +104,8 @@ def _kill(pid: int, number: int) -> None:
     """Send a signal to this process, as nobody else is there; the real pid 100 is a stranger."""
     if pid not in (0, _PID):
         fail(errno.ESRCH)
+    if number in _DEADLY and signal.getsignal(number) in (signal.SIG_DFL, None):
+        kernel.end("exit", 128 + number)
     if number:
         signal.raise_signal(number)
         if _wakeup_file >= 0:

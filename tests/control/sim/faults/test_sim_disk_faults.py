@@ -6,6 +6,7 @@ import pytest
 import requests
 from tests.control.sim.sim_rig import Rig, running
 
+from labrys.checkers.run.logs import ENDED
 from labrys.control.disks import fuse, volume
 from labrys.control.environments.process import State
 from labrys.control.sim.simulator import SECOND_NS
@@ -36,6 +37,8 @@ def test_a_node_whose_disk_errs_stops_itself_and_is_started_by_the_undo(operatio
         undone = rig.package.undo()
         assert undone.bit
         assert undone.observed[leader]["failed"] >= 1
+        assert undone.observed[leader]["lives"] == [1, 1]
+        assert f"{ENDED}: life=1 code=4" in rig.log(leader)
         assert undone.done[leader] == "database had stopped, restarted"
         rig.begin()
         assert rig.get(leader, "k") in (1, 2)

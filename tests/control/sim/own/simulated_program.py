@@ -37,7 +37,7 @@ class SimulatedProgram:
             machine.start([PROGRAM, machine.name], {})
 
     def output(self, node: str = "n1") -> list[str]:
-        return [line for _, line in self.machine(node).log if line not in (STARTED, ENDED)]
+        return [line for _, line in self.machine(node).log if not line.startswith((STARTED, ENDED))]
 
 
 def output_of(folder: Path, program: str, seconds: float = 10, *, seed: int = 1) -> list[str]:
