@@ -3,9 +3,11 @@
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from labrys.checkers.run._marks import OWN_FAULT
 from labrys.control.clients.worker import not_json
 from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
+from labrys.control.environments.supervisor import _note_fault
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.package import FaultPackage, Outcome, Planned, each
@@ -36,11 +38,13 @@ class OwnFault(AimedFault):
         self._fault = self.fault(system)
         self._targets: tuple[str, ...] = ()
         self._stopped: set[str] = set()
+        self._mark = f"{OWN_FAULT}:{self.kind}"
 
     def apply(self, planned: Planned) -> Outcome:
         """Call `apply` for each target; databases that it stops stay down until the undo."""
 
         def inject(node: str) -> None:
+            _note_fault(self.env, self.system.process_name, node, self._mark, is_in_force=True)
             was = self.system.state(node)
             self._fault.apply(node)
             is_stopped = was is not State.DEAD and self.system.state(node) is State.DEAD
@@ -58,6 +62,8 @@ class OwnFault(AimedFault):
 
         def revert(node: str) -> None:
             self._fault.undo(node)
+            if node in self._targets:
+                _note_fault(self.env, self.system.process_name, node, self._mark, is_in_force=False)
             if node in self._stopped:
                 self.start(node)
                 self._stopped.discard(node)

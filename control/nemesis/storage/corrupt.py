@@ -26,6 +26,7 @@ from typing import Any, ClassVar, Final
 
 from labrys.control.environments.base import Environment, check, on_nodes
 from labrys.control.environments.process import State
+from labrys.control.environments.supervisor import _next_life
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.cluster.members import (
     CHANGE_TIMEOUT_S,
@@ -240,8 +241,9 @@ class Corrupt(Corruption):
             facts = self._change_file(node, patterns, plan, within)
             if facts is not None:
                 break
+        life = _next_life(self.env, self.system.process_name, node)
         started = self._start(node)
-        return None if facts is None else facts | started
+        return None if facts is None else facts | started | {"life": life}
 
     def _change_file(
         self, node: str, patterns: Sequence[str], plan: Mapping[str, Any], within: float

@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from labrys.control.environments.base import check, on_nodes
 from labrys.control.environments.process import State
+from labrys.control.environments.supervisor import _next_life
 from labrys.control.nemesis.network.grudge import majority
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, each
 from labrys.control.nemesis.storage.corrupt_plan import FILES, Corruption
@@ -72,6 +73,7 @@ class CorruptMinority(Corruption):
             if facts is not None:
                 self.system.damaged.add(node)
                 facts["is_noticeable"] = plan["damage"] == FLIP
+                facts["life"] = _next_life(self.env, self.system.process_name, node)
             self.start(node)
             return facts
 
