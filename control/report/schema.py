@@ -253,3 +253,5 @@ class ReportData(msgspec.Struct, frozen=True):
     latencies: list[Latency]
     logs: list[LogData]
     notices: list[str]
+    survived: list[str] = []
+    """The errors that the program survived, a line each."""

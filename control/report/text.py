@@ -16,6 +16,7 @@ from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.errors import EXIT_INTERRUPTED
+from labrys.control.report._survived import survived_lines
 from labrys.control.report.labels import error_text, one_line, planned_kinds, value_text
 from labrys.control.store.results import Results
 from labrys.control.systems.file_names import short_name
@@ -213,12 +214,12 @@ def checker_lines(
         if check.hint and check.hint not in hints:
             hints.add(check.hint)
             lines.append(f"    hint: {one_line(check.hint)}")
-        if check.verdict is Verdict.VALID:
-            continue
-        for finding in check.findings[:FINDINGS_PRINTED_MAX]:
+        findings = () if check.verdict is Verdict.VALID else check.findings
+        for finding in findings[:FINDINGS_PRINTED_MAX]:
             lines += [f"    {line}" for line in finding_lines(finding, rest)]
-        if (more := len(check.findings) - FINDINGS_PRINTED_MAX) > 0:
+        if (more := len(findings) - FINDINGS_PRINTED_MAX) > 0:
             lines.append(f"    ... and {counted(more, 'more finding')}, {rest}")
+        lines += [f"    {line}" for line in survived_lines([check])]
     return lines
 
 

@@ -5,6 +5,8 @@ from itertools import islice
 from pathlib import Path
 from typing import Final, overload
 
+from labrys.checkers.run._marks import ASSERTIONS, UNFLUSHED
+
 LONG_BYTES: Final = 4 << 20
 """Longer logs are read whenever needed."""
 _STEP: Final = 200
@@ -12,17 +14,31 @@ _STEP: Final = 200
 
 
 def log_lines(files: Sequence[Path]) -> Sequence[str]:
-    """Return the lines of all files, one after the other. Raises OSError."""
+    """Return the lines of all files, one after the other. Raises OSError.
+
+    A last line says if a file of assertions is not whole, which its own lines cannot show.
+    """
+    last = UNFLUSHED if any(map(_is_unflushed, files)) else None
     if sum(file.stat().st_size for file in files) > LONG_BYTES:
-        return LogLines(files)
-    return [line for file in files for line in file.read_text(errors="replace").splitlines()]
+        return LogLines(files, last)
+    lines = [line for file in files for line in file.read_text(errors="replace").splitlines()]
+    return lines if last is None else [*lines, last]
+
+
+def _is_unflushed(file: Path) -> bool:
+    if not file.name.startswith(ASSERTIONS):
+        return False
+    with file.open("rb") as content:
+        content.seek(max(0, file.stat().st_size - 1))
+        return content.read() not in (b"\n", b"}")
 
 
 class LogLines(Sequence[str]):
     """Lines that are read from files each time."""
 
-    def __init__(self, files: Sequence[Path]) -> None:
-        """Look for the lines in `files`. Raises OSError."""
+    def __init__(self, files: Sequence[Path], last: str | None = None) -> None:
+        """Look for the lines in `files`, after which comes `last`. Raises OSError."""
+        self._last = () if last is None else (last,)
         self._files = files
         self._places: list[tuple[int, int]] = []
         """The file of one line in so many, and where it begins there."""
@@ -35,6 +51,8 @@ class LogLines(Sequence[str]):
                         self._places.append((number, start))
                     self._count += 1
                     start += len(line)
+        self._places.append((len(files), 0))
+        self._count += len(self._last)
 
     def __len__(self) -> int:
         return self._count
@@ -66,3 +84,4 @@ class LogLines(Sequence[str]):
                 for line in lines:
                     yield line.decode(errors="replace").rstrip("\r\n")
             start = 0
+        yield from self._last

@@ -30,6 +30,8 @@ function headerPanel(data) {
     el("dl", { class: "facts" }, data.facts.map(([name, value]) =>
       el("div", {}, el("dt", {}, name), el("dd", {}, value)))),
     errors.length ? el("ul", { class: "notices errors" }, errors.map((error) => el("li", {}, "error: " + error))) : null,
+    data.survived.length ? el("ul", { class: "notices", id: "survived" },
+      data.survived.map((line) => el("li", {}, line))) : null,
     data.notices.length ? el("ul", { class: "notices", id: "notices" },
       data.notices.map((notice) => el("li", {}, notice))) : null);
 }

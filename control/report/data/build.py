@@ -14,6 +14,7 @@ from labrys.checkers.history import Phases
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.report._survived import survived_lines
 from labrys.control.report.data import thinning
 from labrys.control.report.data.anomalies import Told, explained
 from labrys.control.report.data.cause import cause
@@ -133,6 +134,7 @@ def report_data(run: RunFiles) -> ReportData:
         latencies=totals.latencies.told(),
         logs=[log_data(log) for log in run.logs],
         notices=notices,
+        survived=survived_lines(results.checkers.values()),
     )
 
 

@@ -1,0 +1,195 @@
+"""The logs checker: which ends of a process are crashes, and which errors it survived."""
+
+import pytest
+
+from labrys.checkers.checker import Evidence
+from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.history import History
+from labrys.checkers.op import Op, OpType
+from labrys.checkers.run._marks import ENDED, STARTED, End, read_end
+from labrys.checkers.run.logs import LogPatterns
+from labrys.checkers.verdict import Verdict
+from labrys.control.report.text import checker_lines
+from labrys.control.store import log_lines
+
+SERVED = History([Op(OpType.INVOKE, 0, "read"), Op(OpType.OK, 0, "read", value=1)])
+S = 10**9
+SEGV, KILL = 139, 137
+
+PYTHON = """\
+Traceback (most recent call last):
+  File "db.py", line 7, in get
+    return cache[key]
+KeyError: 'k1'
+
+During handling of the above exception, another exception occurred:
+
+Traceback (most recent call last):
+  File "db.py", line 9, in get
+    return json.loads(text)
+  File "/usr/lib/python3.11/json/decoder.py", line 355, in raw_decode
+    raise JSONDecodeError("Expecting value", s, err.value) from None
+json.decoder.JSONDecodeError: Expecting value"""
+GO_STACK = """\
+goroutine 21 [running]:
+net/http.(*conn).serve.func1()
+\t/go/src/net/http/server.go:1947 +0xbe
+panic({0x72b480?, 0x3bca86e48150?})
+\t/go/src/runtime/panic.go:860 +0x13a
+sort.Slice(...)
+\t/go/src/sort/slice.go:29
+main.get(...)
+\t/app/main.go:3 +0x31"""
+JAVA = """\
+java.util.concurrent.ExecutionException: java.lang.NumberFormatException: "x"
+\tat java.base/java.util.concurrent.FutureTask.get(FutureTask.java:191)
+\tat db.Main.main(Main.java:6)
+Caused by: java.lang.NumberFormatException: "x"
+\tat java.base/java.lang.Integer.parseInt(Integer.java:668)
+\tat db.Store.get(Store.java:41)
+\t... 3 more"""
+TRACES = {
+    "python": (PYTHON, "json.decoder.JSONDecodeError: Expecting value", "db.py:9"),
+    "go": (f"http: panic serving 10.0.0.9:5: no\n{GO_STACK}", "panic: no", "/app/main.go:3"),
+    "go, own words": (f"2026/01/02 03:04:05 oh\n{GO_STACK}", "panic: oh", "/app/main.go:3"),
+    "go, no stack": ("http: panic serving 10.0.0.9:5: no", "panic: no", None),
+    "rust": ("thread 'w' (7) panicked at src/a.rs:2:56:\nno key", "panic: no key", "src/a.rs:2"),
+    "old rust": ("thread 'w' panicked at 'no key', src/a.rs:2:56", "panic: no key", "src/a.rs:2"),
+    "java": (JAVA, 'java.lang.NumberFormatException: "x"', "Store.java:41"),
+}
+
+
+def check(*lines, faults=(), history=SERVED, **rules):
+    log = "\n".join([STARTED, *lines]).split("\n")
+    return LogPatterns(**rules).check(history, Evidence(logs={"n1": log}, faults=faults))
+
+
+def ended(code, *during, life=1, age_ms=1000):
+    return End(life, code, age_ms, during).line()
+
+
+def fault(kind, facts, *, node="n1", number=1, until_s=5, **plan):
+    return [
+        FaultEvent(number, FaultStage.PLANNED, 4 * S, kind, (node,), plan),
+        FaultEvent(
+            number, FaultStage.EVIDENCE, until_s * S, kind, (node,), {}, {node: facts}, True
+        ),
+        FaultEvent(number, FaultStage.UNDONE, until_s * S, kind),
+    ]
+
+
+@pytest.mark.parametrize("end", [End(), End(2, SEGV, 70, ("oom", "own-fault:a-b")), End(1)])
+def test_an_end_is_read_as_it_was_written(end):
+    assert read_end(end.line()) == end
+
+
+@pytest.mark.parametrize(
+    ("code", "how"), [(SEGV, "signal SIGSEGV"), (0, "exit code 0"), (255, "exit code 255")]
+)
+@pytest.mark.parametrize("history", [SERVED, History([])])
+def test_a_silent_end_is_a_crash_although_the_process_was_started_again(code, how, history):
+    result = check("ready", ended(code), STARTED, "ready", STARTED, history=history)
+    (finding,) = result.findings
+    assert (result.verdict, finding.kind) == (Verdict.INVALID, "crash")
+    assert how in finding.message
+    assert result.data["ends"] == [{"node": "n1", "line": 3, "how": how, "explained": None}]
+
+
+ERRORS = {"failed": 2, "lives": [2, 3], "age_ms": 4000}
+LATE = ended(1, life=3, age_ms=20_000)
+
+
+@pytest.mark.parametrize(
+    ("explained", "crash", "given"),
+    [
+        ([ended(3)], [ended(4)], {"harmless_exit_codes": [3]}),
+        (["bye", ended(1)], ["bye", ended(SEGV)], {"harmless_exit_logs": ["^bye"]}),
+        (["bye", ended(1)], ["bye", STARTED, ended(1)], {"harmless_exit_logs": ["^bye"]}),
+        ([PYTHON, ended(1, "set-up")], [PYTHON, ended(1)], {}),
+        (["panic: bind", ended(2, "set-up")], [ended(SEGV, "set-up")], {}),
+        ([ended(134, "set-up")], ["a.c:1: Assertion `x' failed.", ended(134, "set-up")], {}),
+        ([ended(KILL, "oom")], [ended(KILL)], {"faults": fault("oom", {"oom_kills": 1})}),
+        ([ended(KILL, "own-fault:x")], [ended(134, "own-fault:x")], {}),
+        ([ended(SEGV, life=2)], [ended(SEGV, life=1)], {"faults": fault("disk", ERRORS)}),
+        ([ended(1, life=3, age_ms=6000)], [LATE], {"faults": fault("disk", ERRORS)}),
+        (
+            [LATE],
+            [ended(1, life=4)],
+            {"faults": fault("disk", ERRORS) + fault("pause", {}, number=2, until_s=19)},
+        ),
+        ([LATE], [ended(1)], {"faults": fault("disk", ERRORS, mode="lost-flush")}),
+        ([LATE], [ended(1)], {"faults": fault("corrupt", {"life": 2})}),
+        (
+            [ended(4, life=2)],
+            [PYTHON, ended(70, life=2)],
+            {"faults": fault("disk", ERRORS), "must_survive_bad_disks": True},
+        ),
+        ([ENDED, STARTED], [PYTHON, ENDED], {"faults": fault("oom", {"oom_kills": 1})}),
+    ],
+)
+def test_an_end_that_is_explained_and_its_twin_that_is_not(explained, crash, given):
+    for lines, verdict in ((explained, Verdict.VALID), (crash, Verdict.INVALID)):
+        result = check(*lines, **given)
+        (end,) = result.data["ends"]
+        assert (result.verdict, end["explained"] is None) == (verdict, lines is crash)
+
+
+@pytest.mark.parametrize("end", [ended(1), ENDED])
+@pytest.mark.parametrize(
+    ("faults", "verdict"),
+    [
+        (fault("disk", {"failed": 1}), Verdict.VALID),
+        (fault("disk", {"failed": 1}, node="n2"), Verdict.INVALID),
+        (fault("disk", {"failed": 0, "held": 9}, mode="slow"), Verdict.INVALID),
+        (fault("disk", {"failed": 0, "short": 0}, mode="full"), Verdict.INVALID),
+    ],
+)
+def test_only_a_disk_that_returned_an_error_there_excuses(end, faults, verdict):
+    assert check(PYTHON, end, STARTED, faults=faults).verdict is verdict
+
+
+@pytest.mark.parametrize("name", TRACES)
+def test_errors_that_a_process_survived_are_counted_and_shown(name):
+    trace, error, place = TRACES[name]
+    result = check(trace, "goes on", trace, STARTED)
+    assert result.verdict is Verdict.VALID
+    assert result.data["survived"] == [
+        {"error": error, "place": place, "count": 2, "nodes": ["n1"]}
+    ]
+    summary, line = checker_lines({"logs": result})
+    assert "2 errors" in summary
+    assert error in line
+
+
+@pytest.mark.parametrize("name", TRACES)
+def test_the_error_that_a_process_ended_over_is_not_survived(name):
+    trace, error, place = TRACES[name]
+    result = check(trace, ended(1))
+    (finding,) = result.findings
+    assert error.removeprefix("panic: ") in finding.message
+    assert (finding.data.get("place"), result.data["survived"]) == (place, [])
+
+
+def test_the_most_frequent_error_comes_first_and_a_harmless_one_not_at_all():
+    other_key = PYTHON.replace("Expecting value", "Extra data")
+    result = check(JAVA, PYTHON, other_key, TRACES["rust"][0], harmless=["no key"])
+    assert [group["count"] for group in result.data["survived"]] == [2, 1]
+
+
+def test_a_traceback_that_is_cut_off_does_not_hide_the_end():
+    cut = "\n".join(PYTHON.splitlines()[:2])
+    assert check(cut, ended(SEGV), STARTED).data["ends"][0]["how"] == "signal SIGSEGV"
+
+
+@pytest.mark.parametrize("is_long", [False, True])
+@pytest.mark.parametrize(("content", "warns"), [("", True), ('{"a', True), ("{}\n", False)])
+def test_a_file_of_assertions_that_was_not_flushed_gets_a_hint(
+    tmp_path, monkeypatch, content, warns, is_long
+):
+    monkeypatch.setattr(log_lines, "LONG_BYTES", 0 if is_long else 1000)
+    (tmp_path / "log").write_text(f"{STARTED}\n")
+    (tmp_path / "properties-0").write_text(content)
+    lines = log_lines.log_lines(sorted(tmp_path.iterdir()))
+    assert [lines[place] for place in range(len(lines))] == [*lines]
+    result = LogPatterns().check(SERVED, Evidence(logs={"n1": lines}))
+    assert (result.verdict, result.hint is not None) == (Verdict.VALID, warns)
