@@ -16,6 +16,7 @@ from labrys.control.environments.supervisor import (
     Launch,
     Origin,
     Supervisor,
+    _Life,
     assertion_variables,
     excerpt,
 )
@@ -50,6 +51,15 @@ class ContainerSupervisor(Supervisor):
 
     def state(self, node: str) -> State:
         return self._env.state(node)
+
+    def note_during(self, node: str, what: str, *, goes_on: bool) -> None:
+        if node in self._programs and (lives := self._programs[node]._lives):
+            (lives.during.add if goes_on else lives.during.discard)(what)
+
+    def life(self, node: str) -> _Life:
+        if node in self._programs and (lives := self._programs[node]._lives):
+            return _Life(*lives.current())
+        return _Life(0, None)
 
     def log_end(self, node: str) -> int:
         return len(self._programs[node].log().splitlines())

@@ -1,15 +1,16 @@
 """A database that is a container: faults reach it through the Docker engine."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 import requests
 from docker.errors import APIError, DockerException
 from docker.models.containers import Container
 
 from labrys.checkers.run.logs import ENDED, STARTED
+from labrys.control.environments.docker._lives import EVENTS, Lives, marked_log, time_ns
 from labrys.control.environments.process import KILL_TIMEOUT_S, State
 from labrys.control.errors import ClusterError
 
@@ -33,6 +34,28 @@ class Program:
         self._was_killed = was_killed
         self._ended_itself = False
         self.container = container
+        self._lives: Lives | None = None
+        self._events: Any = None
+        self._finished = ""
+        """When it had last ended before it was watched; the engine may have forgotten that."""
+
+    def _watch(self, on_change: Callable[[], None] = lambda: None) -> None:
+        """Record its starts and ends until `_unwatch`, and call `on_change` after each."""
+        container = self.container
+        assert container.client is not None, "made by a client"
+        self._lives = Lives(container.attrs["Config"].get("StopSignal"), on_change)
+        self._finished = container.attrs["State"]["FinishedAt"]
+        filters: dict[str, Any] = {"container": container.id, "event": EVENTS}
+        with self._asked("watching"):
+            self._events = container.client.events(self._since_s, filters=filters, decode=True)
+        self._lives.follow(self._events)
+
+    def _unwatch(self) -> None:
+        if self._lives is not None and self._events is not None:
+            self._events.close()
+            self._lives.join()
+            self._events._response.close()  # the SDK leaves it to the garbage collector
+            self._events = None
 
     def state(self) -> State:
         """Return whether the database runs, is paused or is dead."""
@@ -90,10 +113,26 @@ class Program:
     def save_log(self, into: Path) -> None:
         """Write its whole output to the folder `into`, with marks as `process` makes them."""
         is_dead = self.state() is State.DEAD
+        if self._lives is not None:
+            self._save_lives(self._lives, into)
+            return
         ended_itself = self._ended_itself or (is_dead and not self._was_killed)
         marks = [ENDED] if ended_itself else []
         into.mkdir(parents=True, exist_ok=True)
         (into / "log").write_text("\n".join([STARTED, *self.log().splitlines(), *marks, ""]))
+
+    def _save_lives(self, lives: Lives, into: Path) -> None:
+        finished = self.container.attrs["State"]["FinishedAt"]
+        endings = lives.endings(0 if finished == self._finished else time_ns(finished) or 0)
+        stamped = b""
+        with self._asked("reading the log of"):
+            stamped = self.container.logs(since=self._since_s, timestamps=True)
+        is_dead = endings is not None and lives.current() == (len(endings), None)
+        lines = marked_log(stamped.decode(errors="replace"), endings or (), is_dead=is_dead)
+        into.mkdir(parents=True, exist_ok=True)
+        (into / "log").write_text("\n".join([*lines, ""]))
+        if endings is None:
+            raise ClusterError(f"{self._node}: the engine did not say how its container ended")
 
     @contextmanager
     def _asked(self, what: str) -> Iterator[None]:
@@ -146,6 +185,10 @@ class Programs:
     def log_tail(self, node: str, lines: int) -> tuple[str, ...]:
         """Return the last lines of the output of the database."""
         return tuple(self._programs[node].log(lines).splitlines())
+
+    def _unwatch(self) -> None:
+        for program in self._programs.values():
+            program._unwatch()
 
     def collect_logs(self, node: str, into: Path) -> None:
         """Write the output of the database to `into`."""

@@ -72,6 +72,7 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         """
         if node not in self._programs:
             self._programs[node] = Program(node, self._made(node, options, command))
+            self._programs[node]._watch()
         was_dead = self.state(node) is State.DEAD
         if was_dead:
             put_assertions_aside(self, node)
@@ -85,6 +86,11 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         super().collect_logs(node, into)
         ContainerNodes.collect_logs(self, node, into)
 
+    def destroy(self) -> None:
+        """See `ContainerNodes`."""
+        self._unwatch()
+        super().destroy()
+
     def _launch(self, node: str, launch: Launch) -> None:
         options = [f"--env={name}={value}" for name, value in variables(launch.environ).items()]
         options += [f"--volume={self._volumes[node]}:{self.log_dir(node)}", *launch.options]
@@ -94,6 +100,11 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         container = self._created(node, [*options, *command])
         if "fuse" not in self._needs:
             return container
+        if container.attrs["HostConfig"]["RestartPolicy"]["Name"] not in ("", "no"):
+            raise UsageError(
+                f"{node}: after a start by Docker it would lack the faulty disk of `disk` and "
+                "`power`; remove --restart from docker_options"
+            )
         # The same again, but the gate comes before the program of the image.
         words = [container.attrs["Path"], *container.attrs["Args"]]
         container.remove(v=True)

@@ -7,25 +7,26 @@ database's packets. Kills and pauses go through the Docker engine (see `program`
 A killed container gets a new network when it starts, and perhaps another address. The sidecar keeps
 the old network until then, so faults can begin and end on a dead node too. `start` moves it to the
 new network, takes the rules along, and starts the processes of faults again, such as the one that
-delays packets.
+delays packets. The same happens soon after a start by Docker's `restart:`.
 """
 
 import threading
 import time
 from collections.abc import Callable, Mapping
 from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
 from secrets import token_hex
 from typing import Final
 
 import requests
-from docker.errors import DockerException, NotFound
+from docker.errors import APIError, DockerException, NotFound
 from docker.models.containers import Container
 from docker.types import Mount
 
 from labrys.control.environments import process
 from labrys.control.environments.base import Output, check, on_nodes
-from labrys.control.environments.docker import compose, discovery, engine
+from labrys.control.environments.docker import _jobs, compose, discovery, engine
 from labrys.control.environments.docker._supervisor import (
     LOG_VOLUME,
     ContainerSupervisor,
@@ -43,6 +44,11 @@ from labrys.workloads.client import UnavailableError
 _KILLED: Final = "/var/lib/labrys/killed"
 _PAUSED: Final = "/var/lib/labrys/paused"
 """Files in a sidecar while its database is killed or paused by labrys, for `restore`."""
+
+_RUNS_WITHIN_S: Final = 60.0
+_POLL_S: Final = 0.05
+_ATTEMPTS_MAX: Final = 10
+"""To start a sidecar beside a container that ends again and again."""
 
 _OUR_RULES: Final = """\
 for table in filter mangle; do
@@ -99,6 +105,11 @@ class ContainersEnvironment(Programs, ContainerNodes):
         self._locks = {node: threading.RLock() for node in nodes}
         """Held while a sidecar moves: scripts have to wait."""
         self._moving = threading.Lock()
+        self._undecided: list[Container] = []
+        """Other services that may be jobs, though they have not ended in time."""
+        self._follows = False
+        """Whether the sidecars are there, and follow containers that Docker starts."""
+        self._not_followed: dict[str, ClusterError] = {}
         self.supervisor = ContainerSupervisor(
             Origin.GIVEN, self, self._programs, lambda node, launch: self.start(node)
         )
@@ -126,12 +137,18 @@ class ContainersEnvironment(Programs, ContainerNodes):
             since_s = int(time.time()) if self._cluster.model is None else 1
             for node, container in zip(self._nodes, found, strict=True):
                 self._programs[node] = Program(node, container, since_s)
+                self._programs[node]._watch(partial(self._after_change, node))
+            self._await_jobs(image)
+            for node in self._nodes:
+                self._await_running(node)
                 self._addresses[node] = self._address_of(node)
             self._assert_reached()
             on_nodes(self._nodes, lambda node: self._add_sidecar(node, image, f"{prefix}-{node}"))
         except (DockerException, requests.RequestException) as error:
             raise MachineError(f"docker: the engine refused: {error}") from error
         on_nodes(self._nodes, self._prepare)
+        self._follows = True
+        on_nodes(self._nodes, self._after_change)
         pairs = zip(self._nodes, self._programs.values(), strict=True)
         self._say(", ".join(f"{node} is {program.container.name}" for node, program in pairs))
 
@@ -161,11 +178,14 @@ class ContainersEnvironment(Programs, ContainerNodes):
             if program.state() is State.DEAD:
                 put_assertions_aside(self, node)
             program.start()
-            if _started_at(program) == self._joined[node]:
-                return
-            self._follow(node)
-            self.run(node, f"rm -f {_KILLED}")
-        self._note_address(node)
+            has_moved = self._keep_up(node)
+        if has_moved:
+            self._note_address(node)
+
+    def state(self, node: str) -> State:
+        """Return the state of the database, not the pause while its sidecar moves."""
+        with self._locks[node]:
+            return super().state(node)
 
     def kill(self, node: str) -> None:
         """Kill the container of the database."""
@@ -187,11 +207,19 @@ class ContainersEnvironment(Programs, ContainerNodes):
 
     def collect_logs(self, node: str, into: Path) -> None:
         """Write the output and the assertions of the database to `into`."""
-        super().collect_logs(node, into)
-        ContainerNodes.collect_logs(self, node, into)
+        with self._locks[node]:
+            super().collect_logs(node, into)
+            ContainerNodes.collect_logs(self, node, into)
+        if node in self._not_followed:
+            raise ClusterError(f"faults may have missed it: {self._not_followed[node]}")
+        if self._undecided and node == self._nodes[0] and node in self._containers:
+            with self._asked(node, "looking at the other services"):
+                _jobs.assert_no_jobs(self._undecided, self._say)
 
     def destroy(self) -> None:
         """Remove what was started for the run, and restore everything else."""
+        self._follows = False
+        self._unwatch()
         try:
             on_nodes(self._containers, lambda node: restore(self._containers[node]))
         except (DockerException, requests.RequestException) as error:
@@ -208,16 +236,61 @@ class ContainersEnvironment(Programs, ContainerNodes):
             return discovery.attachable(client, cluster)
         self._say(f"compose: starting the cluster in {cluster.folder}")
         model = self._prepared(cluster.model, image)
-        compose.start(model, cluster.folder, engine.labels(self._run_dir))
-        run = f"{engine.RUN}={self._run_dir}"
+        try:
+            compose.start(model, cluster.folder, engine.labels(self._run_dir))
+        except UsageError:
+            for job in self._possible_jobs():  # compose does not say why one has failed
+                if job.status == "exited":
+                    _jobs.has_ended(job)
+            raise
         found = []
         for service in cluster.services:
-            label = [run, f"{discovery.SERVICE}={service}"]
-            containers = client.containers.list(all=True, filters={"label": label})
+            containers = self._containers_of(service)
             if len(containers) != 1:
                 raise UsageError(f"{service}: has {len(containers)} containers; a node needs one")
             found += containers
         return found
+
+    def _containers_of(self, service: str) -> list[Container]:
+        label = [f"{engine.RUN}={self._run_dir}", f"{discovery.SERVICE}={service}"]
+        return self._engine().containers.list(all=True, filters={"label": label})
+
+    def _possible_jobs(self) -> list[Container]:
+        model = self._cluster.model
+        names = () if model is None else _jobs.possible_jobs(model, self._cluster.services)
+        return [job for name in names for job in self._containers_of(name)]
+
+    def _await_jobs(self, image: str) -> None:
+        """Wait for the one-shot jobs of the compose file. Raises ClusterError if one fails."""
+
+        def sockets_of(job: Container) -> str:
+            # Its image need not have `cat`.
+            with suppress(APIError):  # it has ended meanwhile
+                found: bytes = self._engine().containers.run(
+                    image,
+                    ["/bin/sh", "-c", "cat /proc/net/tcp /proc/net/tcp6 || :"],
+                    network_mode=f"container:{job.id}",
+                    labels=engine.labels(self._run_dir),
+                    remove=True,
+                )
+                return found.decode()
+            return ""
+
+        self._undecided = _jobs.await_jobs(self._possible_jobs(), sockets_of, self._say)
+
+    def _await_running(self, node: str) -> None:
+        """Wait for a container that Docker starts again, as one does that lacks its peers yet."""
+        program = self._programs[node]
+        deadline = time.monotonic() + _RUNS_WITHIN_S
+        while _is_down(program):
+            if program.state() is State.DEAD or time.monotonic() >= deadline:
+                service = self._cluster.services[self._nodes.index(node)]
+                code = program.container.attrs["State"]["ExitCode"]
+                raise ClusterError(
+                    f"{service}: its container ended with exit code {code} before the test began"
+                    + _jobs.logged(service, program.container)
+                )
+            time.sleep(_POLL_S)
 
     def _prepared(self, model: compose.Model, image: str) -> compose.Model:
         """Return the model with labels for the nodes, and what faults and assertions need."""
@@ -258,7 +331,49 @@ class ContainersEnvironment(Programs, ContainerNodes):
         host = {"network_mode": f"container:{container.id}", "cap_add": ["NET_ADMIN"]}
         if node in self._processes:
             host |= {"pid_mode": self._processes[node], "cap_add": ["NET_ADMIN", "SYS_PTRACE"]}
-        self._containers[node] = self._create(node, image, name, host, labels=labels)
+        for attempt in range(1, _ATTEMPTS_MAX + 1):
+            try:
+                self._containers[node] = self._create(node, image, name, host, labels=labels)
+                return
+            except APIError:
+                if attempt == _ATTEMPTS_MAX or not self._has_ended_since_joined(node):
+                    raise
+                self._engine().api.remove_container(name, v=True, force=True)
+                self._await_running(node)
+
+    def _has_ended_since_joined(self, node: str) -> bool:
+        program = self._programs[node]
+        return _is_down(program) or _started_at(program) != self._joined[node]
+
+    def _after_change(self, node: str) -> None:
+        """Follow a container that ended or started, unless labrys did that and has followed."""
+        program = self._programs[node]
+        try:
+            with self._locks[node]:
+                if not self._follows:
+                    return
+                if _is_down(program):
+                    put_assertions_aside(self, node)
+                    return
+                has_moved = self._keep_up(node)
+            if has_moved:
+                self._note_address(node)
+        except ClusterError as error:
+            self._not_followed[node] = error
+
+    def _keep_up(self, node: str) -> bool:
+        """Move the sidecar if the container has another network; return whether it has moved."""
+        program = self._programs[node]
+        if _started_at(program) == self._joined[node]:
+            return False
+        try:
+            self._follow(node)
+        except ClusterError:
+            if _is_down(program):
+                return False  # its log tells of this end, and the next start tries again
+            raise
+        self.run(node, f"rm -f {_KILLED}")
+        return True
 
     def _follow(self, node: str) -> None:
         """Move the sidecar to the network that its database has now, with the rules.
@@ -270,6 +385,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
         was_running = program.state() is State.RUNNING
         self.pause(node)
         if program.state() is not State.STOPPED:
+            self.run(node, f"rm -f {_PAUSED}")
             raise ClusterError(f"{node}: its container ended at once: {program.log(3).strip()}")
         processes = self.run(node, _END_PROCESSES).out.splitlines()
         self._shells[node].close()
@@ -366,6 +482,11 @@ def _has(sidecar: Container, file: str) -> bool:
     for _ in chunks:  # the connection is free again only after the last one
         pass
     return True
+
+
+def _is_down(program: Program) -> bool:
+    """Whether a container has no process; Docker calls it running while it waits to restart it."""
+    return program.state() is State.DEAD or bool(program.container.attrs["State"].get("Restarting"))
 
 
 def _started_at(program: Program) -> str:
