@@ -34,6 +34,10 @@ class Excuses:
         self._plans = {event.id: event for event in faults if event.stage is FaultStage.PLANNED}
         self._events = [event for event in faults if self._was_aimed(event)]
         self._bad_disks = [*self._seen("disk"), *self._seen("corrupt")]
+        # One that failed may have damaged files before, without any evidence.
+        known = {event.id for event, _ in self._bad_disks}
+        failed = (event for event in self._events if event.kind == "corrupt" and event.error)
+        self._bad_disks += [(event, {}) for event in failed if event.id not in known]
 
     def bad_disk(self, life: int, age_ms: int | None) -> str | None:
         """Return what was wrong with the disk of this life at that age, or at any if it is None."""

@@ -140,6 +140,8 @@ def test_an_end_that_is_explained_and_its_twin_that_is_not(explained, crash, giv
     [
         (fault("disk", {"failed": 1}), Verdict.VALID),
         (fault("disk", {"failed": 1}, node="n2"), Verdict.INVALID),
+        ([FaultEvent(1, FaultStage.PLANNED, 0, "corrupt", ("n1",))], Verdict.INVALID),
+        ([FaultEvent(1, FaultStage.FAILED, 0, "corrupt", ("n1",), error="hung")], Verdict.VALID),
         (fault("disk", {"failed": 0, "held": 9}, mode="slow"), Verdict.INVALID),
         (fault("disk", {"failed": 0, "short": 0}, mode="full"), Verdict.INVALID),
     ],
