@@ -19,7 +19,9 @@ import msgspec
 
 from labrys.checkers.history import CHECKPOINT
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.errors import _BAD_COMPLETION
 from labrys.checkers.transactions.levels import LEVELS, STRONGEST
+from labrys.workloads.client import IndefiniteError
 from labrys.workloads.generator import PENDING, Generator, Source, Step, mark, template
 from labrys.workloads.generator.checkpoints import Checkpoints
 from labrys.workloads.generator.context import Context
@@ -110,7 +112,12 @@ class TransactionClient(KeyValueClient):
         """Perform a transaction and return its micro-operations with the values of reads."""
         if op.f != "txn":
             raise ValueError(f"transactions: unknown operation {op.f!r}")
-        return self.kv.txn(op.value)
+        done = self.kv.txn(op.value)
+        if isinstance(done, list | tuple) and len(done) != len(op.value):
+            # As a success it would be judged by what is left of it.
+            told = f"the answer to {len(op.value)} micro-operations has {len(done)}"
+            raise IndefiniteError(_BAD_COMPLETION, told)
+        return done
 
 
 def reads_only(op: Op) -> bool:

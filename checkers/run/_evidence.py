@@ -22,6 +22,7 @@ from labrys.checkers.op import Op
 from labrys.checkers.run import _liveness
 from labrys.checkers.run._after_heal import AfterHeal
 from labrys.checkers.run.coverage import FaultCoverage
+from labrys.checkers.run.errors import _BAD_COMPLETION, _example, error_code
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
@@ -79,7 +80,8 @@ def completed(results: Mapping[str, CheckResult], of_history: Sequence[str]) -> 
     decided = (Verdict.VALID, Verdict.INVALID)
     rest = [name for name in of_history if results[name].verdict not in decided]
     says = f"no verdict from {', '.join(rest)}" if rest else "each judged the whole history"
-    items["checkers"] = _item(not rest, says, undecided=rest)
+    if items["checkers"]["holds"] or rest:
+        items["checkers"] = {**items["checkers"], **_item(not rest, says, undecided=rest)}
     result = _result(items)
     if _liveness.NAME in results and "not_recovered" in results[_liveness.NAME].data:
         return msgspec.structs.replace(result, hint=None)  # that is the cause, and has the hint
@@ -115,10 +117,17 @@ class _Collected:
         self._nodes = nodes
         self._operations = 0
         self._unended = 0
+        self._unusable = 0
+        self._first_unusable: Op | None = None
 
     def see(self, operation: Operation, phase: str) -> None:
         self._operations += 1
-        self._unended += operation.completion is None
+        completion = operation.completion
+        if completion is None:
+            self._unended += 1
+        elif completion.error is not None and error_code(completion) == _BAD_COMPLETION:
+            self._unusable += 1
+            self._first_unusable = self._first_unusable or completion
         if self._after is not None:
             self._after.see(operation, phase)
 
@@ -128,7 +137,13 @@ class _Collected:
         items = {"whole": _item(lack is None, says, operations=self._operations)}
         if self._after is not None:
             items |= {"keys": _keys(self._after), "nodes": self._answers(self._after)}
-        return _result(items)
+        return _result({**items, "checkers": self._answers_judged()})
+
+    def _answers_judged(self) -> dict[str, Any]:
+        if (first := self._first_unusable) is None:
+            return _item(True, "every answer stands in the history")
+        says = f"no checker saw {counted(self._unusable, 'answer')}, first op {first.index}"
+        return _item(False, f"{says}{_example(first)}", unusable=self._unusable)
 
     def _why_not_whole(self) -> str | None:
         had = self._recorded.operations

@@ -20,7 +20,13 @@ _CRASHES: Final = (
     re.compile(r"=== REDIS BUG REPORT START"),
     # PostgreSQL. Signal 9 comes from outside: from the rig, or for the lack of memory.
     re.compile(r"\bPANIC:  |\bwas terminated by signal (?!9\b)"),
+    # A child, as its parent tells: SIGILL, SIGABRT, SIGBUS, SIGFPE, SIGSEGV.
+    re.compile(r"\b(exited|died|killed|crashed) (on|with|by|from) signal (4|6|7|8|11)\b"),
+    # Sanitizers, and Go's detector of races.
+    re.compile(r":\d+:\d+: runtime error: |\b(ERROR|WARNING): \w+Sanitizer: |^WARNING: DATA RACE"),
 )
+_OF_SDK: Final = '"antithesis_assert"'
+"""Such a line says itself whether it holds, whatever its message is; see `properties`."""
 _LAST_LINES: Final = 50
 """How much a process may log between the reason of its end and that end."""
 _REPORTS_MAX: Final = 10
@@ -107,7 +113,7 @@ class LogReader:
 
     def _is_report(self, entry: Entry) -> bool:
         text = entry.text.strip()
-        return any(crash.search(text) for crash in self._crashes)
+        return _OF_SDK not in text and any(crash.search(text) for crash in self._crashes)
 
     def _report(self, life: Life, entry: Entry) -> None:
         if not self.is_harmless(entry):

@@ -13,6 +13,8 @@ from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
 ANSWERS: Final = frozenset({"mismatch", "not-found", "held", "fenced"})
 """Codes of failures that are answers: the object was reached and said no."""
+_BAD_COMPLETION: Final = "bad-completion"
+"""The code of an answer that came, but cannot stand in a history."""
 _EXAMPLE_CHARS_MAX: Final = 200
 _UNREADABLE: Final = frozenset({"JSONDecodeError", "DecodeError", "ValidationError"})
 _KINDS_NAMED: Final = 3

@@ -28,6 +28,8 @@ from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
 _ALWAYS_BUGS: Final = (SIGSEGV, SIGBUS, SIGFPE)
 """No wrong setting and no missing peer is a reason to end so."""
+_OF_UNCAUGHT_ERRORS: Final = (1, 2, 101)
+"""With these codes Python and Java, Go, and Rust end after a stack trace."""
 _STOPS: Final = (SIGKILL, SIGTERM, SIGINT)
 _IN_SET_UP: Final = "the cluster had not been healthy yet"
 _LINE_CHARS_MAX: Final = 300
@@ -85,7 +87,8 @@ class LogPatterns:
         end = life.end
         if end is None:
             return None
-        if end.code in self._exit_codes:
+        is_uncaught = end.code in _OF_UNCAUGHT_ERRORS and life.fatal is not None
+        if end.code in self._exit_codes and not is_uncaught:
             return "the system leaves with this code on purpose"
         if end.signal in _ALWAYS_BUGS or any(ASSERTION.search(one.text) for one in life.reports):
             return None

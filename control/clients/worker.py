@@ -16,7 +16,7 @@ from typing import Any, Final, Protocol
 import msgspec
 
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import ANSWERS
+from labrys.checkers.run.errors import _BAD_COMPLETION, ANSWERS
 from labrys.control.systems.own_file import in_words
 from labrys.workloads.client import (
     REFUSALS,
@@ -227,13 +227,13 @@ def _opened(make: Callable[[], Client]) -> Client:
 def _checked(op: Op, completion: Op, only_reads: bool) -> Op:
     """Return `completion` if it is one of `op`; raises if not."""
     if not isinstance(completion, Op):
-        raise IndefiniteError("bad-completion", f"the client answered with {completion!r:.200}")
+        raise IndefiniteError(_BAD_COMPLETION, f"the client answered with {completion!r:.200}")
     problem = not_json(completion.value) or not_json(completion.error)
     if problem:
-        raise IndefiniteError("bad-completion", f"the client answered with {problem}")
+        raise IndefiniteError(_BAD_COMPLETION, f"the client answered with {problem}")
     kind = completion.type
     if kind is OpType.INVOKE or (completion.process, completion.f) != (op.process, op.f):
-        raise IndefiniteError("bad-completion", f"the client answered {op} with {completion}")
+        raise IndefiniteError(_BAD_COMPLETION, f"the client answered {op} with {completion}")
     if kind is OpType.INFO and only_reads:
         return msgspec.structs.replace(completion, type=OpType.FAIL)
     return completion

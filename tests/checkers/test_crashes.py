@@ -103,6 +103,7 @@ LATE = ended(1, life=3, age_ms=20_000)
     ("explained", "crash", "given"),
     [
         ([ended(3)], [ended(4)], {"harmless_exit_codes": [3]}),
+        ([ended(1)], [PYTHON, ended(1)], {"harmless_exit_codes": [1]}),
         (["bye", ended(1)], ["bye", ended(SEGV)], {"harmless_exit_logs": ["^bye"]}),
         (["bye", ended(1)], ["bye", STARTED, ended(1)], {"harmless_exit_logs": ["^bye"]}),
         ([PYTHON, ended(1, "set-up")], [PYTHON, ended(1)], {}),
@@ -195,3 +196,18 @@ def test_a_file_of_assertions_that_was_not_flushed_gets_a_hint(
     assert [lines[place] for place in range(len(lines))] == [*lines]
     result = LogPatterns().check(SERVED, Evidence(logs={"n1": lines}))
     assert (result.verdict, result.hint is not None) == (Verdict.VALID, warns)
+
+
+@pytest.mark.parametrize(
+    ("crash", "twin"),
+    [
+        ("worker process 7 exited on signal 11", "worker process 7 exited on signal 15"),
+        ("db.c:90:23: runtime error: index 4 out of bounds", "recovered: runtime error: index 4"),
+        ("==1==ERROR: AddressSanitizer: heap-use-after-free", "built with AddressSanitizer: yes"),
+        ("assertion failed: x", '{"antithesis_assert": {"message": "no assertion failed"}}'),
+    ],
+)
+def test_a_line_can_show_a_bug_of_a_process_that_goes_on(crash, twin):
+    for line, verdict in ((crash, Verdict.INVALID), (twin, Verdict.VALID)):
+        found = LogPatterns().check(History([]), Evidence(logs={"n1": [STARTED, line]}))
+        assert found.verdict is verdict

@@ -81,6 +81,12 @@ def test_an_error_of_a_node_that_served_too_is_no_usual_refusal():
     assert evidence(run).summary.startswith("n2 answered nothing after the heal: 0 of 1 ")
 
 
+@pytest.mark.parametrize(("code", "lacks"), [("timeout", []), ("bad-completion", ["checkers"])])
+def test_an_answer_that_no_checker_saw_is_missing(code, lacks):
+    results = {NAME: evidence(Played().op("read", error=[code, "nan"]).heal())}
+    assert missing(completed(results, [])) == lacks
+
+
 @pytest.mark.parametrize(
     ("checker", "item"), [("logs", "ends"), ("coverage", "faults"), ("own", "checkers")]
 )

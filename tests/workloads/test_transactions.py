@@ -2,6 +2,7 @@
 
 from collections import Counter
 from itertools import pairwise
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -281,3 +282,11 @@ def test_a_bank_has_no_other_ops_and_needs_transactions_alone() -> None:
         BankClient(store).invoke(Op(type=OpType.INVOKE, process=1, f="rob"))
     BankClient(store).invoke(Op(type=OpType.INVOKE, process=1, f="read"))
     assert set(store.calls) == BANK.needs
+
+
+def test_a_transaction_that_comes_back_shorter_is_no_success() -> None:
+    micros = [["append", "x", 1], ["append", "y", 2]]
+    op = Op(type=OpType.INVOKE, process=0, f="txn", value=micros)
+    assert LIST_APPEND.client(SimpleNamespace(txn=list)).invoke(op).value == micros
+    with pytest.raises(IndefiniteError, match="the answer to 2 micro-operations has 1"):
+        LIST_APPEND.client(SimpleNamespace(txn=lambda asked: asked[:1])).invoke(op)
