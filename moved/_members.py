@@ -110,8 +110,8 @@ def _as_queued(fault: Any) -> Any:
 
 
 def _unpacked_without_kind(named: Any) -> Any:
-    """A named tuple got the last field `kind`; `a, b, c = it` must still work."""
-    named.__iter__ = lambda self: iter(self[:-1])
+    """A named tuple got more fields, from `kind` on; `a, b, c = it` must still work."""
+    named.__iter__ = lambda self: iter(self[: self._fields.index("kind")])
     named.__getnewargs__ = lambda self: self[:]
     named._asdict = lambda self: dict(zip(self._fields, self[:], strict=True))
     named._replace = named.__replace__ = lambda self, **new: type(self)(**self._asdict() | new)

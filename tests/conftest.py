@@ -1,7 +1,8 @@
 """Options of the test command, and what every test may rely on."""
 
+import gc
 import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from functools import cache
 from pathlib import Path
 
@@ -38,6 +39,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="COUNT",
         help="judge so many random histories of every model against the oracle",
     )
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Keep the collector of garbage away from the tests themselves, which stay to the end."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 _SLOWEST_FIRST = ("netns", "docker", "browser", "slow")

@@ -73,12 +73,12 @@ _BLIND = "synthetic/rw-register-read-committed-"
 """Histories of a store without isolation, of which Elle misses anomalies between blind writes."""
 
 
-def _transactional() -> list[tuple[str, str]]:
+def _transactional() -> list[Any]:
     if not EXPECTED.exists():
         return []
     entries = json.loads(EXPECTED.read_text())
     return [
-        (path, level)
+        pytest.param(path, level, marks=[pytest.mark.slow] * path.startswith(_BLIND))
         for path, entry in sorted(entries.items())
         if entry["model"] in _TRANSACTIONS
         for level in entry["elle"]

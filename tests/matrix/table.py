@@ -12,7 +12,7 @@ import pytest
 VALID = "valid"
 REFUSED = "refused"
 
-PARTITION = {"at_s": 0.8, "hold_s": 0.3, "kind": "partition"}
+PARTITION = {"at_s": 0.8, "hold_s": 0.3, "kind": "partition", "options": {"shapes": ["halves"]}}
 KILL = {"at_s": 1.2, "hold_s": 0.1, "kind": "kill", "options": {"targets": [["n1"]]}}
 POWER = {**KILL, "kind": "power", "options": {"targets": [["n1"]], "unsynced": ["lose"]}}
 LEADER = {**KILL, "options": {"targets": ["leader"]}}

@@ -234,6 +234,7 @@ paths = st.sampled_from(
 )  # fmt: skip
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(st.sampled_from(["GET", "PUT", "POST", "DELETE", "BREW"]), paths, bodies, flags)
 def test_any_request_has_one_answer_that_says_what_is_wrong(

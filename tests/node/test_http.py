@@ -492,6 +492,7 @@ def test_without_a_majority_requests_fail_definitely(tmp_path: Path) -> None:
         assert error_of(survivor.call("GET", "/v1/kv/k?consistency=stale"))[1] == "not-found"
 
 
+@pytest.mark.slow
 def test_everything_survives_killing_all_nodes(tmp_path: Path) -> None:
     with cluster(tmp_path, 3) as servers:
         for number in range(10):

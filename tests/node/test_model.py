@@ -64,6 +64,7 @@ _LATE: Final = {"LeaseFromReply"}
 """Mutants that break a promise in few schedules."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     [

@@ -14,6 +14,7 @@ WORKFLOWS = Path(__file__).parents[3] / ".github/workflows"
 BIN = Path(sys.executable).parent
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["mydb", None])
 @pytest.mark.parametrize(
     ("service", "schema"), [("github", "vendor.github-workflows"), ("gitlab", "vendor.gitlab-ci")]

@@ -79,6 +79,7 @@ def test_an_error_that_nobody_can_be_told_keeps_its_code(
     assert done.returncode == code
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
 def test_a_suite_that_nobody_can_be_told_of_is_run_to_its_end(tmp_path: Path) -> None:
     (tmp_path / "suite.yaml").write_text(
@@ -142,6 +143,7 @@ def test_all_of_a_large_output_gets_through_a_slow_pipe(home: Path) -> None:
     assert int(told.stdout) == page.stat().st_size > 65_536
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [0, 1, 2])
 def test_closed_standard_stream_is_no_error_and_no_file_takes_its_place(
     tmp_path: Path, number: int

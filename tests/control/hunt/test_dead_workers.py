@@ -75,9 +75,10 @@ def test_a_dead_seed_leaves_no_program_and_no_folder(hunt, monkeypatch):
     def die(run):
         run.stage.sleep(1)
         pids = family(os.getpid())
-        Path("had").write_text(json.dumps([pids, [*map(str, held_folders(pids))]]))
+        Path("had").write_text(json.dumps([pids, [*map(str, held_folders(pids) - ours)]]))
         os._exit(1)
 
+    ours = held_folders([os.getpid()])  # earlier tests keep theirs for the next simulation
     monkeypatch.setattr(lifecycle._Run, "_await_healthy", die)
     Path("mydb.py").write_text(SYSTEM)
     code, out, _ = hunt("--system", "./mydb.py", "--seeds", "1", "--jobs", "2")

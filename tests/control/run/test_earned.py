@@ -108,6 +108,7 @@ def test_a_sound_store_is_valid_until_its_run_is_cut_short(run, capsys, monkeypa
     assert checked(outcome, capsys)[0] == 3
 
 
+@pytest.mark.slow
 def test_a_node_that_stays_unhealthy_is_a_finding_also_when_checked_again(run, capsys):
     outcome = run(hangs="node == 'n2'")
     assert (outcome.exit_code, outcome.results["errors"]) == (1, [])
@@ -118,6 +119,7 @@ def test_a_node_that_stays_unhealthy_is_a_finding_also_when_checked_again(run, c
     assert (code, again["liveness"]["findings"]) == (1, [finding])
 
 
+@pytest.mark.slow
 def test_it_is_unknown_if_a_link_is_down(run, monkeypatch):
     monkeypatch.setattr(_node_probe, "carries_packets", lambda address, port: False)
     outcome = run(hangs="node == 'n2'")

@@ -170,8 +170,9 @@ def test_a_run_ends_at_its_first_violation(rig: Rig, workload: str) -> None:
     assert outcome.results["duration_s"] < 60
     assert outcome.results["ended_at_violation"]
     assert any(line.startswith("first violation: ") for line in rig.said)
-    availability = outcome.results["checkers"]["availability"]
-    assert availability["hint"] == "the run ended at its first violation; to continue: --to-the-end"
+    checkers = outcome.results["checkers"]
+    assert checkers["evidence"]["data"]["keys"]["holds"], "the final reads were done all the same"
+    assert checkers["linearizable"]["findings"][0]["kind"] != "lost"
 
 
 @pytest.mark.parametrize("step", ["provision", "upload", "collect_logs", "destroy"])

@@ -347,6 +347,7 @@ def test_a_failure_is_its_checker_and_its_kind(
     assert failure_of({"checkers": {"stats": {"verdict": "unknown"}}}) is None
 
 
+@pytest.mark.slow
 def test_a_broken_promise_is_shrunk_to_a_spec_that_breaks_it_again(
     torn: tuple[RunDirectory, dict[str, Any]], tmp_path: Path
 ) -> None:
@@ -422,6 +423,7 @@ def test_story_of_a_long_run_has_what_shows_the_failure_and_counts_the_rest(
     assert told + sum(left_out) == len(operations)
 
 
+@pytest.mark.slow
 def test_the_shrunk_run_is_a_regression_test_for_a_suite(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

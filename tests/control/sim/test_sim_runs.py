@@ -87,6 +87,7 @@ FOUND: Final = {
 """Seeds of hunts that broke a promise of the correct node once, with their flags."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", FOUND)
 def test_what_a_hunt_has_found_is_mended(folder: Path, seed: int) -> None:
     words = ["test", "--env", "sim", *FOUND[seed].split(), "--seed", str(seed)]
@@ -107,6 +108,7 @@ def _labrys(folder: Path, *words: str) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(argv, capture_output=True, text=True, check=False)
 
 
+@pytest.mark.slow
 def test_a_run_as_a_user_starts_it(folder: Path) -> None:
     words = ("--faults", "partition,kill,pause", "--fault-interval", "2", "--time-limit", "15")
     done = _labrys(folder, *words, "--seed", "3")

@@ -59,6 +59,7 @@ def test_one_invalid_run_is_the_exit_code_and_json_tells_each(tmp_path: Path) ->
     assert done.returncode == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "message"),
     [

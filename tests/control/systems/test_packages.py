@@ -148,6 +148,7 @@ def test_release_of_conda_forge_is_installed_by_the_first_program_that_is_there(
     assert command.endswith(" --override-channels --channel conda-forge db=1.2\n")
 
 
+@pytest.mark.slow
 def test_releases_are_listed_from_the_oldest(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
