@@ -6,10 +6,8 @@ BIN    := $(VENV)/bin
 ENV    ?= auto-demo
 SEED   ?=
 
-# Two for each core, since many tests wait for processes and networks. Few of the quick ones do.
-JOBS   := $(shell expr 2 \* $$(nproc))
-quick: JOBS := $(shell expr $$(nproc) + 1)
-PYTEST  = $(BIN)/python -m pytest --numprocesses $(JOBS) --dist loadgroup --no-loadscope-reorder
+# Two for each core, since many tests wait for processes and networks; see tests/conftest.py.
+PYTEST := $(BIN)/python -m pytest --numprocesses $(shell expr 2 \* $$(nproc)) --dist loadgroup --no-loadscope-reorder
 QUICK  := not (netns or docker or browser or slow or nightly)
 
 # The tests start thousands of processes, and each would compile labrys anew.

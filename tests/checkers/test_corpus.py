@@ -73,18 +73,19 @@ _BLIND = "synthetic/rw-register-read-committed-"
 """Histories of a store without isolation, of which Elle misses anomalies between blind writes."""
 
 
-def _transactional() -> list[Any]:
+def _transactional() -> list[tuple[str, str]]:
     if not EXPECTED.exists():
         return []
     entries = json.loads(EXPECTED.read_text())
     return [
-        pytest.param(path, level, marks=[pytest.mark.slow] * path.startswith(_BLIND))
+        (path, level)
         for path, entry in sorted(entries.items())
         if entry["model"] in _TRANSACTIONS
         for level in entry["elle"]
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("path", "level"), _transactional())
 def test_transactions_of_the_corpus_get_their_verdict(path: str, level: str) -> None:
     entry = json.loads(EXPECTED.read_text())[path]

@@ -210,6 +210,7 @@ def test_a_node_has_the_data_of_its_snapshot_and_log(stored, release):
         server.kill()
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_a_system_of_ones_own_is_tested(stored, monkeypatch):
     rig = Rig(stored / "new", monkeypatch)

@@ -98,6 +98,7 @@ class Wrong(WatchedStore):
         return messages
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wrong", "kind"),
     [

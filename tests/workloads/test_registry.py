@@ -36,6 +36,7 @@ class TestEvery:
         assert {op.f for op in run(workload, seed=1).ops} == workload.reads | workload.writes
         assert functions_made(workload) in (frozenset(), workload.reads | workload.writes)
 
+    @pytest.mark.slow
     def test_one_seed_gives_one_history(self, workload: Workload[Any]) -> None:
         assert run(workload, seed=5).ops == run(workload, seed=5).ops
         assert run(workload, seed=5).ops != run(workload, seed=6).ops

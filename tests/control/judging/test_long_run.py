@@ -50,6 +50,7 @@ def as_json(value: Any) -> Any:
     return msgspec.json.decode(msgspec.json.encode(value))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", RUNS, ids=lambda path: path.parent.name)
 def test_figures_are_those_that_an_earlier_version_computed_from_the_whole(path: Path) -> None:
     run = RunDirectory(path)

@@ -39,6 +39,7 @@ def runs_dir(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+@pytest.mark.slow
 def test_a_simulated_run_comes_again_to_the_byte(runs_dir: Path) -> None:
     first = (runs_dir / "latest").resolve()
     done = labrys("replay", str(first), "--runs-dir", str(runs_dir))

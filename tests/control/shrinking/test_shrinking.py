@@ -382,6 +382,7 @@ def _seen(failure: Failure, run: RunDirectory, results: dict[str, Any]) -> Sight
     return sighting
 
 
+@pytest.mark.slow
 def test_stale_reads_are_shrunk_to_few_operations_and_told_as_a_story(
     stale: tuple[RunDirectory, dict[str, Any]], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

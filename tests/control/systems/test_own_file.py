@@ -221,6 +221,7 @@ def test_of_all_faults_those_are_left_out_and_told(db: Write) -> None:
 DATA = "    def data_dir(self, node): return '/x'\n"
 
 
+@pytest.mark.slow
 def test_damage_that_lasts_is_not_among_all_faults(db: Write) -> None:
     said: list[str] = []
     spec = without_impossible(resolved(db(HEAD + DATA), faults=["all"]), said.append)

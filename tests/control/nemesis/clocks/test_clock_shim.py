@@ -253,6 +253,7 @@ def server(library: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         made.process.communicate()
 
 
+@pytest.mark.slow
 @settings(max_examples=30)
 @given(steps=st.lists(_WANTED, min_size=1, max_size=8))
 def test_monotonic_clock_never_steps_back_whatever_is_set(

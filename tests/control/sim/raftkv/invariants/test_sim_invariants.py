@@ -47,6 +47,7 @@ class FallingCommit(UncheckedRaft):
         super()._become_follower(term, leader)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("promise", "bug"),
     [
