@@ -48,7 +48,7 @@ def as_primary(f, key, value):
     with lock:
         if f == "state":
             heard[key] = time.monotonic()
-        if f == "get" and FLAW == "unreadable-key" and key == "k0" and not IS_NEW:
+        if f == "get" and FLAW == "unreadable-key" and key.endswith("k0") and not IS_NEW:
             return '"damaged"'
         if f == "append" and value == 2 and FLAW == "internal-error":
             return '"internal"'
