@@ -7,7 +7,6 @@ Signals are for the parent to act on. A child only counts them, and ends when it
 """
 
 import os
-import pickle
 import signal
 import sys
 import time
@@ -24,10 +23,11 @@ import msgspec
 
 from labrys.control.errors import InternalError, MachineError
 from labrys.control.interruption import Interruption
-from labrys.control.temporary import _is_any_in_use, remove_left_folders
 
 if TYPE_CHECKING:
     from multiprocessing.connection import Connection
+
+# What only forked work needs is imported where it is used: it would slow the check of a small file.
 
 _A = TypeVar("_A")
 _R = TypeVar("_R")
@@ -183,6 +183,8 @@ class _Pool(Generic[_A, _R]):
         return self._workers[slot]
 
     def _serve(self, slot: int, pipe: _Pipe, interruption: Interruption) -> NoReturn:
+        import pickle
+
         global _shares_cores
         _shares_cores |= self._jobs > 1
         if self._on_own_cores:
@@ -204,6 +206,8 @@ class _Raised:
     """An exception on its way to the parent."""
 
     def __init__(self, error: BaseException) -> None:
+        import pickle
+
         self._traceback = "".join(traceback.format_exception(error))
         try:
             self._error: BaseException = pickle.loads(pickle.dumps(error))
@@ -227,7 +231,9 @@ class _Child:
         when_orphaned: signal.Signals = signal.SIGKILL,
     ) -> None:
         """Let it call `run` with the other end of the pipe and the count of its own signals."""
-        from multiprocessing import Pipe  # Imported here, because it takes long.
+        from multiprocessing import Pipe
+
+        import labrys.control.temporary  # noqa: F401 - child and parent need the same names
 
         self.pipe, theirs = Pipe()
         self._exit_code: int | None = None
@@ -275,6 +281,8 @@ class _Child:
 
     def join(self) -> int:
         """Wait for its end, remove the temporary folders that it left, and return its exit code."""
+        from labrys.control.temporary import _is_any_in_use, remove_left_folders
+
         self._reap(0)
         assert self._exit_code is not None, "it has ended"
         if not self.pipe.closed:

@@ -79,7 +79,9 @@ def test_image_recipe_and_pages_are_in_the_wheel_where_they_are_looked_for() -> 
         (
             "labrys.control.judging.check",
             {
+                "pickle",
                 "requests",
+                "tempfile",
                 "yaml",
                 "labrys.control.nemesis",
                 "labrys.control.report.data",
