@@ -27,7 +27,7 @@ from typing import Any, ClassVar, Final
 from labrys.control.environments.base import Environment, check, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import _next_life
-from labrys.control.errors import ClusterError
+from labrys.control.errors import ClusterError, LabrysError
 from labrys.control.nemesis.cluster.members import (
     CHANGE_TIMEOUT_S,
     admit,
@@ -40,6 +40,7 @@ from labrys.control.nemesis.storage.corrupt_minority import CorruptMinority
 from labrys.control.nemesis.storage.corrupt_plan import DAMAGES, FILES, LOSE, Corruption
 from labrys.control.nemesis.storage.damage import FLIP, MIDDLE, RESTORE, TRUNCATE, damage
 from labrys.control.systems.base import FileSystem, KnowsFiles, lacking
+from labrys.control.systems.own_file import in_words
 
 SERVES: Final = "serves"
 REFUSES: Final = "refuses to start"
@@ -356,7 +357,8 @@ class Corrupt(Corruption):
                     case str():
                         done[node] = what
             except Exception as error:  # reported by node: an undo must reach the others
-                errors[node] = str(error).removeprefix(f"{node}: ")
+                told = str(error) if isinstance(error, LabrysError) else in_words(error)
+                errors[node] = told.removeprefix(f"{node}: ")
         return Outcome(done=done, errors=errors)
 
     def _replace(self, node: str, timeout_s: float) -> str:
