@@ -47,6 +47,7 @@ def test_workers_of_a_killed_hunt_end(tmp_path):
     hunt = subprocess.Popen(
         [LABRYS, *words],
         cwd=tmp_path,
+        env={**os.environ, "TMPDIR": str(tmp_path)},
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
         start_new_session=True,

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -42,7 +43,11 @@ class DaskCluster:
     def _start(self, *words: str) -> "subprocess.Popen[bytes]":
         with (self._folder / f"{len(self._processes) + 1}.log").open("wb") as log:
             process = subprocess.Popen(
-                [DASK, *words, "--no-dashboard"], stdout=log, stderr=log, cwd=self._folder
+                [DASK, *words, "--no-dashboard"],
+                stdout=log,
+                stderr=log,
+                cwd=self._folder,
+                env={**os.environ, "TMPDIR": str(self._folder)},  # a killed worker leaves files
             )
         self._processes.append(process)
         return process
