@@ -240,9 +240,22 @@ class _Register:
                 old_at = began
             elif known_at.get(value, FOREVER) < old_at:
                 return kinds.STALE
-        is_last = max(found)[1] == self._value
-        is_lost = is_last and (len(found) > 1 or not self._was_found(newer))
-        return kinds.LOST if is_lost else kinds.MISSING
+        has_stayed = max(found)[1] == self._value and (len(found) > 1 or not self._was_found(newer))
+        return kinds.LOST if has_stayed and self._came_later(newer, since) else kinds.MISSING
+
+    def _came_later(self, number: int, since: int) -> bool:
+        """Whether the value of this step was written only after the event `since`.
+
+        If not, the old value may have been written last, and the read of the other was stale.
+        """
+        steps, of_class = self._steps, self._steps.of_class[number]
+        if self._leaves[of_class] is not None:
+            return True
+        value = self._needs[of_class]
+        calls = [
+            steps.call[n] for n, each in enumerate(steps.of_class) if self._leaves[each] == value
+        ]
+        return min(calls, default=-1) > since
 
     def _replaced_twice(self) -> Headline | None:
         """Two cas replaced a value that was there only once."""

@@ -134,6 +134,12 @@ def test_later_reads_tell_a_loss_from_a_stale_read(later, kind, may_be_lost) -> 
     assert (finding.kind, finding.data.get("may_be_lost", False)) == (kind, may_be_lost)
 
 
+def test_of_two_concurrent_writes_the_one_that_does_not_stay_is_not_called_lost() -> None:
+    rows = [write(3, 1, 4), write(4, 2, 3), read(4, 5, 6), read(3, 7, 8), read(3, 9, 10)]
+    finding = first(played(*rows), "register")
+    assert (finding.kind, finding.data["may_be_lost"]) == ("stale", True)
+
+
 def test_processes_are_named_where_no_node_is_known() -> None:
     history = played(write(2, 1, 2), write(3, 3, 4), read(3, 5, 6), read(2, 7, 8), nodes=False)
     assert first(history, "register").message.splitlines()[0] == (
