@@ -42,12 +42,12 @@ def test(folder, fields):
 
 
 def suite(folder, fields):
-    (folder / "suite.yaml").write_text(json.dumps({"include": [fields]}))
+    (folder / "suite.yaml").write_text(json.dumps({"include": [_besides_defaults(folder, fields)]}))
     return _of_command(folder, _call(folder, "labrys", "suite", "suite.yaml"))
 
 
 def hunt(folder, fields):
-    (folder / "spec.yaml").write_text(json.dumps(fields))
+    (folder / "spec.yaml").write_text(json.dumps(_besides_defaults(folder, fields)))
     done = _call(folder, "labrys", "hunt", "spec.yaml", "--seeds", "2", "--jobs", "1")
     for verdict in ("valid", "unknown"):  # it keeps no such run
         if done.returncode == _EXIT_CODES[verdict]:
@@ -74,6 +74,13 @@ def check(folder, fields):
     """Judge the run that `test` stored."""
     ended = test(folder, fields)
     return ended if ended.outcome == REFUSED else _checked(folder)
+
+
+def _besides_defaults(folder, fields):
+    """Make the system a default of the project, and return the other fields."""
+    defaults = {name: fields[name] for name in ("system", "system_options")}
+    (folder / "labrys.yaml").write_text(json.dumps(defaults))
+    return {name: value for name, value in fields.items() if name not in defaults}
 
 
 def _checked(folder):
