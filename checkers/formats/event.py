@@ -39,6 +39,9 @@ class Events(NamedTuple):
     """Whether the text ends in half an event, which was left out."""
     by_time: bool = False
     """Whether the order was made from the times, of which several can be the same."""
+    guesses: frozenset[str] = frozenset()
+    """What was concluded from all events together, such as the unit of time. The pieces of a file
+    say the same as the whole only if each leads to the same guesses."""
 
 
 class KeyNames:
@@ -85,7 +88,9 @@ def events_of(events: Sequence[tuple[Any, int]], *, torn: bool = False) -> Event
                 names.name(event["key"])
         except ValueError as error:
             raise LineError(str(error), line) from None
-    return Events(ops, [line for _, line in events], torn)
+    guessed = {"no process": lacks_process, "no f": lacks_function, "seconds": in_seconds}
+    guesses = frozenset(name for name, holds in guessed.items() if holds)
+    return Events(ops, [line for _, line in events], torn, guesses=guesses)
 
 
 def op_of(fields: Mapping[str, Any], *, in_seconds: bool = False) -> Op:
