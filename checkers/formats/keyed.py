@@ -1,10 +1,11 @@
 """Histories of many objects whose values are [key, value], as in `jepsen.independent`."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.formats._store import IN_MEMORY, Entry, Store
 from labrys.checkers.formats.event import Events, KeyNames
 from labrys.checkers.formats.text_file import LineError
 from labrys.checkers.op import Op, OpType
@@ -46,25 +47,41 @@ def is_keyed(ops: Iterable[Op]) -> bool | None:
 
 def by_value(events: Events) -> Events:
     """Take the keys out of the values. Raises `LineError` where there is none."""
+    entries = _by_value(zip(events.ops, events.lines, strict=True), IN_MEMORY)
+    return events._replace(ops=[op for op, _ in entries])
+
+
+def _by_value(entries: Iterable[Entry], store: Store) -> Iterable[Entry]:
+    late: dict[int, str] = {}
+    split = store.keep(_with_keys(entries, late))
+    if not late:
+        return split
+    return store.keep(
+        (msgspec.structs.replace(op, key=late[place]) if place in late else op, line)
+        for place, (op, line) in enumerate(split)
+    )
+
+
+def _with_keys(entries: Iterable[Entry], late: dict[int, str]) -> Iterator[Entry]:
+    """Yield events with the keys in their values.
+
+    If an invocation names no key, its completion may: that is put into `late`, by its place.
+    """
     names = KeyNames()
-    ops: list[Op] = []
-    begun: dict[int | str, int] = {}
-    """Where the invocation of each process is. If it names no key, its completion may."""
-    for place, given in enumerate(events.ops):
+    begun: dict[int | str, tuple[int, Op, str | None]] = {}
+    for place, (given, line) in enumerate(entries):
         op = given
         if op.is_client:
-            line = events.lines[place]
             op = _split(op, place, names, line)
             if op.type is OpType.INVOKE:
-                begun[op.process] = place
-            elif op.key is not None and (invoked := begun.pop(op.process, None)) is not None:
-                if ops[invoked].key is None:
-                    ops[invoked] = msgspec.structs.replace(ops[invoked], key=op.key)
-                elif ops[invoked].key != op.key and _is_answer(op):
-                    key = json_text(events.ops[invoked].value[0])
-                    raise _lacks_key(given, place, line, key)
-        ops.append(op)
-    return events._replace(ops=ops)
+                begun[op.process] = place, given, op.key
+            elif op.key is not None and op.process in begun:
+                invoked, invoke, key = begun.pop(op.process)
+                if key is None:
+                    late[invoked] = op.key
+                elif key != op.key and _is_answer(op):
+                    raise _lacks_key(given, place, line, json_text(invoke.value[0]))
+        yield op, line
 
 
 def _split(op: Op, place: int, names: KeyNames, line: int) -> Op:

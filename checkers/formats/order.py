@@ -4,17 +4,21 @@ Recorders differ. Some write an event when it happens, some both events of an op
 done, some take the time first and write a little later, and some write no invocations at all.
 Times say most, as far as there is one clock; the order of the lines says the rest. Where both can
 be right and do not agree, the history has a `Doubt`: it is judged both ways.
+
+The rules only go through the events from first to last, and leave it to a `Store` to keep and sort
+them. So they are the same for a history in memory and for one that is too long for it.
 """
 
-import itertools
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from labrys.checkers.formats._store import IN_MEMORY, Entry, Ranked, Store, clients_of
 from labrys.checkers.formats.event import Events
 from labrys.checkers.formats.text_file import LineError
-from labrys.checkers.formats.ties import Entries, are_tied, by_time, loosened
+from labrys.checkers.formats.ties import _timed, are_tied, loosened
 from labrys.checkers.history import FOREVER, ORDER, UNTIMED, Doubt, History, HistoryError
 from labrys.checkers.op import NEMESIS, Op, OpType
 
@@ -30,14 +34,11 @@ class Arranged(NamedTuple):
 
 
 class _Order(NamedTuple):
-    """An order for events, and another one that can be as right, with the reason."""
+    """An order for events, and why it may not be the right one."""
 
-    entries: Entries
-    name: str
-    other: Entries | None = None
-    reason: str = ""
-    only_invalid: bool = False
-    """Whether the other one is so unlikely that it can only excuse."""
+    entries: Iterable[Entry]
+    name: str = ""
+    doubts: tuple[Doubt, ...] = ()
     clients: Mapping[int, int] = {}
     """By process that continues for another one: the first number of the client."""
 
@@ -49,8 +50,9 @@ def arrange(
 
     `readings` and `doubts` are what is known already of how they were read.
     """
-    ops, clients = _with_numbers(events.ops)
-    readings = {**(readings or {}), **({"clients": clients} if clients else {})}
+    numbers = _numbers_for_names(events.ops)
+    ops = [_with_number(op, numbers) for op in events.ops] if numbers else events.ops
+    readings = {**(readings or {}), **({"clients": numbers} if numbers else {})}
     try:
         if events.by_time:
             doubts = (*doubts, *_about_ties(list(zip(ops, events.lines, strict=True))))
@@ -58,30 +60,56 @@ def arrange(
         return Arranged(history, events.lines)
     except HistoryError:
         pass  # they are not in order as they stand, or nothing is
-    order = _ordered(_by_index(list(zip(ops, events.lines, strict=True))))
+    order = _reordered(list(zip(ops, events.lines, strict=True)), IN_MEMORY)
     if order.name:
         readings[ORDER] = order.name
-    if order.other is not None:
-        other = order.other
-        hint = "sort the lines by time if all clocks agree, or leave the times out if they do not"
-        doubts = (
-            *doubts,
-            Doubt(
-                order.reason,
-                hint,
-                lambda: _history(other, clients=order.clients),
-                order.only_invalid,
-            ),
-        )
-    if order.name == "time":
-        doubts = (*doubts, *_about_ties(order.entries))
     history = _history(
-        order.entries, torn=events.torn, readings=readings, doubts=doubts, clients=order.clients
+        order.entries,
+        torn=events.torn,
+        readings=readings,
+        doubts=(*doubts, *order.doubts),
+        clients=order.clients,
     )
     return Arranged(history, [line for _, line in order.entries])
 
 
-def _about_ties(entries: Entries) -> tuple[Doubt, ...]:
+def _numbers_for_names(ops: Iterable[Op]) -> dict[str, int]:
+    """Return a number for every client that has a name.
+
+    Whoever invokes something is a client. What a nemesis does has neither beginning nor end.
+    """
+    highest = -1
+    named: dict[str, None] = {}
+    for op in ops:
+        process = op.process
+        if isinstance(process, int):
+            if process > highest:
+                highest = process
+        elif process != NEMESIS and op.type is not OpType.INFO:
+            named[process] = None
+    return {name: number for number, name in enumerate(named, highest + 1)}
+
+
+def _with_number(op: Op, numbers: Mapping[str, int]) -> Op:
+    if isinstance(op.process, str) and op.process in numbers:
+        return msgspec.structs.replace(op, process=numbers[op.process])
+    return op
+
+
+def _reordered(entries: Iterable[Entry], store: Store) -> _Order:
+    """Return the order of events that are no history as they stand."""
+    entries = _by_index(entries, store)
+    if not _lack_invocations(entries):
+        entries, clients = _with_fresh_processes(entries, store)
+        return _by_lines_or_time(entries, clients, store)
+    is_one = len({op.process for op in clients_of(entries)}) == 1
+    entries, clients = _with_fresh_processes(store.keep(_with_invocations(entries)), store)
+    if is_one:
+        return _Order(entries, clients=clients)
+    return _Order(store.sort(_earliest(entries)), UNTIMED, clients=clients)
+
+
+def _about_ties(entries: Iterable[Entry]) -> tuple[Doubt, ...]:
     """Say what is unknown of an order that was made from times."""
     if not are_tied(entries):
         return ()
@@ -95,119 +123,112 @@ def _about_ties(entries: Entries) -> tuple[Doubt, ...]:
     )
 
 
-def _history(entries: Entries, **how: Any) -> History:
+def _history(entries: Iterable[Entry], **how: Any) -> History:
+    entries = list(entries)
     try:
         return History([op for op, _ in entries], monotonic=False, **how)
     except HistoryError as error:
         raise LineError(str(error), entries[error.position][1]) from None
 
 
-def _with_numbers(ops: list[Op]) -> tuple[list[Op], dict[str, int]]:
-    """Give a number to every client that has a name, and return who has which.
-
-    Whoever invokes something is a client. What a nemesis does has neither beginning nor end.
-    """
-    processes = {op.process for op in ops}
-    if all(type(process) is int or process == NEMESIS for process in processes):
-        return ops, {}
-    named = dict.fromkeys(
-        op.process
-        for op in ops
-        if isinstance(op.process, str) and op.process != NEMESIS and op.type is not OpType.INFO
-    )
-    first = 1 + max((process for process in processes if isinstance(process, int)), default=-1)
-    numbers = {name: number for number, name in enumerate(named, first)}
-    return [
-        msgspec.structs.replace(op, process=numbers[op.process]) if op.process in numbers else op
-        for op in ops
-    ], numbers
-
-
-def _by_index(entries: Entries) -> Entries:
+def _by_index(entries: Iterable[Entry], store: Store) -> Iterable[Entry]:
     """Sort by the index that each event has; where two have one, it says nothing.
 
     Those that are times, say, are too large to be kept.
     """
-    indices = [op.index for op, _ in entries]
-    if max(indices, default=-1) >= FOREVER and min(indices) >= 0:
-        return _unnumbered(sorted(entries, key=lambda entry: entry[0].index))
-    known = [index for index in indices if index >= 0]
-    if len(known) < len(indices):
-        return _unnumbered(entries) if known == sorted(set(known)) else entries
-    if len(set(indices)) < len(indices):
-        return _unnumbered(entries)
-    return sorted(entries, key=lambda entry: entry[0].index)
+    largest = max((op.index for op, _ in entries), default=-1)
+    if largest < 0:
+        return entries
+    if any(op.index < 0 for op, _ in entries):
+        return store.keep(_unnumbered(entries)) if _indices_rise(entries) else entries
+    if largest < FOREVER and _indices_rise(entries):
+        return entries
+    by_index = store.sort(((entry[0].index, 0), entry) for entry in entries)
+    if largest >= FOREVER:
+        return store.keep(_unnumbered(by_index))
+    return by_index if _indices_rise(by_index) else store.keep(_unnumbered(entries))
 
 
-def _ordered(entries: Entries) -> _Order:
-    clients = [op for op, _ in entries if op.is_client]
-    if clients and all(op.f == "txn" and op.type is not OpType.INVOKE for op in clients):
-        is_one = len({op.process for op in clients}) == 1
-        entries, again = _with_fresh_processes(_with_invocations(entries))
-        order = _Order(entries, "") if is_one else _Order(_earliest(entries), UNTIMED)
-    else:
-        entries, again = _with_fresh_processes(entries)
-        order = _by_lines_or_time(entries)
-    return order._replace(clients=again)
+def _indices_rise(entries: Iterable[Entry]) -> bool:
+    return all(a < b for a, b in pairwise(op.index for op, _ in entries if op.index >= 0))
 
 
-def _by_lines_or_time(entries: Entries) -> _Order:
-    clients = [op for op, _ in entries if op.is_client]
-    if any(op.time < 0 for op in clients) or not _contradict(clients):
-        return _Order(entries, "")
-    if _is_one_clock(clients):
-        timed = _unnumbered(by_time(entries))
-        if not _end_late(clients):
-            return _Order(timed, "time")
-        reason = "operations end in one order by their lines, and in another by their times"
-        return _Order(timed, "time", _unnumbered(entries), reason, _are_joined(clients))
-    if _overlap(clients):
-        return _Order(entries, "lines")
-    reason = "the times of one client go back, and no two operations overlap by their lines"
-    return _Order(entries, "lines", _earliest(entries), reason)
+def _by_lines_or_time(entries: Iterable[Entry], clients: Mapping[int, int], store: Store) -> _Order:
+    if not _contradict(clients_of(entries)) or any(op.time < 0 for op in clients_of(entries)):
+        return _Order(entries, clients=clients)
+    hint = "sort the lines by time if all clocks agree, or leave the times out if they do not"
+    if _is_one_clock(clients_of(entries)):
+        timed = store.sort(_timed(_unnumbered(entries)))
+        doubts = _about_ties(timed)
+        if _end_late(clients_of(entries)):
+            by_lines = Doubt(
+                "operations end in one order by their lines, and in another by their times",
+                hint,
+                lambda: _history(_unnumbered(entries), clients=clients),
+                only_invalid=_are_joined(clients_of(entries)),
+            )
+            doubts = (by_lines, *doubts)
+        return _Order(timed, "time", doubts, clients)
+    if _overlap(clients_of(entries)):
+        return _Order(entries, "lines", clients=clients)
+    earliest = Doubt(
+        "the times of one client go back, and no two operations overlap by their lines",
+        hint,
+        lambda: _history(store.sort(_earliest(entries)), clients=clients),
+    )
+    return _Order(entries, "lines", (earliest,), clients)
 
 
-def _unnumbered(entries: Entries) -> Entries:
-    return [(msgspec.structs.replace(op, index=-1), line) for op, line in entries]
-
-
-def _with_invocations(entries: Entries) -> Entries:
-    """Put an invocation before every completion."""
-    found: Entries = []
+def _unnumbered(entries: Iterable[Entry]) -> Iterator[Entry]:
     for op, line in entries:
+        yield op if op.index == -1 else msgspec.structs.replace(op, index=-1), line
+
+
+def _lack_invocations(entries: Iterable[Entry]) -> bool:
+    """Whether there are only the ends of transactions."""
+    are_ends = all(op.f == "txn" and op.type is not OpType.INVOKE for op in clients_of(entries))
+    return are_ends and next(clients_of(entries), None) is not None
+
+
+def _with_invocations(entries: Iterable[Entry]) -> Iterator[Entry]:
+    """Put an invocation before every completion."""
+    for op, line in _unnumbered(entries):
         if op.is_client:
-            found.append((msgspec.structs.replace(op, type=OpType.INVOKE, error=None), line))
-        found.append((op, line))
-    return _unnumbered(found)
+            yield msgspec.structs.replace(op, type=OpType.INVOKE, error=None), line
+        yield op, line
 
 
-def _with_fresh_processes(entries: Entries) -> tuple[Entries, dict[int, int]]:
+def _with_fresh_processes(
+    entries: Iterable[Entry], store: Store
+) -> tuple[Iterable[Entry], dict[int, int]]:
     """Give a new number to a client that continues after an operation of unknown outcome.
 
     That operation stays open for ever, and a process does one thing at a time. Also returned is
     which number each of these clients had at first.
     """
-    fresh = 1 + max((op.process for op, _ in entries if isinstance(op.process, int)), default=0)
-    numbers: dict[int | str, int] = {}
     clients: dict[int, int] = {}
-    crashed: set[int | str] = set()
-    found: Entries = []
-    for op, line in entries:
-        process = op.process
-        if op.is_client:
-            if op.type is OpType.INVOKE and process in crashed:
-                assert isinstance(process, int), "only clients have numbers"
-                numbers[process], clients[fresh], fresh = fresh, process, fresh + 1
-                crashed.remove(process)
-            elif op.type is OpType.INFO:
-                crashed.add(process)
-            if process in numbers:
-                op = msgspec.structs.replace(op, process=numbers[process])
-        found.append((op, line))
-    return found, clients
+    if not any(op.type is OpType.INFO for op in clients_of(entries)):
+        return entries, clients
+
+    def renumbered(fresh: int) -> Iterator[Entry]:
+        numbers: dict[int, int] = {}
+        crashed: set[int] = set()
+        for op, line in entries:
+            process = op.process
+            if isinstance(process, int):
+                if op.type is OpType.INVOKE and process in crashed:
+                    numbers[process], clients[fresh], fresh = fresh, process, fresh + 1
+                    crashed.remove(process)
+                elif op.type is OpType.INFO:
+                    crashed.add(process)
+                if process in numbers:
+                    op = msgspec.structs.replace(op, process=numbers[process])
+            yield op, line
+
+    return store.keep(renumbered(1 + max(int(op.process) for op in clients_of(entries)))), clients
 
 
-def _contradict(clients: Sequence[Op]) -> bool:
+def _contradict(clients: Iterable[Op]) -> bool:
     """Whether some operation ended before another began by the lines, and not by the times.
 
     Or the other way round. What else is out of order makes no difference.
@@ -225,7 +246,7 @@ def _contradict(clients: Sequence[Op]) -> bool:
     return False
 
 
-def _is_one_clock(clients: Sequence[Op]) -> bool:
+def _is_one_clock(clients: Iterable[Op]) -> bool:
     """Whether the times of every process rise."""
     latest: dict[int | str, int] = {}
     for op in clients:
@@ -235,7 +256,7 @@ def _is_one_clock(clients: Sequence[Op]) -> bool:
     return True
 
 
-def _end_late(clients: Sequence[Op]) -> bool:
+def _end_late(clients: Iterable[Op]) -> bool:
     """Whether some end stands behind a much later one: no thread is that slow to write it down."""
     latest = -1
     for op in clients:
@@ -246,19 +267,23 @@ def _end_late(clients: Sequence[Op]) -> bool:
     return False
 
 
-def _are_joined(clients: Sequence[Op]) -> bool:
+def _are_joined(clients: Iterable[Op]) -> bool:
     """Whether the lines are those of several files, one after another: they say nothing then.
 
     One for each client that did several things, or a few long ones, each in the order of its times.
     """
-    pairs = list(itertools.pairwise(clients))
-    clients_count = len({op.process for op in clients})
-    by_client = sum(a.process != b.process for a, b in pairs) < clients_count
-    files = 1 + sum(b.time < a.time - _LATE_NS for a, b in pairs)
-    return (by_client and len(clients) >= 4 * clients_count) or len(clients) >= 16 * files
+    events = files = 1
+    turns = 0
+    processes: set[int | str] = set()
+    for a, b in pairwise(clients):
+        events += 1
+        turns += a.process != b.process
+        files += b.time < a.time - _LATE_NS
+        processes |= {a.process, b.process}
+    return (turns < len(processes) and events >= 4 * len(processes)) or events >= 16 * files
 
 
-def _overlap(clients: Sequence[Op]) -> bool:
+def _overlap(clients: Iterable[Op]) -> bool:
     """Whether the lines show two operations under way at a time: then they were written live."""
     running: set[int | str] = set()
     for op in clients:
@@ -271,14 +296,13 @@ def _overlap(clients: Sequence[Op]) -> bool:
     return False
 
 
-def _earliest(entries: Entries) -> Entries:
+def _earliest(entries: Iterable[Entry]) -> Iterator[Ranked]:
     """Let every operation begin as soon as its process was free: then hardly any comes first."""
     free: dict[int | str, int] = {}
-    keys: list[tuple[int, int]] = []
-    for place, (op, _) in enumerate(entries):
+    for place, entry in enumerate(_unnumbered(entries)):
+        op = entry[0]
         if op.is_client and op.type is OpType.INVOKE:
-            keys.append((free.get(op.process, -1), 1))
+            yield (free.get(op.process, -1), 1), entry
         else:
             free[op.process] = place
-            keys.append((place, 0))
-    return _unnumbered([entries[n] for n in sorted(range(len(entries)), key=keys.__getitem__)])
+            yield (place, 0), entry

@@ -6,12 +6,13 @@ two clients do that at once, no order of the events lets all overlap that may ha
 `are_tied` says so, and a violation only counts if it is one in the `loosened` events, too.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import TypeAlias
 
 import msgspec
 
+from labrys.checkers.formats._store import IN_MEMORY, Entry, Ranked, clients_of
 from labrys.checkers.op import Op, OpType
 
 Entries: TypeAlias = list[tuple[Op, int]]
@@ -20,21 +21,25 @@ Entries: TypeAlias = list[tuple[Op, int]]
 
 def by_time(entries: Entries) -> Entries:
     """Sort by time, and what happened at the same moment so that as much as possible overlaps."""
-    keys: list[tuple[int, int]] = []
+    return IN_MEMORY.sort(_timed(entries))
+
+
+def _timed(entries: Iterable[Entry]) -> Iterator[Ranked]:
+    """Rank entries for `by_time`."""
     latest: dict[int | str, tuple[int, int]] = {}
     now = -1
-    for op, _ in entries:
+    for entry in entries:
+        op = entry[0]
         now = op.time if op.time >= 0 else now  # remarks may have no time
         before, step = latest.get(op.process, (-1, 0))
         step = step + 1 if before == now else int(op.type is not OpType.INVOKE)
-        latest[op.process] = now, step
-        keys.append((now, step))
-    return [entries[place] for place in sorted(range(len(entries)), key=keys.__getitem__)]
+        latest[op.process] = rank = now, step
+        yield rank, entry
 
 
-def are_tied(entries: Entries) -> bool:
+def are_tied(entries: Iterable[Entry]) -> bool:
     """Whether an operation stands before another one that began in the moment in which it ended."""
-    for _, moment in groupby(_clients(entries), key=lambda op: op.time):
+    for _, moment in groupby(clients_of(entries), key=lambda op: op.time):
         ended: set[int | str] = set()
         for op in moment:
             if op.type is not OpType.INVOKE:
@@ -44,12 +49,12 @@ def are_tied(entries: Entries) -> bool:
     return False
 
 
-def loosened(entries: Entries) -> Entries:
+def loosened(entries: Iterable[Entry]) -> Entries:
     """Let all overlap that may have done so, each operation as one of a client of its own.
 
     Nothing is left where that would take a lock from its holder: then nobody can tell.
     """
-    if any(op.f == "release" for op in _clients(entries)):
+    if any(op.f == "release" for op in clients_of(entries)):
         return []
     fresh = 0
     numbers: dict[int | str, int] = {}
@@ -61,7 +66,3 @@ def loosened(entries: Entries) -> Entries:
             op = msgspec.structs.replace(op, process=numbers[op.process], index=-1)
             found.append((op, line))
     return sorted(found, key=lambda entry: (entry[0].time, entry[0].type is not OpType.INVOKE))
-
-
-def _clients(entries: Entries) -> Iterable[Op]:
-    return (op for op, _ in entries if op.is_client)
