@@ -566,14 +566,19 @@ static void discard(Search *s) {
     }
 }
 
-/* Read a list of `count` integers between `least` and `most`. False with an exception set. */
-static bool read_column(PyObject *list, Py_ssize_t count, int64_t least, int64_t most, int64_t *into) {
-    if (PyList_Size(list) != count) {
+/* Read a sequence of `count` integers between `least` and `most`. False with an exception set. */
+static bool read_column(PyObject *column, Py_ssize_t count, int64_t least, int64_t most, int64_t *into) {
+    const Py_ssize_t length = PySequence_Size(column);
+    if (length < 0) return false;
+    if (length != count) {
         PyErr_SetString(PyExc_ValueError, "the columns differ in length");
         return false;
     }
     for (Py_ssize_t i = 0; i < count; i++) {
-        into[i] = PyLong_AsLongLong(PyList_GetItem(list, i));
+        PyObject *number = PySequence_GetItem(column, i);
+        if (!number) return false;
+        into[i] = PyLong_AsLongLong(number);
+        Py_DECREF(number);
         if (into[i] == -1 && PyErr_Occurred()) return false;
         if (into[i] < least || into[i] > most) {
             PyErr_Format(PyExc_ValueError, "%lld is out of range", (long long)into[i]);
@@ -678,7 +683,8 @@ static bool read_after(Search *s, PyObject *list, const int64_t *needs, const in
 
 /* Fill a search with the columns of Python; false with an exception set. */
 static bool begin(Search *s, PyObject *const columns[6], int64_t initial, PyObject *after) {
-    const Py_ssize_t steps = PyList_Size(columns[1]), classes = PyList_Size(columns[3]);
+    const Py_ssize_t steps = PySequence_Size(columns[1]), classes = PyList_Size(columns[3]);
+    if (steps < 0) return false;
     if (steps > INT32_MAX / 4 || classes > steps) {
         PyErr_SetString(PyExc_ValueError, "too many steps or classes");
         return false;
@@ -815,9 +821,9 @@ static PyObject *find_order(PyObject *module, PyObject *args) {
     (void)module;
     PyObject *columns[6], *poll, *after;
     long long initial, moves_max;
-    if (!PyArg_ParseTuple(args, "O!O!O!O!O!O!LLOO", &PyList_Type, &columns[0], &PyList_Type, &columns[1],
-                          &PyList_Type, &columns[2], &PyList_Type, &columns[3], &PyList_Type,
-                          &columns[4], &PyList_Type, &columns[5], &initial, &moves_max, &poll, &after))
+    if (!PyArg_ParseTuple(args, "OOOO!O!O!LLOO", &columns[0], &columns[1], &columns[2], &PyList_Type,
+                          &columns[3], &PyList_Type, &columns[4], &PyList_Type, &columns[5], &initial,
+                          &moves_max, &poll, &after))
         return NULL;
     Search search = {.moves_max = moves_max, .poll = poll};
     PyObject *order = NULL; /* or what was found in its place */

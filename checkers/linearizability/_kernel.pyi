@@ -1,11 +1,11 @@
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from labrys.checkers.linearizability.search import Path
 
 def find_order(
-    of_class: list[int],
-    call: list[int],
-    ret: list[int],
+    of_class: Sequence[int],
+    call: Sequence[int],
+    ret: Sequence[int],
     classes: list[int],
     needs: list[int],
     leaves: list[int],

@@ -12,6 +12,7 @@ alone with `LABRYS_PURE=1`.
 import os
 import warnings
 from collections.abc import Callable, Sequence
+from itertools import compress
 from types import ModuleType
 from typing import Final
 
@@ -135,11 +136,12 @@ def is_order(order: Sequence[int], steps: Steps, table: Registers, initial: int)
     """
     of_class, call, ret = steps.of_class, steps.call, steps.ret
     needs, leaves = table.needs, table.leaves
-    left_out = set(range(len(steps))).difference(order)
-    if len(order) + len(left_out) != len(steps) or any(ret[n] != FOREVER for n in left_out):
+    if order and not 0 <= min(order) <= max(order) < len(steps):
         return False
+    is_left_out = bytearray(b"\1") * len(steps)
     value, latest = initial, -1
     for number in order:
+        is_left_out[number] = 0
         if number > latest:  # steps are numbered in order of call
             latest = number
         elif ret[number] < call[latest]:
@@ -150,7 +152,8 @@ def is_order(order: Sequence[int], steps: Steps, table: Registers, initial: int)
             return False
         if left >= 0:
             value = left
-    return True
+    left_out = list(compress(ret, is_left_out)) if 1 in is_left_out else []
+    return len(order) + len(left_out) == len(steps) and left_out.count(FOREVER) == len(left_out)
 
 
 def is_order_of(model: Model, order: Sequence[int], steps: Steps) -> bool:

@@ -4,12 +4,16 @@ A history of a million operations is too many objects. Here an operation is a nu
 of few numbered classes, and its interval two integers.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, MutableSequence, Sequence
+from copy import copy
 from typing import Any, Final, NamedTuple, TypeAlias, overload
 
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.model import Action, Model
 from labrys.checkers.op import OpType
+
+_Column: TypeAlias = MutableSequence[int]
+"""A list; of very many steps an array, which takes a fifth of the memory."""
 
 
 class Step(NamedTuple):
@@ -41,9 +45,7 @@ class Steps(Sequence[Step]):
 
     __slots__ = ("call", "classes", "of_class", "ret")
 
-    def __init__(
-        self, classes: Classes, of_class: list[int], call: list[int], ret: list[int]
-    ) -> None:
+    def __init__(self, classes: Classes, of_class: _Column, call: _Column, ret: _Column) -> None:
         self.classes = classes
         self.of_class = of_class
         self.call = call
@@ -92,6 +94,12 @@ class Steps(Sequence[Step]):
             [self.call[n] for n in chosen],
             [self.ret[n] for n in chosen],
         )
+
+    def _without(self, numbers: Iterable[int]) -> "Steps":
+        rest = Steps(self.classes, copy(self.of_class), copy(self.call), copy(self.ret))
+        for number in sorted(numbers, reverse=True):
+            del rest.of_class[number], rest.call[number], rest.ret[number]
+        return rest
 
     def actions(self, *, crashed: bool | None = None) -> list[Action]:
         """Return the distinct actions of these steps; only the (not) crashed ones if asked."""

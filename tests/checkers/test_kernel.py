@@ -205,7 +205,7 @@ def test_columns_are_checked_before_they_are_used() -> None:
     assert kernel.native is not None
     assert kernel.native.find_order(*COLUMNS) == [0, 1]
     for place, column in [
-        (0, [0]), (0, [0, 7]), (0, (0, 1)), (1, [2, 0]), (1, [0, -1]), (2, [1, 1 << 61]),
+        (0, [0]), (0, [0, 7]), (0, {0, 1}), (1, 2), (1, [2, 0]), (1, [0, -1]), (2, [1, 1 << 61]),
         (2, [1, None]), (3, [0]), (3, [0, 0, 0]), (4, [-1, 1 << 40]), (5, [0, -7]),
     ]:  # fmt: skip
         with pytest.raises((ValueError, TypeError)):
