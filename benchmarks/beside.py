@@ -30,9 +30,8 @@ from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.history import History, encode_op
 from labrys.checkers.linearizability import kernel
-from labrys.checkers.linearizability.subject_verdict import decide_subject
 from labrys.checkers.models import CasRegister
-from labrys.control.judging.strategies import _read_columns
+from labrys.control.judging._in_columns import _read_columns
 
 _MODULE = "github.com/anishathalye/porcupine"
 _PROGRAM = Path(__file__).with_name("porcupine.go")
@@ -125,8 +124,9 @@ def _least(path: Path) -> tuple[float, float]:
         started = time.process_time()
         columns = _read_columns(EventFile(path), CasRegister())
         read = time.process_time()
+        budget = Budget(Limits())
         for key in columns.keys:
-            decide_subject(columns.subject(key), Budget(Limits()))
+            columns.is_proven(key, budget.part(Limits().moves))
         reading.append(read - started)
         verdict.append(time.process_time() - read)
         gc.enable()

@@ -17,6 +17,13 @@ class BudgetSpent(Exception):
         self.hint = hint
 
 
+class _Overdue(BaseException):
+    """Raised from outside, wherever a check is, if it has not ended soon after its time limit.
+
+    Only who has found a violation, and can leave out its explanation, may catch it.
+    """
+
+
 class Budget:
     """What may be spent: moves of one search, and the time and memory of the whole check.
 
@@ -25,7 +32,10 @@ class Budget:
 
     def __init__(self, limits: Limits, moves_max: int | None = None) -> None:
         self._limits = limits
-        self._deadline = None if limits.clock is None else limits.clock() + limits.seconds
+        self._deadline = None
+        if limits.clock is not None:
+            started_at = limits.clock() if limits.started_at is None else limits.started_at
+            self._deadline = started_at + limits.seconds
         self._moves_max = moves_max
         self._until_poll = 0
         self.moves = 0

@@ -32,6 +32,8 @@ class Limits(msgspec.Struct, frozen=True):
     """Monotonic seconds, passed in so that checkers read no clock themselves; None: no deadline."""
     memory_used_mib: Callable[[], float] | None = None
     """Resident memory of this process; None: no memory bound."""
+    started_at: float | None = None
+    """From when the seconds count, by `clock`; None: each checker has them all for itself."""
 
 
 class Evidence(msgspec.Struct, frozen=True):
@@ -112,6 +114,18 @@ def judged(checker: Checker, history: History, evidence: Evidence) -> CheckResul
 def run_checker(checker: Checker, history: History, evidence: Evidence) -> CheckResult:
     """Run one checker; its own crash becomes its own `error` and leaves the others alone."""
     try:
+        return _run_within_memory(checker, history, evidence)
+    except MemoryError:
+        return CheckResult(
+            verdict=Verdict.UNKNOWN,
+            summary="reached the memory limit",
+            hint="raise --check-memory (MiB), if the machine has more",
+        )
+
+
+def _run_within_memory(checker: Checker, history: History, evidence: Evidence) -> CheckResult:
+    """Do the same, but raise MemoryError: the caller may know a way that needs less."""
+    try:
         return judged(checker, history, evidence)
     except RecursionError:  # no bug: there is always a value that is nested too deeply
         return CheckResult(
@@ -120,11 +134,7 @@ def run_checker(checker: Checker, history: History, evidence: Evidence) -> Check
             hint="the history is to hold plainer values",
         )
     except MemoryError:
-        return CheckResult(
-            verdict=Verdict.UNKNOWN,
-            summary="reached the memory limit",
-            hint="raise --check-memory (MiB), if the machine has more",
-        )
+        raise
     except Exception as crash:  # a checker's bug must not hide what its siblings found
         return CheckResult(
             verdict=Verdict.ERROR,

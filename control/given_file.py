@@ -17,9 +17,12 @@ def rereadable(path: Path) -> Iterator[Path]:
     if path.is_file():
         yield path
         return
+    import shutil
+
     from labrys.control.temporary import temporary_folder
 
     with temporary_folder("input") as folder:
         copy = folder / "copy"
-        copy.write_bytes(path.read_bytes())
+        with path.open("rb") as pipe, copy.open("wb") as file:
+            shutil.copyfileobj(pipe, file)
         yield copy

@@ -4,21 +4,23 @@ import gzip
 import sys
 import zlib
 from collections.abc import Callable, Iterator
+from copy import copy
 from itertools import chain
 from pathlib import Path
 from typing import IO, Any, Final, cast
 
 import msgspec
 
-from labrys.checkers.formats.json_events import is_cut_off
+from labrys.checkers.formats.json_events import is_cut_off, may_have_halves
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.formats.text_file import GZIP
 from labrys.checkers.history import History, HistoryError
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.op import Op, OpDecoder
 
-_PIECE_BYTES: Final = 1 << 18
+_PIECE_BYTES: Final = 1 << 16
 _LINE_BYTES_MAX: Final = 1 << 24
+_decode: Final = msgspec.json.Decoder(Op).decode_lines
 
 
 class EventFile:
@@ -68,13 +70,37 @@ class EventFile:
 
     def batches(self, decode: Callable[[bytes], list[Op]] | None = None) -> Iterator[list[Op]]:
         """Yield the events, many at a time. Raises Unfit if it can only be read `whole`."""
-        if self.keyed:
-            raise Unfit("only registers can be, with the key of each event in its field")
-        if self.form != "jsonl":
-            raise Unfit(f"its format is {self.form}, not jsonl")
+        self._assert_ours()
         decode = decode or OpDecoder().decode_lines
         for lines in self.pieces():
             yield _decoded(lines, decode)
+
+    def _plain(self) -> Iterator[Op]:
+        return chain.from_iterable(self._plain_batches())
+
+    def _plain_batches(self) -> Iterator[list[Op]]:
+        """Yield the `batches` sooner, for whoever does not keep them."""
+        return map(_decoded, self._event_pieces())
+
+    def _event_pieces(self) -> Iterator[bytes]:
+        """Yield the `pieces` as long as the decoder reads them as `whole` does. Raises Unfit."""
+        self._assert_ours()
+        for lines in self.pieces():
+            if self.recorded_bytes is None and may_have_halves(lines):
+                raise Unfit("its texts may have half characters in them")
+            yield lines
+
+    def _assert_ours(self) -> None:
+        if self.keyed:
+            raise Unfit("its keys are in its values")
+        if self.form != "jsonl":
+            raise Unfit(f"its format is {self.form}, not jsonl")
+
+    def _growing(self, more: Callable[[], bool]) -> "EventFile":
+        """Return the same file, with another `more`."""
+        file = copy(self)
+        file.more = more
+        return file
 
     def pieces(self) -> Iterator[bytes]:
         """Yield whole lines, many at a time. Half a line at the end is left out."""
@@ -119,7 +145,7 @@ def _read(file: IO[bytes], size_bytes: int) -> bytes:
         raise HistoryError(f"{file.name}:1: {why}") from None
 
 
-def _decoded(lines: bytes, decode: Callable[[bytes], list[Op]]) -> list[Op]:
+def _decoded(lines: bytes, decode: Callable[[bytes], list[Op]] = _decode) -> list[Op]:
     """Return the events that stand on these lines. Raises Unfit if one is none."""
     try:
         return decode(lines)

@@ -8,7 +8,7 @@ import msgspec
 from labrys.checkers.formats._store import IN_MEMORY, Entry, Store
 from labrys.checkers.formats.event import Events, KeyNames
 from labrys.checkers.formats.text_file import LineError
-from labrys.checkers.op import Op, OpType
+from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.text import json_text
 
 ASKING: Final = frozenset(
@@ -27,7 +27,7 @@ def is_keyed(ops: Iterable[Op]) -> bool | None:
     """
     is_sure = are_pairs = lacks_key = False
     for op in ops:
-        if not op.is_client or op.value is None:
+        if op.value is None or not _is_of_client(op):
             continue
         pair = _pair(op)
         if pair is None and op.type is not OpType.INVOKE:
@@ -71,7 +71,7 @@ def _with_keys(entries: Iterable[Entry], late: dict[int, str]) -> Iterator[Entry
     begun: dict[int | str, tuple[int, Op, str | None]] = {}
     for place, (given, line) in enumerate(entries):
         op = given
-        if op.is_client:
+        if _is_of_client(op) or op.process in begun:
             op = _split(op, place, names, line)
             if op.type is OpType.INVOKE:
                 begun[op.process] = place, given, op.key
@@ -82,6 +82,11 @@ def _with_keys(entries: Iterable[Entry], late: dict[int, str]) -> Iterator[Entry
                 elif key != op.key and _is_answer(op):
                     raise _lacks_key(given, place, line, json_text(invoke.value[0]))
         yield op, line
+
+
+def _is_of_client(op: Op) -> bool:
+    """Whether an event is a client's, of whom some may still have names."""
+    return op.is_client or (op.process != NEMESIS and op.type is not OpType.INFO)
 
 
 def _split(op: Op, place: int, names: KeyNames, line: int) -> Op:

@@ -31,7 +31,8 @@ _MOVES_PER_STEP: Final = 16
 def excuses(subject: Subject, budget: Budget) -> list[int]:
     """Return a spare write of each value in use, as steps of a linearizable history.
 
-    Empty if they are not all there before the last quarter of the operations.
+    Empty if they are not all there before the last quarter of the operations. Raises `BudgetSpent`
+    if time or memory end before that is known.
     """
     late = _excuses(subject, budget, 0.75)
     return (late and _excuses(subject, budget, 0.5)) or late
@@ -71,7 +72,10 @@ def _excuses(subject: Subject, budget: Budget, share: float) -> list[int]:
 def _are_spare(subject: Subject, numbers: Iterable[int], budget: Budget) -> bool:
     """Whether the history is linearizable without these steps."""
     assert subject.table is not None, "it is a register"
-    rest = subject.steps.chosen(sorted(set(range(len(subject.steps))).difference(numbers)))
+    rest = subject.steps._without(numbers)
     part = budget.part(_MOVES_PER_STEP * len(rest))
     found = explore(subject.model, rest, subject.table, part)
-    return isinstance(found or decide(subject.search(part, rest), part), Survived)
+    if isinstance(found or decide(subject.search(part, rest), part), Survived):
+        return True
+    budget.poll()  # its own moves are no reason to stop here, time and memory are
+    return False

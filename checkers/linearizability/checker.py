@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.budget import Budget
+from labrys.checkers.budget import Budget, BudgetSpent, _Overdue
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FOREVER, History, HistoryError
 from labrys.checkers.linearizability import kernel
@@ -14,7 +14,7 @@ from labrys.checkers.linearizability.blind import excuses
 from labrys.checkers.linearizability.decide import GaveUp, decide
 from labrys.checkers.linearizability.distinct.outcome import NotApplicable, Violation
 from labrys.checkers.linearizability.evidence import passed_over, what_is_missing
-from labrys.checkers.linearizability.explain import alone, explained
+from labrys.checkers.linearizability.explain import _unexplained, alone, explained
 from labrys.checkers.linearizability.headline import numbers_of, of_violation
 from labrys.checkers.linearizability.object_history import Subject, at, subjects
 from labrys.checkers.linearizability.search import Stuck, Survived
@@ -114,6 +114,9 @@ class Linearizable:
                 f"the history does not fit the model {self._model_name}: {error}",
                 hint="choose another model, or say how the history is keyed",
             )
+        return self._check_subjects(found, evidence)
+
+    def _check_subjects(self, found: list[Subject], evidence: Evidence) -> CheckResult:
         # Short ones first: they are the easiest to read, and the first to end the check.
         found.sort(key=lambda subject: len(subject.operations))
         judged = self._judge_all(found, evidence)
@@ -196,14 +199,23 @@ def judge(subject: Subject, budget: Budget) -> Judged:
     if isinstance(outcome, NotApplicable):
         decided = decide_subject(subject, budget)
         if isinstance(decided, Survived):
-            spare = excuses(subject, budget)
+            try:
+                spare = excuses(subject, budget)
+            except BudgetSpent as spent:
+                return _undecided(subject, GaveUp(spent, subject.steps.call[-1], ()))
             return _blind(subject, spare) if spare else Judged(Verdict.VALID)
         if isinstance(decided, GaveUp):
             return _undecided(subject, decided)
         return Judged(Verdict.INVALID, explained(subject, decided, budget))
-    if isinstance(outcome, Violation):
+    if not isinstance(outcome, Violation):
+        return Judged(Verdict.VALID)
+    try:
         return _convicted(subject, outcome, budget)
-    return Judged(Verdict.VALID)
+    except (_Overdue, MemoryError) as limit:
+        message = f"{subject.name()} is not linearizable: {outcome.message}\n{_unexplained(limit)}"
+    return Judged(
+        Verdict.INVALID, Finding(message, ops=outcome.ops, key=subject.key, kind=outcome.kind)
+    )
 
 
 def _convicted(subject: Subject, violation: Violation, budget: Budget) -> Judged:

@@ -14,7 +14,7 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers import kinds
-from labrys.checkers.budget import Budget
+from labrys.checkers.budget import Budget, _Overdue
 from labrys.checkers.linearizability.counterexample import Core, minimal_core
 from labrys.checkers.linearizability.decide import decide
 from labrys.checkers.linearizability.distinct.outcome import Violation
@@ -51,15 +51,22 @@ def explained(
     """Explain, but never let a fault of the explanation hide the violation itself."""
     try:
         return explain(subject, stuck, budget, core, violation)
+    except (_Overdue, MemoryError) as limit:
+        why = _unexplained(limit)
     except Exception as fault:
-        return Finding(
-            f"{_not_linearizable(subject, stuck)}\n"
-            f"(no more can be said: {type(fault).__name__}: {fault}; this is a bug in labrys)",
-            ops=(subject.steps.call[stuck.step],),
-            key=subject.key,
-            data={"key": subject.key, "window": [subject.steps.call[0], stuck.event]},
-            kind=kinds.NO_ORDER,
-        )
+        why = f"(no more can be said: {type(fault).__name__}: {fault}; this is a bug in labrys)"
+    return Finding(
+        f"{_not_linearizable(subject, stuck)}\n{why}",
+        ops=(subject.steps.call[stuck.step],),
+        key=subject.key,
+        data={"key": subject.key, "window": [subject.steps.call[0], stuck.event]},
+        kind=kinds.NO_ORDER,
+    )
+
+
+def _unexplained(limit: BaseException) -> str:
+    flag = "--check-memory" if isinstance(limit, MemoryError) else "--check-timeout"
+    return f"(for an explanation, raise {flag})"
 
 
 def explain(

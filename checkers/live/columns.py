@@ -1,17 +1,24 @@
 """Registers that are judged without keeping their operations: reading makes columns of numbers.
 
 That is enough to prove that a register is linearizable, as most are, in a fraction of the time and
-memory. An explanation needs the operations, so those of the other keys are read again. Only plain
-histories are judged so: `Unfit` says where there is a choice how to read one, or a mistake in it.
+memory. An explanation needs the operations, so those of the other keys are read again. Only
+histories in normal form are judged so: `Unfit` says where one is not, or has a mistake in it.
+
+The loop over the events is most of what a check takes. So values are decoded as something that a
+dict can look up, and what can be decided once for each kind of operation is left to `_class_of`.
 """
 
 from array import array
+from collections import defaultdict
 from collections.abc import Iterable
-from typing import Any, Final, NamedTuple
+from itertools import chain
+from typing import Any, Final, TypeAlias
 
-from msgspec.structs import force_setattr
+import msgspec
 
-from labrys.checkers.budget import Budget
+from labrys.checkers.budget import Budget, BudgetSpent
+from labrys.checkers.formats._conduct import as_happened
+from labrys.checkers.formats.event_lines import EventFile, _decoded
 from labrys.checkers.history import FOREVER, HistoryError, Operation
 from labrys.checkers.linearizability.blind import excuses
 from labrys.checkers.linearizability.object_history import Reading, Subject
@@ -25,14 +32,31 @@ from labrys.checkers.op import NEMESIS, Op, OpType
 _CLASSES_MIN: Final = 2_000
 _STEPS_PER_CLASS: Final = 4
 """With fewer, most values are distinct: those are judged without a search, and sooner."""
+_CLASSES_MAX: Final = 100_000
+_KEYS_MAX: Final = 200_000
+"""With more of either, other ways need less memory."""
+_PACKED_EVERY: Final = 100_000
+"""After so many operations their numbers go into arrays, which are slower and much smaller."""
+
+_Step: TypeAlias = tuple[int, int, int]
+"""Its call, its return and its class."""
 
 
-class _Register(NamedTuple):
-    """What was done to one register, in the order in which it ended."""
+class _Event(msgspec.Struct, kw_only=True, forbid_unknown_fields=True, gc=False):
+    """An op with a plain value. To a dict 1, 1.0 and true are equal, and lists are no keys."""
 
-    of_class: "array[int]"
-    call: "array[int]"
-    ret: "array[int]"
+    index: int = -1
+    time: int = -1
+    type: OpType
+    process: int
+    f: str
+    key: str | None = None
+    value: int | str | tuple[int | str | None, ...] | None = None
+    error: Any = None
+    node: str | None = None
+
+
+_decode: Final = msgspec.json.Decoder(_Event).decode_lines
 
 
 class Columns:
@@ -45,111 +69,105 @@ class Columns:
         self.operations = 0
         """How many there are, those without effect included."""
         self._reading = Reading(model)
-        self._reads = {f for f, meaning in model.functions.items() if meaning == "read"}
-        self._registers: dict[str | None, _Register] = {}
-        self._known: dict[OpType, dict[Any, int]] = {kind: {} for kind in OpType}
-        """The class of what was done, by outcome, function and value."""
-        self._open: dict[int, Op | None] = {}
+        self._steps: defaultdict[str | None, list[_Step]] = defaultdict(list)
+        """What was done to each register, in the order in which it ended."""
+        self._packed: dict[str | None, array[int]] = {}
+        """The same of earlier steps, three numbers for each."""
+        self._known: dict[tuple[OpType, str, Any, Any], int] = {}
+        """The class of what was done, by outcome, function, argument and answer."""
+        self._open: dict[int, _Event | None] = {}
         """What each process is doing. None: it crashed."""
-        self._looked_at = self._events = 0
+        self._looked_at = self._events = self._packed_at = 0
         self._index = self._time = -1
+        self._takes_any_values = False
 
     @property
     def keys(self) -> list[str | None]:
         """The key of each register, in the order in which they were first used."""
-        return list(self._registers)
+        return list(self._steps)
 
     def add(self, ops: Iterable[Op]) -> None:
         """Take the next events. Raises Unfit if the history has to be looked at as a whole."""
-        self._add(self._ended(ops))
+        self._add(list(map(_as_event, ops)))
+
+    def _read(self, file: EventFile, *, any_values: bool = False) -> None:
+        """Take a whole file, and unless told so only one whose values repeat. Raises Unfit."""
+        self._takes_any_values = any_values
+        for lines in file._event_pieces():
+            try:
+                events = _decode(lines)
+            except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+                events = list(map(_as_event, _decoded(lines)))
+            self._add(events)
+        self.end()
 
     def end(self) -> None:
         """Take the end of the history. Raises Unfit."""
-        never = [(op, None) for op in self._open.values() if op is not None]
-        self.operations += len(never)
-        self._add(never)
-
-    def _ended(self, ops: Iterable[Op]) -> list[tuple[Op, Op | None]]:
-        """Return the operations that ended: each invocation with its completion."""
-        ended: list[tuple[Op, Op | None]] = []
-        open_, invoke, info = self._open, OpType.INVOKE, OpType.INFO
-        last_index, last_time, position = self._index, self._time, self._events - 1
-        for position, op in enumerate(ops, self._events):
-            index, time, process = op.index, op.time, op.process
-            if index < 0:
-                index = position
-                force_setattr(op, "index", index)
-            if index <= last_index or 0 <= time < last_time:
-                raise Unfit("its events are not in order")
-            last_index = index
-            if time > last_time:
-                last_time = time
-            if type(process) is not int:
-                if process != NEMESIS:
-                    raise Unfit("its clients have names")
-            elif op.type is invoke:
-                if process in open_:
-                    raise Unfit(f"process {process} does two things at a time")
-                open_[process] = op
-            else:
-                begun = open_.pop(process, None)
-                if begun is None or op.f != begun.f or (op.key != begun.key and op.key is not None):
-                    raise Unfit(f"process {process} ends what it did not begin")
-                if op.type is info:
-                    open_[process] = None
-                ended.append((begun, op))
-        if last_index >= FOREVER:
-            raise Unfit("its indices are too large")
-        self._index, self._time, self._events = last_index, last_time, position + 1
-        self.operations += len(ended)
-        return ended
-
-    def _add(self, ended: Iterable[tuple[Op, Op | None]]) -> None:
-        """Put what was done into the columns of its register."""
-        registers, reads = self._registers, self._reads
-        ok, fail = OpType.OK, OpType.FAIL
-        succeeded, failed, crashed = (self._known[kind] for kind in (ok, fail, OpType.INFO))
-        for begun, op in ended:
-            f, key, asked = begun.f, begun.key, begun.value
-            value, known, ret = None, crashed, FOREVER
-            if op is not None:
-                value = op.value
-                if op.type is ok:
-                    known, ret = succeeded, op.index
-                elif op.type is fail:
-                    known, ret = failed, op.index
-            if f in reads:
-                if asked is not None:
-                    raise Unfit("a read has a value before it is done")
-            elif value is None:
-                value = asked
-            elif value != asked:
-                raise Unfit("what was done differs from what was asked for")
-            # Only plain integers and texts are looked up as they are: 1, 1.0 and true are equal to
-            # a dict, and lists cannot be hashed.
-            what: Any = None
-            kind = type(value)
-            if kind is int or value is None or kind is str:
-                what = f, value
-            elif kind is list and len(value) == 2 and type(value[0]) is int is type(value[1]):
-                what = f, value[0], value[1]
-            number = known.get(what)
-            if number is None:
-                number = self._class_of(Operation(begun, op))
-                if what is not None:
-                    known[what] = number
-            register = registers.get(key)
-            if register is None:
-                register = registers[key] = _Register(array("i"), array("q"), array("q"))
+        for begun in filter(None, self._open.values()):
+            steps, number = self._steps[begun.key], self._class_of(begun, None)
             if number >= 0:
-                register[0].append(number)
-                register[1].append(begun.index)
-                register[2].append(ret)
+                steps.append((begun.index, FOREVER, number))
+            self.operations += 1
         self._assert_plain()
 
-    def _class_of(self, operation: Operation) -> int:
+    def _add(self, events: list[_Event]) -> None:
+        if events and (events[0].index < 0 or events[-1].index < 0):
+            for position, event in enumerate(events, self._events):
+                if event.index < 0:
+                    event.index = position
+        open_, known, registers = self._open, self._known, self._steps
+        invoke, info = OpType.INVOKE, OpType.INFO
+        index, time, ended = self._index, self._time, 0
+        for event in events:
+            if event.index <= index:
+                raise Unfit("its events are not in order")
+            index = event.index
+            if event.time >= time:
+                time = event.time
+            elif event.time >= 0:
+                raise Unfit("its events are not in order")
+            kind = event.type
+            if kind is invoke:
+                if event.process in open_:
+                    raise Unfit(f"process {event.process} does two things at a time")
+                open_[event.process] = event
+                continue
+            begun = open_.pop(event.process, None)
+            if begun is None or event.f != begun.f or event.key != begun.key:
+                if event.process == _NOBODY:
+                    continue
+                if begun is None or event.f != begun.f or event.key is not None:
+                    raise Unfit(f"process {event.process} ends what it did not begin")
+            ended += 1
+            try:
+                number = known[kind, event.f, begun.value, event.value]
+            except KeyError:
+                number = self._class_of(begun, event)
+                known[kind, event.f, begun.value, event.value] = number
+            steps = registers[begun.key]
+            if kind is info:
+                open_[event.process] = None
+                if number >= 0:
+                    steps.append((begun.index, FOREVER, number))
+            elif number >= 0:
+                steps.append((begun.index, index, number))
+        if index >= FOREVER:
+            raise Unfit("its indices are too large")
+        self._index, self._time = index, time
+        self._events += len(events)
+        self.operations += ended
+        self._assert_plain()
+        if self.operations - self._packed_at > _PACKED_EVERY:
+            self._pack()
+
+    def _class_of(self, begun: _Event, end: _Event | None) -> int:
+        invoke, completion = _as_op(begun), None if end is None else _as_op(end)
+        if completion is not None and as_happened(invoke, completion) is not invoke:
+            raise Unfit("what was done differs from what was asked for")
+        if self._reading.model.functions.get(begun.f) == "read" and begun.value is not None:
+            raise Unfit("a read has a value before it is done")
         try:
-            return self._reading.compiler.number(operation)
+            return self._reading.compiler.number(Operation(invoke, completion))
         except (HistoryError, RecursionError) as error:
             raise Unfit(str(error)) from None
 
@@ -159,34 +177,98 @@ class Columns:
         if any(map(_has_list, actions[self._looked_at :])):
             raise Unfit("its values are lists, which may have keys or versions in them")
         self._looked_at = len(actions)
-        if len(actions) > max(_CLASSES_MIN, self.operations // _STEPS_PER_CLASS):
+        repeat = len(actions) <= max(_CLASSES_MIN, self.operations // _STEPS_PER_CLASS)
+        if not (repeat or self._takes_any_values) or len(actions) > _CLASSES_MAX:
             raise Unfit("most of its values are distinct")
+        if len(self._steps) > _KEYS_MAX:
+            raise Unfit("it has too many keys")
+        if len(self._known) > 2 * _CLASSES_MAX:  # each write is answered with a revision, say
+            self._known.clear()
+
+    def _pack(self) -> None:
+        self._packed_at = self.operations
+        for key, steps in self._steps.items():
+            if steps:
+                self._packed.setdefault(key, array("q")).extend(chain.from_iterable(steps))
+                steps.clear()
 
     def is_observed(self) -> bool:
         """Whether anything was seen that a wrong register could have answered otherwise."""
         observes, actions = self._reading.model.observes, self._reading.compiler.classes.actions
         seen = {number for number, action in enumerate(actions) if observes(action)}
-        return any(
-            number in seen and ret != FOREVER
-            for of_class, _, returns in self._registers.values()
-            for number, ret in zip(of_class, returns, strict=True)
-        )
+        steps = chain(*self._steps.values(), *map(_unpacked, self._packed.values()))
+        return any(number in seen and ret != FOREVER for _, ret, number in steps)
 
     def subject(self, key: str | None) -> Subject:
         """Return a register. Without its operations it can be judged, but not explained."""
-        columns = [column.tolist() for column in self._registers[key]]
-        by_call = sorted(range(len(columns[1])), key=columns[1].__getitem__)
         subject = Subject(self._reading, (), key)
-        subject.steps = Steps(
-            self._reading.compiler.classes, *(list(map(of.__getitem__, by_call)) for of in columns)
-        )
+        classes, steps = self._reading.compiler.classes, self._steps[key]
+        if key in self._packed:
+            numbers = self._packed[key]
+            numbers.extend(chain.from_iterable(steps))
+            steps.clear()
+            places = sorted(range(0, len(numbers), 3), key=numbers.__getitem__)
+            view = memoryview(numbers)
+            call, ret, of_class = (array("q", map(view[n:].__getitem__, places)) for n in range(3))
+            subject.steps = Steps(classes, of_class, call, ret)
+        else:
+            calls, rets, of_classes = zip(*sorted(steps), strict=True) if steps else ((), (), ())
+            subject.steps = Steps(classes, list(of_classes), list(calls), list(rets))
         return subject
 
     def is_proven(self, key: str | None, budget: Budget) -> bool:
         """Whether a register is linearizable, and shows by it that it is right."""
         subject = self.subject(key)
         decided = decide_subject(subject, budget)
-        return isinstance(decided, Survived) and not excuses(subject, budget)
+        try:
+            return isinstance(decided, Survived) and not excuses(subject, budget)
+        except BudgetSpent:
+            return False
+
+    def _count(self, key: str | None) -> int:
+        """Return how many steps a register has."""
+        return len(self._steps[key]) + len(self._packed.get(key, ())) // 3
+
+    def _unended(self) -> set[int]:
+        """Return the invocations that have no completion."""
+        return {begun.index for begun in filter(None, self._open.values())}
+
+
+_NOBODY: Final[Any] = NEMESIS
+"""The process of a remark, which only counts for the order of indices and times."""
+
+
+def _as_event(op: Op) -> _Event:
+    if not isinstance(op.process, int):
+        if op.process != NEMESIS and op.type is not OpType.INFO:
+            raise Unfit("its clients have names")
+        return _Event(index=op.index, time=op.time, type=OpType.INFO, process=_NOBODY, f=op.f)
+    value: Any = op.value
+    if not (value is None or type(value) is int or type(value) is str):
+        value = msgspec.json.encode(value)  # as bytes it is equal to no plain one
+    return _Event(
+        index=op.index,
+        time=op.time,
+        type=op.type,
+        process=op.process,
+        f=op.f,
+        key=op.key,
+        value=value,
+    )
+
+
+def _as_op(event: _Event) -> Op:
+    value: Any = event.value
+    if isinstance(value, bytes):
+        value = msgspec.json.decode(value)
+    elif isinstance(value, tuple):
+        value = list(value)
+    return Op(event.type, event.process, event.f, event.index, key=event.key, value=value)
+
+
+def _unpacked(numbers: Iterable[int]) -> Iterable[_Step]:
+    each = iter(numbers)
+    return zip(each, each, each, strict=True)
 
 
 def _has_list(action: Action) -> bool:

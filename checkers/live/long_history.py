@@ -3,32 +3,26 @@
 Figures take each operation once. What is judged as a whole gets portions that fit into memory.
 """
 
-import gc
-import tempfile
-import zlib
 from collections.abc import Collection, Iterable, Iterator
 from functools import partial
 from itertools import chain, islice
 from pathlib import Path
-from typing import IO, Final
+from typing import Final
 
 import msgspec
 
-from labrys.checkers.counting._final_reads import ANNOUNCEMENT
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.json_events import decode_event
 from labrys.checkers.history import (
-    PHASE,
     History,
     HistoryError,
     Operation,
     Phases,
-    encode_op,
     read_history,
 )
-from labrys.checkers.live._pairing import in_order, pairs
-from labrys.checkers.live.register import Unfit
-from labrys.checkers.op import Op, OpDecoder, OpType
+from labrys.checkers.live._pairing import in_order, numbered, pairs
+from labrys.checkers.live._portions import portions
+from labrys.checkers.op import Op, OpDecoder
 
 LONG_BYTES: Final = 64_000_000
 """A history is long if its events would take about so much memory: those of 100,000 operations on
@@ -39,7 +33,6 @@ _LIST_BYTES: Final = 160
 _BEGINNING_EVENTS: Final = 1_000
 _LAST_LINES: Final = 100
 _PIECE_BYTES: Final = 1 << 18
-_BUFFERED_BYTES: Final = 8 << 20
 
 
 def is_long(path: Path) -> bool:
@@ -145,27 +138,8 @@ class LongHistory:
         Raises HistoryError, and Unfit if one key alone has too many.
         """
         count = max(1, -(-self.memory_bytes // _PORTION_BYTES))
-        with tempfile.TemporaryFile(dir=self.path.parent) as file:
-            divided = _Divided(file, count)
-            open_: dict[int | str, int] = {}
-            for op in self:
-                line = encode_op(op) + b"\n"
-                if not op.is_client:
-                    if op.f == PHASE or op.value == ANNOUNCEMENT:
-                        divided.add_to_all(line)
-                elif op.type is OpType.INVOKE:
-                    place = open_[op.process] = zlib.crc32((op.key or "").encode()) % count
-                    divided.add(place, line)
-                else:
-                    divided.add(open_.pop(op.process, 0), line)
-            if divided.longest * self.memory_bytes > LONG_BYTES * self._size:
-                raise Unfit("one key has most of the operations")
-            for place in range(count):
-                history = History(OpDecoder().decode_lines(divided.read(place)))
-                if history.operations:
-                    yield history
-                del history
-                gc.collect()  # which is off during a check
+        events_max = self.events * LONG_BYTES / max(1, self.memory_bytes)
+        return portions(numbered(self), count, events_max=events_max, folder=self.path.parent)
 
     def _one_by_one(self, lines: bytes, number: int, broken: dict[int, str] | None) -> list[Op]:
         """Return the events of a text; its first line has this `number`."""
@@ -187,49 +161,3 @@ def paired(ops: Iterable[Op]) -> Iterator[Operation]:
     produced.
     """
     return in_order(pairs(ops), Operation)
-
-
-class _Divided:
-    """Several texts in one file, each in many places."""
-
-    def __init__(self, file: IO[bytes], count: int) -> None:
-        self._file = file
-        self._buffers: list[list[bytes]] = [[] for _ in range(count)]
-        self._places: list[list[tuple[int, int]]] = [[] for _ in range(count)]
-        """Where parts of each text begin, and how long they are."""
-        self._buffered = 0
-
-    def add(self, place: int, line: bytes) -> None:
-        self._buffers[place].append(line)
-        self._buffered += len(line)
-        if self._buffered > _BUFFERED_BYTES:
-            self._write()
-
-    def add_to_all(self, line: bytes) -> None:
-        for place in range(len(self._buffers)):
-            self.add(place, line)
-
-    @property
-    def longest(self) -> int:
-        """The size of the longest text in bytes."""
-        self._write()
-        return max(sum(size for _, size in places) for places in self._places)
-
-    def read(self, place: int) -> bytes:
-        """Return a whole text."""
-        self._write()
-        parts = []
-        for start, size in self._places[place]:
-            self._file.seek(start)
-            parts.append(self._file.read(size))
-        return b"".join(parts)
-
-    def _write(self) -> None:
-        at = self._file.seek(0, 2)
-        for buffer, places in zip(self._buffers, self._places, strict=True):
-            if buffer:
-                size = self._file.write(b"".join(buffer))
-                places.append((at, size))
-                at += size
-                buffer.clear()
-        self._buffered = 0

@@ -7,6 +7,7 @@ from typing import Any, Final, cast
 
 from labrys.checkers.catalogue import Kind
 from labrys.checkers.checker import DataChecker
+from labrys.checkers.formats._conduct import as_happened
 from labrys.checkers.history import FOREVER, HistoryError
 from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live.register import LiveRegister, Rest, Unfit
@@ -53,6 +54,8 @@ class Stream:
         """The hashes of keys that nobody is expected to use again, in order."""
         self._open: dict[int, Op] = {}
         self._time = -1
+        self._heeds_time = True
+        """Not in a normal form: there the order is settled, though clocks may differ."""
         self._until_tidy = _TIDY_EVERY
         self.events = 0
         """How many were seen."""
@@ -80,7 +83,7 @@ class Stream:
         self.events += 1
         if not op.is_client:
             return
-        if 0 <= op.time < self._time:
+        if 0 <= op.time < self._time and self._heeds_time:
             raise Unfit("its events are not in the order of their times")
         self._time = op.time
         assert isinstance(op.process, int), "only clients have numbers"
@@ -130,7 +133,7 @@ class Stream:
             self.observed += 1
         elif f == "delete" and op.value is False:
             raise Unfit(f"op {at} ended ok with false")
-        elif f != "delete" and op.value is not None and op.value != invoke.value:
+        elif op.value is not invoke.value and as_happened(invoke, op) is not invoke:
             raise Unfit(f"op {at} ended ok with another value than it was invoked with")
         else:
             register.succeeded(process, at)

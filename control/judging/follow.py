@@ -7,13 +7,16 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import FrameType
-from typing import Final
+from typing import Final, NamedTuple
 
+from labrys.checkers.live.register import Unfit
 from labrys.control.interruption import Interruption
 
 _POLL_S: Final = 0.2
 _UNSEEN_S: Final = 10.0
-"""A writer on another host, or of another user, counts as gone after this time without an event."""
+"""A file has ended after this time without a change and without a writer: one may open it for each
+event, or be on another host."""
+_HEAD_BYTES: Final = 4096
 _GRACE_S: Final = 1.0
 """How long after a signal the verdict on the events so far may take."""
 
@@ -42,21 +45,50 @@ class _WithGrace(Interruption):
 def while_written(path: Path, interruption: Interruption) -> Callable[[], bool]:
     """Return a function that waits a moment and says whether more of a file can come.
 
-    That is until its writer has closed it, or somebody interrupts.
+    That is until nobody has had it open for writing for a while, or somebody interrupts. It raises
+    Unfit once if what was there is gone: the file was cut, or replaced by another one.
     """
-    has_writer = is_over = False
+    seen = _Seen.of(path)
+    age_s = 0.0 if seen is None else time.time() - seen.changed_ns / 1e9
+    written_at = time.monotonic() - max(0.0, age_s)
+    is_over = was_replaced = False
 
     def more() -> bool:
-        nonlocal has_writer, is_over
+        nonlocal seen, written_at, is_over, was_replaced
         if is_over or interruption.asked.wait(_POLL_S):
             return False
-        if _is_open_for_writing(path):
-            has_writer = True
+        before, seen = seen, _Seen.of(path)
+        if seen != before or _is_open_for_writing(path):
+            written_at = time.monotonic()
         else:  # there is one more look at what was written before the end
-            is_over = has_writer or time.time() - path.stat().st_mtime > _UNSEEN_S
+            is_over = time.monotonic() - written_at > _UNSEEN_S
+        if not was_replaced and not (before and seen and seen.continues(before)):
+            was_replaced = True
+            raise Unfit("it was cut or replaced while it was followed")
         return True
 
     return more
+
+
+class _Seen(NamedTuple):
+    """How a file looked."""
+
+    inode: int
+    size_bytes: int
+    changed_ns: int
+    head: bytes
+
+    @classmethod
+    def of(cls, path: Path) -> "_Seen | None":
+        """None: it is not there."""
+        with suppress(OSError), path.open("rb") as file:
+            facts = os.fstat(file.fileno())
+            return cls(facts.st_ino, facts.st_size, facts.st_mtime_ns, file.read(_HEAD_BYTES))
+        return None
+
+    def continues(self, before: "_Seen") -> bool:
+        has_grown = self.size_bytes >= before.size_bytes and self.head.startswith(before.head)
+        return self.inode == before.inode and has_grown
 
 
 def _is_open_for_writing(path: Path) -> bool:

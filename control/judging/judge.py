@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from labrys.checkers.budget import _Overdue
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Checker, DataChecker, Evidence, Limits, run_checker
 from labrys.checkers.fault import FaultEvent
@@ -23,6 +24,7 @@ from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.verdict import conclude_verdict as conclude_verdict
 from labrys.control.errors import UsageError
 from labrys.control.forking import spread
+from labrys.control.judging._deadline import deadline, out_of_time
 from labrys.control.judging.memory import resident_mib
 
 if TYPE_CHECKING:
@@ -327,7 +329,18 @@ def _judge(
     checkers: Sequence[Checker], history: History, evidence: Evidence
 ) -> dict[str, CheckResult]:
     with no_collection():
-        return {checker.name: run_checker(checker, history, evidence) for checker in checkers}
+        return {checker.name: _run_in_time(checker, history, evidence) for checker in checkers}
+
+
+def _run_in_time(checker: Checker, history: History, evidence: Evidence) -> CheckResult:
+    limits = evidence.limits
+    if limits.clock is None or limits.started_at is not None:  # the caller looks after the time
+        return run_checker(checker, history, evidence)
+    try:
+        with deadline(limits.seconds):
+            return run_checker(checker, history, evidence)
+    except _Overdue:
+        return out_of_time(limits.seconds)
 
 
 def main_checker(spec: "Spec", model: str | None = None) -> DataChecker:

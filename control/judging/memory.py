@@ -1,13 +1,21 @@
-"""One memory limit for a whole check: for reading the history and for every checker."""
+"""One memory limit for a whole check: for reading the history and for every checker.
+
+A timer looks at the size of the process and raises `OutOfMemory` at the limit. The kernel's limit
+lies a little higher, and only stops what takes much at once. If it refused a small object, Python
+could not even handle the error: it tries for ever, and no signal reaches it.
+"""
 
 import os
 import resource
+import signal
+import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import lru_cache
 from pathlib import Path
-from typing import Final
+from types import FrameType
+from typing import Any, Final
 
 from labrys.checkers.formats.text_file import read_head, unpacked_size
 
@@ -15,6 +23,10 @@ MIB: Final = 2**20
 _EVENT_BYTES_MIN: Final = 150
 """What an event in memory takes at least, besides its text."""
 _FRESH_NS: Final = 10_000_000
+_LOOK_EVERY_S: Final = 0.01
+"""Of CPU time."""
+_RESERVE_MIB: Final = 32
+"""More than small objects can take between two looks."""
 
 
 _SIZE, _RESIDENT, _DATA = 0, 1, 5
@@ -33,34 +45,83 @@ class OutOfMemory(MemoryError):
         self.reason = reason
         self.hint = hint
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return OutOfMemory, (self.reason, self.hint)
+
 
 @contextmanager
 def limited(memory_mib: int) -> Iterator[None]:
     """Raise `OutOfMemory` when this block needs more memory than that, or more than is free."""
     free_mib = _free_mib()
-    allowed_mib = min(memory_mib, free_mib)
+    reserve_mib = min(_RESERVE_MIB, free_mib // 2)
+    allowed_mib = min(memory_mib, free_mib - reserve_mib)
+    reason = f"reached {allowed_mib:,} MiB of memory"
+    hint = f"raise --check-memory, which is {memory_mib:,} MiB"
+    if allowed_mib < memory_mib:
+        hint = f"only {free_mib:,} MiB are free here: use a larger machine"
+    ceiling = _statm(_DATA) + allowed_mib * MIB
     before = resource.getrlimit(resource.RLIMIT_DATA)
-    resource.setrlimit(resource.RLIMIT_DATA, (_statm(_DATA) + allowed_mib * MIB, before[1]))
     try:
-        yield
+        resource.setrlimit(resource.RLIMIT_DATA, (ceiling + reserve_mib * MIB, before[1]))
+        with _Watch(ceiling, reason, hint).installed():
+            yield
     except MemoryError as error:
         resource.setrlimit(resource.RLIMIT_DATA, before)
-        hint = f"raise --check-memory, which is {memory_mib:,} MiB"
-        if free_mib < memory_mib:
-            hint = f"only {free_mib:,} MiB are free here: use a larger machine"
-        raise OutOfMemory(str(error) or f"reached {allowed_mib:,} MiB of memory", hint) from None
+        raise OutOfMemory(str(error) or reason, hint) from None
     finally:
         resource.setrlimit(resource.RLIMIT_DATA, before)
 
 
+class _Watch:
+    """Raises `OutOfMemory` in the main thread when the process has grown beyond a ceiling."""
+
+    def __init__(self, ceiling_bytes: int, reason: str, hint: str) -> None:
+        self._ceiling_bytes = ceiling_bytes
+        self._reason = reason
+        self._hint = hint
+
+    @contextmanager
+    def installed(self) -> Iterator[None]:
+        if threading.current_thread() is not threading.main_thread():
+            yield
+            return
+        before = signal.signal(signal.SIGPROF, self)
+        timer = signal.setitimer(signal.ITIMER_PROF, _LOOK_EVERY_S, _LOOK_EVERY_S)
+        try:
+            yield
+        finally:
+            signal.setitimer(signal.ITIMER_PROF, *timer)
+            signal.signal(signal.SIGPROF, before)
+
+    def __call__(self, number: int, frame: FrameType | None) -> None:
+        size_bytes = _statm(_DATA)
+        if size_bytes > self._ceiling_bytes:
+            self._ceiling_bytes = size_bytes + 2 * MIB  # so that cleaning up is left alone
+            raise OutOfMemory(self._reason, self._hint)
+
+
+def _watch_in_child() -> None:
+    """A forked process has the limit of its parent, but not its timer."""
+    if isinstance(signal.getsignal(signal.SIGPROF), _Watch):
+        signal.setitimer(signal.ITIMER_PROF, _LOOK_EVERY_S, _LOOK_EVERY_S)
+
+
+os.register_at_fork(after_in_child=_watch_in_child)
+
+
 def assert_fits(path: Path) -> None:
     """Raise MemoryError if a history is certainly too large to be read. Raises OSError."""
+    least_mib = _least_mib(path)
+    if least_mib > _free_mib():
+        raise MemoryError(f"this history needs about {least_mib * 3 // 2:,} MiB of memory")
+
+
+def _least_mib(path: Path) -> int:
+    """Return what a history takes in memory at least, by how its file begins. Raises OSError."""
     size = unpacked_size(path)
     head = read_head(path)
     events = size * head.count("\n") // max(1, len(head))
-    least_mib = (size + events * _EVENT_BYTES_MIN) // MIB
-    if least_mib > _free_mib():
-        raise MemoryError(f"this history needs about {least_mib * 3 // 2:,} MiB of memory")
+    return (size + events * _EVENT_BYTES_MIN) // MIB
 
 
 def resident_mib() -> float:

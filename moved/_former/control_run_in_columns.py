@@ -10,7 +10,7 @@ from labrys.checkers.live.columns import Columns
 from labrys.checkers.models.model import Model
 from labrys.checkers.verdict import CheckResult
 from labrys.control.forking import spread
-from labrys.control.judging.strategies import _judge_columns, _read_columns
+from labrys.control.judging._in_columns import _InColumns, _read_columns
 
 
 class InColumns(NamedTuple):
@@ -26,7 +26,7 @@ def judge_in_columns(path: Path, main: Linearizable, budget: Limits) -> InColumn
     Raises Unfit if this history has to be read as a whole, and OSError.
     """
     events = EventFile(path)
-    result = _judge_columns(main, events, Evidence(limits=budget, spread=spread))
+    result = _InColumns(main).judge(events, Evidence(limits=budget, spread=spread))
     return InColumns(result, events.readings["torn"])
 
 

@@ -18,7 +18,7 @@ from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live import columns
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.verdict import CheckResult
-from labrys.control.judging import check_file, strategies
+from labrys.control.judging import _in_columns, check_file, strategies
 
 
 def event(kind: str, f: str, value: Any = None, process: Any = 0, **more: Any) -> dict[str, Any]:
@@ -40,7 +40,7 @@ def written(path: Path, events: list[dict[str, Any]]) -> Path:
 
 def checked_by(strategy: Any, path: Path, how: check_file.Reading) -> check_file.Checked:
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(strategies, "strategies", lambda checker, _: [strategy(checker)])
+        patched.setattr(strategies, "strategies", lambda checker, *_: [strategy(checker)])
         return check_file.check_file(str(path), how)
 
 
@@ -52,7 +52,7 @@ def in_columns(events: EventFile, model: str) -> CheckResult:
 def test_the_answer_is_that_for_the_whole_history(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, spread_min: int
 ) -> None:
-    monkeypatch.setattr(strategies, "_SPREAD_MIN", spread_min)
+    monkeypatch.setattr(_in_columns, "_SPREAD_MIN", spread_min)
     monkeypatch.setattr(event_lines, "_PIECE_BYTES", 500)
     path = tmp_path / "history.jsonl"
     how = reading(model="cas-register", file_format="jsonl", failed_cas="dropped", all_keys=True)

@@ -11,7 +11,7 @@ from tests.control.judging.flags import reading
 
 from labrys.checkers.formats import event_lines
 from labrys.checkers.live import columns
-from labrys.control.judging import follow, memory, strategies
+from labrys.control.judging import _in_pieces, follow, memory, strategies
 from labrys.control.judging.check import check_paths
 
 WRITES = "".join(
@@ -21,7 +21,6 @@ WRITES = "".join(
 )
 READ = '{"type":"invoke","process":1,"f":"read","key":"k"}\n'
 READ += '{"type":"ok","process":1,"f":"read","key":"k","value":%s}\n'
-TWICE = "".join(f'{{"type":"invoke","process":{n},"f":"write","value":7}}\n' for n in (0, 1))
 
 
 @pytest.fixture
@@ -30,6 +29,7 @@ def too_large(monkeypatch: pytest.MonkeyPatch) -> None:
         raise MemoryError("this history needs about 9 MiB of memory")
 
     monkeypatch.setattr(memory, "assert_fits", assert_fits)
+    monkeypatch.setattr(strategies, "_HELD_MIB_MAX", 0.005)
 
 
 @pytest.mark.parametrize("explained_max", [10, 1000])
@@ -47,7 +47,7 @@ def test_registers_that_do_not_fit_are_judged_in_pieces(
 ) -> None:
     monkeypatch.setattr(columns, "_CLASSES_MIN", 10)
     monkeypatch.setattr(event_lines, "_PIECE_BYTES", 100)
-    monkeypatch.setattr(strategies, "_EXPLAINED_MAX", explained_max)
+    monkeypatch.setattr(_in_pieces, "_EXPLAINED_MAX", explained_max)
     path = tmp_path / "history.jsonl"
     text = (WRITES + READ % found).encode()
     path.write_bytes(gzip.compress(text) if is_packed else text)
@@ -62,9 +62,9 @@ def test_registers_that_do_not_fit_are_judged_in_pieces(
 @pytest.mark.parametrize(
     ("model", "text", "reason"),
     [
-        ("fifo-queue", WRITES, "only registers can be judged in pieces"),
-        ("register", TWICE, "7 is written twice"),
-        ("register", "nonsense", "its lines are not all events"),
+        ("list-append", WRITES, "its keys depend on each other"),
+        ("fifo-queue", WRITES, "one key has most of the operations"),
+        ("register", "nonsense", "line 1: not"),
     ],
 )
 @pytest.mark.usefixtures("too_large")

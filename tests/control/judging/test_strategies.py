@@ -22,8 +22,9 @@ from labrys.control.judging.live import _monitor
 from labrys.control.judging.strategies import strategies
 
 ABLE = {
-    "register": {"_Whole", "_WholeApart", "_ByKey", "_InColumns", "_InPieces"},
-    "set": {"_Whole", "_WholeApart", "_ByKey"},
+    "register": {"_Whole", "_WholeApart", "_OfRunByKey", "_Normalised"}
+    | {"_InColumns", "_InPieces", "_Growing"},
+    "set": {"_Whole", "_WholeApart", "_OfRunByKey", "_Normalised"},
     "list-append": {"_Whole", "_WholeApart", "_ByCheckpoint"},
 }
 VERDICTS = [Verdict.VALID, Verdict.INVALID]
@@ -72,7 +73,7 @@ def test_all_strategies_agree(tmp_path: Path, model: str, verdict: Verdict) -> N
                 found = strategy.judge(events, Evidence())
                 assert found.verdict is verdict, strategy
                 assert [one.key for one in found.findings] == [one.key for one in expected.findings]
-                able.add(type(strategy).__name__)
+                able.add(type(getattr(strategy, "strategy", strategy)).__name__)
     assert able >= ABLE[model]
 
 
