@@ -1,6 +1,6 @@
 """Judges a whole report folder of etcd's robustness tests."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from heapq import merge
 from pathlib import Path
 from typing import Final
@@ -8,6 +8,7 @@ from typing import Final
 from labrys.checkers import kinds
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Limits
+from labrys.checkers.etcd._files import has_field
 from labrys.checkers.etcd.report import Undecided, clients, read_operations, read_watches
 from labrys.checkers.etcd.revisions import Call, Revisions
 from labrys.checkers.etcd.store import Wrong
@@ -17,24 +18,24 @@ from labrys.checkers.verdict import CheckResult, Finding, Verdict, vacuous
 
 NAME: Final = "revisions"
 """Under which the result stands."""
-_POLL_EVERY: Final = 1_024
 
 
 def check_report(folder: Path, limits: Limits) -> CheckResult:
     """Judge a report, reading it in pieces. Raises HistoryError, OSError."""
     found = clients(folder)
-    watches = Watches()
     revisions = None
     budget = Budget(limits)
     try:
+        watches = Watches(
+            has_creations=_has_creations(folder, found.values(), budget), budget=budget
+        )
         for number, client in found.items():
-            watches.see(number, read_watches(client))
-            budget.poll()
-        revisions = Revisions(watches)
-        for call in merge(*(_calls(*one) for one in found.items()), key=_called_at):
+            watches.see(number, read_watches(client, budget))
+        files = (path for client in found.values() for path in client.glob("*.json"))
+        has_versions = has_field(files, "Version", "[1-9]", budget)
+        revisions = Revisions(watches, has_versions=has_versions, budget=budget)
+        for call in merge(*(_calls(*one, budget) for one in found.items()), key=_called_at):
             revisions.take(call)
-            if revisions.operations % _POLL_EVERY == 0:
-                budget.poll()
         revisions.end()
     except Wrong as wrong:
         return CheckResult(
@@ -46,13 +47,26 @@ def check_report(folder: Path, limits: Limits) -> CheckResult:
         return CheckResult(Verdict.UNKNOWN, str(undecided), hint=undecided.hint)
     except BudgetSpent as spent:
         return CheckResult(Verdict.UNKNOWN, f"reached {spent.limit}", hint=spent.hint)
-    if not revisions.has_read:
+    if not revisions.has_read and not watches.events:
         return vacuous("no read succeeded")
     return CheckResult(Verdict.VALID, f"linearizable: {_summary(revisions, watches, len(found))}")
 
 
-def _calls(client: int, folder: Path) -> Iterator[Call]:
-    return (Call(client, operation) for operation in read_operations(folder))
+def _has_creations(folder: Path, found: Iterable[Path], budget: Budget) -> bool:
+    """Whether the tests that wrote a report knew `IsCreate`, so that its absence means false.
+
+    They learnt it together with previous values, and before they wrote `traffic.json`.
+    """
+    watched = [client / "watch.json" for client in found]
+    return (
+        (folder / "traffic.json").is_file()
+        or has_field(watched, "IsCreate", "true|false", budget)
+        or has_field(watched, "WithPrevKV", "true", budget)
+    )
+
+
+def _calls(client: int, folder: Path, budget: Budget) -> Iterator[Call]:
+    return (Call(client, operation) for operation in read_operations(folder, budget))
 
 
 def _called_at(call: Call) -> int:
@@ -60,7 +74,7 @@ def _called_at(call: Call) -> int:
 
 
 def _summary(revisions: Revisions | None, watches: Watches, client_count: int) -> str:
-    told = f"{counted(watches.events, 'event')} of watches" if watches.events else "no watches"
+    told = f"{counted(watches.events, 'event') if watches.events else 'no events'} of watches"
     if revisions is None:
         return told
     late = f" ({revisions.late} by requests without an answer)" if revisions.late else ""

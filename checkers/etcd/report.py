@@ -1,24 +1,28 @@
 """Reads the report folders that etcd's robustness tests write.
 
 A folder holds `client-N/operations.json` and `client-N/watch.json`, each with one JSON object after
-another. Older versions of the tests write one a line, newer ones indent them. Both are read in
-pieces, because one watch can be as long as the whole run.
+another: one a line until May 2025, and since then indented and without most fields that are empty.
+docs/checkers.md lists how else they changed.
 
 A report with a field in its requests that is not known here is not judged, since the field might
 change what they mean.
 """
 
-import re
 from collections.abc import Iterator
+from heapq import merge
+from operator import attrgetter
 from pathlib import Path
-from typing import Final, Literal, TypeAlias, TypeVar
+from typing import Any, Final, Literal, TypeAlias, TypeVar
 
 import msgspec
 from msgspec import Struct, field
+from msgspec.structs import replace
 
+from labrys.checkers.budget import Budget
+from labrys.checkers.checker import Limits
+from labrys.checkers.etcd._files import TOO_OLD, client_folders, objects, recorded_files
 from labrys.checkers.history import HistoryError
 
-_PIECE_BYTES: Final = 1 << 16
 _HASHED_BYTES_MIN: Final = 20
 """Values from this length on are recorded as their hash."""
 
@@ -68,7 +72,7 @@ class Range(_Request, frozen=True, gc=False):
     limit: int = 0
     keys_only: bool = False
     revision: int = 0
-    """0: the present one."""
+    """0 or less: the present one."""
 
 
 class Put(_Request, frozen=True, gc=False):
@@ -225,6 +229,7 @@ class Event(_Answer, frozen=True, gc=False):
     value: Value = Value()
     revision: int = 0
     is_create: bool | None = None
+    """None: false, or the report does not record it."""
     prev_value: KeyValue | None = None
 
 
@@ -236,7 +241,7 @@ class WatchResponse(_Answer, frozen=True, gc=False):
     """Whether it says that there is nothing else up to `revision`."""
     revision: int = 0
     time: int = 0
-    """When it was received, in ns."""
+    """When it was received, in ns. 0: not recorded."""
 
 
 class _Watch(_Answer, frozen=True, gc=False):
@@ -244,104 +249,139 @@ class _Watch(_Answer, frozen=True, gc=False):
     responses: list[msgspec.Raw] | None = None
 
 
+class _Outcome(_Answer, frozen=True, gc=False):
+    """The fields that ever said that an answer is missing or partial."""
+
+    error: str = ""
+    err: Any = None
+    """Until July 2023: a Go error, which is often written as `{}`."""
+    partial_response: bool = False
+    persisted: bool = False
+    persisted_revision: int = 0
+
+
+class _Outline(_Answer, frozen=True, gc=False):
+    call: int
+    output: _Outcome
+
+
 _OPERATION: Final = msgspec.json.Decoder(Operation)
+_OUTLINE: Final = msgspec.json.Decoder(_Outline)
 _WATCH: Final = msgspec.json.Decoder(_Watch)
-_WATCH_REQUEST: Final = msgspec.json.Decoder(WatchRequest)
 _WATCH_RESPONSE: Final = msgspec.json.Decoder(WatchResponse)
+_BY_CALL: Final = attrgetter("call")
 
 
 def is_report(folder: Path) -> bool:
     """Whether this is the report of a run."""
-    return bool(clients(folder))
+    return any(recorded_files(folder))
 
 
 def clients(folder: Path) -> dict[int, Path]:
-    """Return the folders of the clients in a report, by number."""
-    found = {}
-    for path in folder.glob("client-*"):
-        number = re.fullmatch(r"client-(\d+)", path.name)
-        if number and any((path / name).is_file() for name in ("operations.json", "watch.json")):
-            found[int(number[1])] = path
-    return dict(sorted(found.items()))
+    """Return the folders of the clients in a report, by number. Raises HistoryError."""
+    return client_folders(folder)
 
 
-def read_operations(client: Path) -> Iterator[Operation]:
-    """Yield what a client did, in order. Raises HistoryError, Undecided, OSError."""
+def read_operations(client: Path, budget: Budget | None = None) -> Iterator[Operation]:
+    """Yield what a client did, by call. Raises HistoryError, Undecided, BudgetSpent, OSError."""
     path = client / "operations.json"
+    budget = budget or Budget(Limits())
+    displaced = _displaced(path, budget)
+    in_place = (
+        _complete(_decoded(_OPERATION, text, path, line), path, line)
+        for line, text in objects(path, budget)
+        if line not in displaced
+    )
+    yield from merge(in_place, sorted(displaced.values(), key=_BY_CALL), key=_BY_CALL)
+
+
+def _displaced(path: Path, budget: Budget) -> dict[int, Operation]:
+    """Return, by line, the failed requests that are not recorded as they are today.
+
+    Until April 2024 they stood at the end of the file, behind all that were answered.
+    """
+    found = {}
     latest = -1
-    for text in _objects(path):
-        operation = _decoded(_OPERATION, text, path)
-        asked, answer = operation.input, operation.output
-        has_answer = bool(answer.error or answer.client_error)
-        if asked.txn is not None:
-            has_answer |= answer.txn is not None
-        elif asked.range is not None:
-            has_answer |= answer.range is not None
-        elif asked.details is not None:
-            has_answer = True
-        if not has_answer:
-            raise HistoryError(f"{path}: the {asked.type} called at {operation.call} has no answer")
-        if operation.call <= latest:
-            raise HistoryError(f"{path}: the call at {operation.call} is not after {latest}")
-        latest = operation.call
-        yield operation
+    for line, text in objects(path, budget):
+        outline = _decoded(_OUTLINE, text, path, line)
+        outcome = outline.output
+        if outcome.partial_response or outcome.persisted or outcome.persisted_revision:
+            raise Undecided(
+                f"{path}:{line}: an answer has `Persisted`, `PersistedRevision` or "
+                "`PartialResponse`, which etcd's validator sets and no client records",
+                "check the report as the clients recorded it",
+            )
+        if outcome.err is not None or (outcome.error and outline.call <= latest):
+            operation = _decoded(_OPERATION, text, path, line)
+            failed = replace(operation, output=Answer(error=outcome.error or "failed"))
+            found[line] = _complete(failed, path, line)
+        elif outline.call <= latest:
+            raise HistoryError(
+                f"{path}:{line}: the call at {outline.call} is not after the one before it, at "
+                f"{latest}; a client's file has each request once, in the order of the calls"
+            )
+        else:
+            latest = outline.call
+    return found
 
 
-def read_watches(client: Path) -> Iterator[tuple[WatchRequest, WatchResponse]]:
+def _complete(operation: Operation, path: Path, line: int) -> Operation:
+    """Return an operation if it has all that is needed to judge it."""
+    asked, answer = operation.input, operation.output
+    details = asked.details
+    if details is None or asked.type.lower() != type(details).__name__.lower():
+        raise _not_known(f"a request of the type `{asked.type}` with these fields", path, line)
+    if answer.error:
+        return operation
+    result = answer.txn if asked.txn else answer.range if asked.range else answer.revision
+    if not (result or answer.client_error or asked.compact or asked.defragment):
+        raise _damaged(f"the {asked.type} has no answer and no error", path, line)
+    if operation.ret < operation.call:
+        raise _damaged(f"the {asked.type} returns before its call", path, line)
+    return operation
+
+
+def read_watches(
+    client: Path, budget: Budget | None = None
+) -> Iterator[tuple[WatchRequest, WatchResponse]]:
     """Yield the messages to the watchers of a client, each with the request that it belongs to.
 
-    Raises HistoryError, Undecided, OSError.
+    Raises HistoryError, Undecided, BudgetSpent, OSError.
     """
     path = client / "watch.json"
-    if not path.is_file():
-        return
-    request = None
-    lines: list[bytes] = []
-    with path.open("rb") as file:
-        for line in file:
-            if line.startswith(b'{"'):
-                watch = _decoded(_WATCH, line, path)
-                request = watch.request
-                for response in watch.responses or ():
-                    yield request, _decoded(_WATCH_RESPONSE, response, path)
-            elif line in (b'  "Request": {\n', b"    {\n"):
-                lines = [b"{"]
-            elif line == b"  },\n":
-                request = _decoded(_WATCH_REQUEST, b"".join([*lines, b"}"]), path)
-            elif line in (b"    },\n", b"    }\n") and request is not None:
-                yield request, _decoded(_WATCH_RESPONSE, b"".join([*lines, b"}"]), path)
-            else:
-                lines.append(line)
-    if request is None and lines:
-        raise HistoryError(f"{path}: these are no watches as etcd's robustness tests write them")
+    for line, text in objects(path, budget or Budget(Limits())):
+        if b'"Request"' not in text:
+            if b'"Events"' in text:
+                raise HistoryError(f"{path}:{line}: {TOO_OLD}")
+            raise _damaged("these are no watches", path, line)
+        watch = _decoded(_WATCH, text, path, line)
+        for response in watch.responses or ():
+            yield watch.request, _decoded(_WATCH_RESPONSE, response, path, line)
 
 
-def _objects(path: Path) -> Iterator[bytes]:
-    """Yield the text of each object of a file."""
-    if not path.is_file():
-        return
-    with path.open("rb") as file:
-        end = b"\n}" if file.read(2) == b"{\n" else b"}"
-        file.seek(0)
-        rest = b""
-        while piece := file.read(_PIECE_BYTES):
-            *whole, rest = (rest + piece).split(end + b"\n")
-            for text in whole:
-                yield text + end
-    if rest.strip():
-        yield rest
-
-
-def _decoded(decoder: msgspec.json.Decoder[T], text: bytes | msgspec.Raw, path: Path) -> T:
+def _decoded(
+    decoder: msgspec.json.Decoder[T], text: bytes | msgspec.Raw, path: Path, line: int
+) -> T:
     try:
         return decoder.decode(text)
-    except msgspec.ValidationError as error:
-        raise Undecided(
-            f"{path} holds what labrys does not know: {error}",
-            "report this with the version of etcd's tests, or check a report of an earlier one",
-        ) from None
-    except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise HistoryError(f"{path}: {error}") from None
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        if str(error).startswith(("Object contains unknown field", "Invalid enum value")):
+            raise _not_known(str(error), path, line) from None
+        raise _damaged(str(error), path, line) from None
+
+
+def _not_known(what: str, path: Path, line: int) -> Undecided:
+    return Undecided(
+        f"{path}:{line} holds what labrys does not know: {what}",
+        "report this with the version of etcd's tests, or check a report of an earlier one",
+    )
+
+
+def _damaged(what: str, path: Path, line: int) -> HistoryError:
+    return HistoryError(
+        f"{path}:{line}: {what}; etcd's robustness tests do not write that, so copy the report "
+        "again, whole and unchanged"
+    )
 
 
 def _fnv_32a(text: bytes) -> int:

@@ -12,8 +12,8 @@ order in which all took effect, but for requests without an answer:
    watchers choose among them.
 4. Of a revision only what its change replaced is kept after its replay, for reads of the past.
 
-A compaction has no revision. What is certain about it is checked, not in which order those took
-effect that were open at the same time.
+A store is empty at revision 1. But only an answer or an event can show that the clients began
+with a new store; without one, what cannot be replayed may be due to what the store held before.
 """
 
 from collections import deque
@@ -22,7 +22,11 @@ from heapq import heappop, heappush
 from itertools import islice
 from typing import Final, NamedTuple
 
+from labrys.checkers.budget import Budget
+from labrys.checkers.checker import Limits
+from labrys.checkers.etcd._compactions import Compactions
 from labrys.checkers.etcd.report import (
+    Answer,
     Compact,
     Defragment,
     LeaseGrant,
@@ -40,6 +44,7 @@ from labrys.checkers.wording import shown
 
 _STORES_MAX: Final = 1_000
 """More possible stores at a time are too many to go on."""
+_KEYS_PER_MOVE: Final = 16
 
 
 class Call(NamedTuple):
@@ -52,12 +57,14 @@ class Call(NamedTuple):
 class _Level:
     """The answers with one revision."""
 
-    __slots__ = ("others", "writer")
+    __slots__ = ("leases", "others", "writer")
 
     def __init__(self) -> None:
         self.writer: Call | None = None
         """The transaction that made the revision."""
         self.others: list[Call] = []
+        self.leases: tuple[int, ...] = ()
+        """Those that may exist from here on, though their grant had no answer."""
 
 
 class Revisions:
@@ -66,8 +73,11 @@ class Revisions:
     Both raise Wrong at the first answer that is wrong, and Undecided if nothing can be told.
     """
 
-    def __init__(self, watches: Watches) -> None:
-        """`watches` have been told everything."""
+    def __init__(
+        self, watches: Watches, *, has_versions: bool = False, budget: Budget | None = None
+    ) -> None:
+        """`watches` have been told everything. `has_versions`: as for a `Store`."""
+        self._budget = budget or Budget(Limits())
         self._watches = watches
         self._proofs = watches.complete()
         self._known: list[tuple[int, int, bool]] = []
@@ -78,13 +88,15 @@ class Revisions:
         self._news = deque([(-1, 1)])
         """When it rose, and to what: as far as it was not replayed."""
         self._levels: dict[int, _Level] = {}
-        self._stores = [Store()]
+        self._stores = [Store(has_versions=has_versions)]
         """What there may have been after the last revision that was replayed."""
         self._is_new = False
-        """Whether somebody saw the store when it was new, and so empty."""
+        """Whether it is certain that the store was new, and so empty, when the clients began."""
+        self._made_after = -1
+        """The last revision that was replayed cannot have been made before this time."""
         self._unanswered: dict[int, Call] = {}
         """Requests that may have taken effect, or may still do so."""
-        self._compactions: list[Call] = []
+        self._compactions = Compactions()
         self.revision = 0
         """The last one that was replayed."""
         self.operations = 0
@@ -96,27 +108,33 @@ class Revisions:
     def take(self, call: Call) -> None:
         """Judge one more operation, and all that is complete by now."""
         self.operations += 1
+        self._budget.spend()
         operation = call.operation
         self._look_back_from(operation.call)
         details, answer = operation.input.details, operation.output
-        if isinstance(details, Compact):
-            self._compact(call, details.revision)
+        if isinstance(details, Compact) or answer.client_error:
+            self._compactions.take(_who(call), operation, self._newest)
         elif answer.error:
             if isinstance(details, Txn | LeaseRevoke):
                 self._unanswered[self.operations] = call
-        elif not answer.client_error and not isinstance(details, Defragment):
+            elif isinstance(details, LeaseGrant) and details.lease:
+                self._levels.setdefault(self._newest, _Level()).leases += (details.lease,)
+        elif not isinstance(details, Defragment):
             self._place(call)
 
     def end(self) -> None:
         """Judge what is left."""
         self._look_back_from(FOREVER)
         self._replay(self._newest)
-        self._assert_compacted()
+        self._compactions.assert_explained()
 
     def _look_back_from(self, now: int) -> None:
         """Replay all revisions that no call from `now` on can add to."""
         known = self._known
+        for time, revision in self._compactions.look_back_from(now):
+            heappush(known, (time, revision, False))
         while known and known[0][0] < now:
+            self._budget.spend()
             time, revision, is_proof = heappop(known)
             if revision > self._newest:
                 self._newest = revision
@@ -142,6 +160,7 @@ class Revisions:
             )
         heappush(self._known, (operation.ret, revision, False))
         level = self._levels.setdefault(revision, _Level())
+        self.has_read |= is_writer and _has_read(operation)
         if not is_writer:
             level.others.append(call)
         elif level.writer is None:
@@ -156,25 +175,33 @@ class Revisions:
         while self.revision < until:
             self.revision += 1
             level = self._levels.pop(self.revision, None) or _Level()
-            if self.revision == 1:
-                self._is_new = bool(level.others)
-            else:
-                self._make(level)
-            for call in level.others:
-                self._observe(call)
+            try:
+                if self.revision == 1:
+                    self._is_new = bool(level.others)
+                else:
+                    self._make(level)
+                for store in self._stores:
+                    store.leases.update(level.leases)
+                for call in level.others:
+                    self._observe(call)
+            except Wrong:
+                if self._is_new:
+                    raise
+                raise Undecided(
+                    "nobody saw the store while it was new, so what it held at first is not known",
+                    "begin with a read of the empty store, as etcd's tests do",
+                ) from None
+            if level.others:
+                self._made_after = max(self._made_after, level.others[-1].operation.call)
 
     def _make(self, level: _Level) -> None:
         """Make the next revision out of the one before, in all ways that are possible."""
-        if not self._is_new and level.writer is None:
-            raise Undecided(
-                "nobody saw the store while it was new, so what it held at first is not known",
-                "begin with a read of the empty store, as etcd's tests do",
-            )
-        self._is_new = True
+        self._is_new |= self.revision == 2 and level.writer is not None
         told = self._watches.told(self.revision)
         ways: list[tuple[Store, Keys, int, Call]] = []
         wrong = ""  # no exception: with its traceback it would keep all stores of this call alive
         for store, number, call in self._candidates(level):
+            self._spend(store, len(told.counts))
             try:
                 change = self._change(store, call)
                 if change:
@@ -189,22 +216,27 @@ class Revisions:
                     "record a watch of all keys, which tells what took effect",
                 )
         if not ways:
+            known_at = self._known_at()  # just before FOREVER if a message had no time
             raise Wrong(
                 wrong
                 or f"Change from nowhere: no request can have made revision {self.revision}, which "
-                f"was known{at(self._known_at())}"
+                f"was known{at(known_at) if known_at < FOREVER - 1 else ' to a watcher'}"
             )
+        self._is_new |= self.revision == 2 and bool(told.events)
         self.late += all(number for _, _, number, _ in ways)
-        self._stores = [
-            _after(store if len(ways) == 1 else store.copy(), change, number, call)
-            for store, change, number, call in ways
-        ]
+        self._made_after = max(self._made_after, min(call.operation.call for *_, call in ways))
+        self._stores = []
+        for store, change, number, call in ways:
+            self._spend(store)
+            changed = store if len(ways) == 1 else store.copy()
+            self._stores.append(_after(changed, change, number, call))
         self._forget_certain()
 
     def _candidates(self, level: _Level) -> Iterator[tuple[Store, int, Call]]:
         """Yield who may have made the next revision, with the store that it then was done to.
 
-        A request without an answer comes with its number, any other with 0.
+        A request without an answer comes with its number, any other with 0. Of equal requests
+        without an answer, one stands for all: the others can take effect wherever it could.
         """
         if level.writer is not None:
             for store in self._stores:
@@ -222,9 +254,16 @@ class Revisions:
             if call.operation.call <= known_at
         ]
         for store in self._stores:
+            tried = set()
             for number, call in calls:
-                if number not in store.late:
+                self._budget.spend()
+                if number not in store.late and (not number, call.operation.input) not in tried:
+                    tried.add((not number, call.operation.input))
                     yield store, number, call
+
+    def _spend(self, store: Store, more: int = 0) -> None:
+        """Count the work of going through a store. Raises BudgetSpent."""
+        self._budget.spend(1 + (len(store.keys) + more) // _KEYS_PER_MOVE)
 
     def _known_at(self) -> int:
         """Return since when it was known that there is the revision that is replayed now."""
@@ -263,6 +302,7 @@ class Revisions:
         left = []
         reason = ""
         for store in self._stores:
+            self._spend(store)
             try:
                 self._assert_answer(store, call.operation)
             except Wrong as wrong:
@@ -272,6 +312,7 @@ class Revisions:
         if not left:
             raise self._wrong_answer(call, reason)
         self._stores = left
+        self._is_new = self._is_new or _shows_first_change(call.operation.output)
         self._forget_certain()
 
     def _assert_answer(self, store: Store, operation: Operation) -> None:
@@ -280,9 +321,14 @@ class Revisions:
         match operation.input.details:
             case Range() as asked:
                 assert answer.range is not None, "checked by the reader"
-                if asked.revision:
-                    self._assert_readable(asked.revision, operation.call)
-                assert_found(store.at(asked.revision or self.revision), asked, answer.range)
+                revision = self.revision
+                if asked.revision > 0:
+                    revision = asked.revision
+                    self._assert_readable(revision, operation.call)
+                    self._spend(store, self.revision - revision)
+                assert_found(
+                    store.at(revision), asked, answer.range, has_versions=store.has_versions
+                )
                 self.has_read = True
             case LeaseGrant(lease=lease):
                 store.leases.add(lease)
@@ -298,39 +344,11 @@ class Revisions:
                 self.has_read = True
 
     def _assert_readable(self, revision: int, called_at: int) -> None:
-        """Raise Wrong if a revision did not exist yet, or had been compacted before the call."""
+        """Raise Wrong if a revision did not exist yet, or had been compacted before the read."""
         if revision > self.revision:
             raise Wrong(f"there was no revision {revision} yet")
-        for done in self._compactions:
-            if _is_done(done, before=called_at) and _compacted(done) > revision:
-                raise Wrong(f"revision {revision} had been compacted")
-
-    def _compact(self, call: Call, revision: int) -> None:
-        operation = call.operation
-        if _is_done(call):
-            for done in self._compactions:
-                is_later = _is_done(done, before=operation.call) and _compacted(done) > revision
-                if is_later or (_is_done(done) and _compacted(done) == revision):
-                    raise Wrong(
-                        f"Compacted twice: {_who(call)} that it compacted revision {revision}, but "
-                        f"{_who(done)} that it compacted revision {_compacted(done)}"
-                    )
-            heappush(self._known, (operation.ret, revision, False))
-        self._compactions.append(call)
-
-    def _assert_compacted(self) -> None:
-        """Raise Wrong if a compaction was refused as done already, and was not."""
-        for refused in self._compactions:
-            if refused.operation.output.client_error and not any(
-                not other.operation.output.client_error
-                and _compacted(other) >= _compacted(refused)
-                and other.operation.call <= refused.operation.ret
-                for other in self._compactions
-            ):
-                raise Wrong(
-                    f"Wrong refusal: {_who(refused)} that revision {_compacted(refused)} had been "
-                    "compacted, but nobody had done that"
-                )
+        if revision < self._compactions.before(max(called_at, self._made_after)):
+            raise Wrong(f"revision {revision} had been compacted")
 
 
 def _after(store: Store, change: Keys, number: int, call: Call) -> Store:
@@ -355,16 +373,19 @@ def _has_written(operation: Operation) -> bool:
     )
 
 
-def _is_done(compaction: Call, before: int = FOREVER) -> bool:
-    """Whether a compaction was acknowledged by then."""
-    answer = compaction.operation.output
-    return not answer.error and not answer.client_error and compaction.operation.ret < before
+def _has_read(operation: Operation) -> bool:
+    """Whether a transaction that wrote also looked at the store."""
+    txn = operation.input.txn
+    assert txn is not None, "only those write"
+    return bool(txn.conditions) or any(
+        step.type == "range-operation" for step in txn.on_success or ()
+    )
 
 
-def _compacted(compaction: Call) -> int:
-    details = compaction.operation.input.details
-    assert isinstance(details, Compact), "only those are kept there"
-    return details.revision
+def _shows_first_change(answer: Answer) -> bool:
+    """Whether an answer has a key as revision 2 left it."""
+    results = [answer.range] if answer.range else answer.txn and answer.txn.results
+    return any(one.mod_revision == 2 for found in results or () for one in found.kvs or ())
 
 
 def _who(call: Call) -> str:

@@ -50,7 +50,9 @@ class Past(NamedTuple):
 class Store:
     """The keys and leases after a revision."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, has_versions: bool = False) -> None:
+        self.has_versions = has_versions
+        """Whether the report records versions, so that one that is left out is 0, and wrong."""
         self.revision = 1
         self.keys: dict[str, Stored] = {}
         self.leases: set[int] = set()
@@ -61,7 +63,7 @@ class Store:
 
     def copy(self) -> "Store":
         """Return an equal store."""
-        other = Store()
+        other = Store(has_versions=self.has_versions)
         other.revision = self.revision
         other.keys = dict(self.keys)
         other.leases = set(self.leases)
@@ -90,8 +92,8 @@ class Store:
         return _overlaid(then, self.keys)
 
     def held_by(self, lease: int) -> Keys:
-        """Return what the end of a lease changes."""
-        return {key: None for key, stored in self.keys.items() if stored.lease == lease}
+        """Return what the end of a lease changes, in the order in which etcd removes the keys."""
+        return dict.fromkeys(sorted(key for key, one in self.keys.items() if one.lease == lease))
 
     def play(self, txn: Txn, told: TxnAnswer | None = None) -> Keys:
         """Return what a transaction changes. Raises Wrong if the client was told another result."""
@@ -108,7 +110,7 @@ class Store:
             keys = _overlaid(change, self.keys)
             if step.type == "range-operation":
                 if result is not None:
-                    assert_found(keys, step.range, result)
+                    assert_found(keys, step.range, result, has_versions=self.has_versions)
             elif step.type == "put-operation":
                 put = step.put
                 if put.lease and put.lease not in self.leases:
@@ -134,7 +136,7 @@ class Store:
         return (stored.revision if stored else 0) == condition.expected_revision
 
 
-def assert_found(keys: Keys, asked: Range, told: Found) -> None:
+def assert_found(keys: Keys, asked: Range, told: Found, *, has_versions: bool = False) -> None:
     """Raise Wrong if `told` is not what a range finds among some keys."""
     start, end = asked.start, asked.end
     if end:
@@ -146,7 +148,7 @@ def assert_found(keys: Keys, asked: Range, told: Found) -> None:
     else:
         names = [start] if keys.get(start) is not None else []
     there = len(names)
-    if asked.limit:
+    if asked.limit > 0:
         del names[asked.limit :]
     found = told.kvs or ()
     for name, one in zip(names, found, strict=False):
@@ -158,7 +160,7 @@ def assert_found(keys: Keys, asked: Range, told: Found) -> None:
             raise Wrong(f"{shown(one.key)} was not there")
         if (
             one.mod_revision != stored.revision
-            or one.version not in (0, stored.version)
+            or (one.version != stored.version and (one.version or has_versions))
             or one.value.content != ("" if asked.keys_only else stored.content)
         ):
             raise Wrong(f"there was {_shown(name, stored)}, not {_told(one)}")

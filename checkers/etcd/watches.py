@@ -7,12 +7,21 @@ shows when the revisions are replayed. What contradicts itself is found before.
 
 from array import array
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from itertools import accumulate, groupby, islice
+from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
+from labrys.checkers.budget import Budget
+from labrys.checkers.checker import Limits
 from labrys.checkers.etcd.report import Event, WatchRequest, WatchResponse
 from labrys.checkers.etcd.store import Keys, Store, Stored, Wrong
 from labrys.checkers.history import FOREVER
 from labrys.checkers.wording import shown
+
+_UNTIMED: Final = FOREVER - 1
+"""When a message without a time came: after every call."""
+_LISTED_MAX: Final = 5
 
 
 class Watch:
@@ -38,16 +47,26 @@ class Watch:
             raise Wrong(
                 f"Split revision: {self.name} was told of revision {self.last} in two messages"
             )
+        seen = set()
         for event in events:
-            what = f"{self.name} was told of {_shown(event)}"
             if not self.matches(event.key):
-                raise Wrong(f"Foreign event: {what}")
+                raise Wrong(f"Foreign event: {self._was_told(event)}")
             if event.revision < max(2, self.first):
-                raise Wrong(f"Early event: {what}, though it began at revision {self.first}")
+                raise Wrong(
+                    f"Early event: {self._was_told(event)}, though it began at revision "
+                    f"{self.first}"
+                )
             if event.revision < self.last:
-                raise Wrong(f"Events out of order: {what} after revision {self.last}")
+                raise Wrong(
+                    f"Events out of order: {self._was_told(event)} after revision {self.last}"
+                )
             if event.revision <= self._notified:
-                raise Wrong(f"Late event: {what} after a notification that it had them all")
+                raise Wrong(
+                    f"Late event: {self._was_told(event)} after a notification that it had them all"
+                )
+            if (event.revision, event.key) in seen:
+                raise Wrong(f"Repeated event: {self._was_told(event)} twice")
+            seen.add((event.revision, event.key))
             self.first = self.first or event.revision
             self.last = event.revision
             self._told.append(event.revision)
@@ -59,6 +78,9 @@ class Watch:
                 )
             self.first = self.first or response.revision + 1
             self.last = self._notified = response.revision
+
+    def _was_told(self, event: Event) -> str:
+        return f"{self.name} was told of {_shown(event)}"
 
     def matches(self, key: str) -> bool:
         """Whether it is to be told of changes of this key."""
@@ -80,6 +102,8 @@ class Told(NamedTuple):
     events: tuple[Event, ...]
     counts: list[tuple[Watch, int]]
     """How many events each was told of it, of the watches that should know it."""
+    orders: tuple[tuple[str, ...], ...] = ()
+    """The keys of its events as they came, wherever a watch was told of several."""
 
     def assert_fits(self, store: Store, change: Keys) -> None:
         """Raise Wrong if it is not `change`, which makes this revision out of `store`."""
@@ -88,27 +112,35 @@ class Told(NamedTuple):
                 raise Wrong(f"Wrong event: a watcher was told of {_shown(event)}, {difference}")
         for watch, count in self.counts:
             keys = [key for key in change if watch.matches(key)]
-            if count > len(keys):
-                raise Wrong(
-                    f"Repeated event: {watch.name} was told of revision {self.revision} twice"
-                )
             if count < len(keys):
+                what = ("all of " if count else "") + _listed(map(shown, keys))
                 raise Wrong(
-                    f"Missing event: {watch.name} was never told of {', '.join(map(shown, keys))} "
-                    f"in revision {self.revision}, but of everything else up to {watch.last}"
+                    f"Missing event: {watch.name} was never told of {what} in revision "
+                    f"{self.revision}, but of everything else up to {watch.last}"
+                )
+        for order in self.orders:
+            keys = list(filter(set(order).__contains__, change))
+            if keys != list(order):
+                raise Wrong(
+                    f"Events out of order: a watcher was told of {_listed(map(shown, order))} in "
+                    f"revision {self.revision}, which changed {_listed(map(shown, keys))}"
                 )
 
 
 class Watches:
     """All watches of a report."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, has_creations: bool = False, budget: Budget | None = None) -> None:
+        """`has_creations`: whether an event that does not say that its key is new denies it."""
+        self._has_creations = has_creations
+        self._budget = budget or Budget(Limits())
         self.events = 0
         """How many were told."""
-        self._events: dict[int, tuple[Event, ...]] = {}
+        self._events: dict[int, dict[Event, None]] = {}
         """Those that differ, by revision."""
-        self._times = array("q")
-        """When somebody was told first of revision 1, 2, ..."""
+        self._orders: dict[int, dict[tuple[str, ...], None]] = {}
+        self._times: dict[int, int] = {}
+        """When somebody was told first of a revision."""
         self._watches: list[Watch] = []
         self._active: list[Watch] = []
 
@@ -119,30 +151,33 @@ class Watches:
             if asked is not request:
                 request = asked
                 self._watches.append(Watch(client, asked))
-            self._watches[-1].see(response)
             events = response.events or ()
             self.events += len(events)
-            for event in events:
-                known = self._events.get(event.revision, ())
-                if event not in known:
-                    self._events[event.revision] = (*known, event)
-            self._know(max(response.revision, self._watches[-1].last), response.time)
+            self._budget.spend(1 + len(events))
+            if not events and not response.is_progress_notify:
+                continue  # it ends the watch, with an error or without
+            self._watches[-1].see(response)
+            for revision, together in groupby(events, key=lambda event: event.revision):
+                self._keep(revision, list(together))
+            newest, time = max(response.revision, self._watches[-1].last), response.time or _UNTIMED
+            self._times[newest] = min(self._times.get(newest, time), time)
 
-    def _know(self, revision: int, time: int) -> None:
-        """Note that there was a revision when a message came."""
-        times = self._times
-        if revision > len(times):
-            times.extend([FOREVER] * (revision - len(times)))
-        if revision:  # it is 0 in messages about errors
-            times[revision - 1] = min(times[revision - 1], time)
+    def _keep(self, revision: int, events: list[Event]) -> None:
+        """Keep what one watch was told of a revision."""
+        known = self._events.setdefault(revision, {})
+        for event in events:
+            is_denied = self._has_creations and event.is_create is None
+            known[replace(event, is_create=False) if is_denied else event] = None
+        if len(events) > 1:
+            self._orders.setdefault(revision, {})[tuple(event.key for event in events)] = None
 
     def complete(self) -> Iterator[tuple[int, int]]:
-        """End the messages, and yield since when it is certain that there was each revision."""
+        """End the messages, and yield since when it is certain that there were some revisions."""
         self._watches.sort(key=lambda watch: -watch.first)
-        times = self._times
-        for place in reversed(range(len(times) - 1)):
-            times[place] = min(times[place], times[place + 1])
-        return zip(times, range(1, len(times) + 1), strict=True)
+        revisions = sorted(self._times, reverse=True)
+        times = list(accumulate(map(self._times.__getitem__, revisions), min))
+        self._times.clear()
+        return zip(reversed(times), reversed(revisions), strict=True)
 
     def told(self, revision: int) -> Told:
         """Return what was told of a revision. To be asked for each once, in order."""
@@ -150,7 +185,9 @@ class Watches:
             self._active.append(self._watches.pop())
         self._active = [watch for watch in self._active if watch.last >= revision]
         counts = [(watch, watch.count(revision)) for watch in self._active]
-        return Told(revision, self._events.pop(revision, ()), counts)
+        self._budget.spend(len(counts))
+        events, orders = self._events.pop(revision, ()), self._orders.pop(revision, ())
+        return Told(revision, tuple(events), counts, tuple(orders))
 
 
 def _difference(event: Event, store: Store, change: Keys) -> str | None:
@@ -162,7 +199,7 @@ def _difference(event: Event, store: Store, change: Keys) -> str | None:
         or is_put is (now is None)
         or event.value.content != ("" if now is None else now.content)
     ):
-        return f"which changed {', '.join(_changed(*one) for one in change.items())}"
+        return f"which changed {_listed(_changed(*one) for one in change.items())}"
     if event.is_create is not None and event.is_create is not (before is None):
         return f"as if the key was {'new' if event.is_create else 'not new'}"
     previous = event.prev_value
@@ -170,10 +207,16 @@ def _difference(event: Event, store: Store, change: Keys) -> str | None:
         before is None
         or previous.value.content != before.content
         or previous.mod_revision != before.revision
-        or previous.version not in (0, before.version)
+        or (previous.version != before.version and (previous.version or store.has_versions))
     ):
-        return f"with {shown(previous.value.content)} before it, which is wrong"
+        place = f"revision {previous.mod_revision}, version {previous.version}"
+        return f"with {shown(previous.value.content)} ({place}) before it, which is wrong"
     return None
+
+
+def _listed(texts: Iterable[str]) -> str:
+    some = list(islice(texts, _LISTED_MAX + 1))
+    return ", ".join(some[:_LISTED_MAX]) + (", ..." if len(some) > _LISTED_MAX else "")
 
 
 def _changed(key: str, stored: Stored | None) -> str:

@@ -11,8 +11,11 @@ from copy import deepcopy
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from tests.checkers.etcd_layout import write_report
+
 KEYS = ("a", "b", "c")
 COMPACTED = "mvcc: required revision has been compacted"
+FUTURE = "mvcc: required revision is a future revision"
 NOT_TOLD = -1
 """The revision in the answer to a compaction."""
 Json = dict[str, Any]
@@ -29,6 +32,8 @@ class Store:
         self.compacted = -1
         self.changes: tuple[Mapping[str, Any], ...] = ({},)
         """The keys after each revision."""
+        self.orders: tuple[tuple[str, ...], ...] = ((),)
+        """The keys that each revision changed, in order."""
 
     def copy(self) -> "Store":
         other = Store()
@@ -39,10 +44,11 @@ class Store:
         """Return the answer; None if a client is told of an error."""
         kind = request["Type"]
         before = self.keys
+        order = sorted(before)
         answer: Json = {}
         if kind == "range":
             asked = request["Range"]
-            revision = asked.get("Revision") or self.revision
+            revision = max(0, asked.get("Revision", 0)) or self.revision
             if revision > self.revision or revision < self.compacted:
                 return None
             answer = {"Range": found(self.changes[revision - 1], asked)}
@@ -51,6 +57,10 @@ class Store:
             if txn is None:
                 return None
             answer = {"Txn": txn}
+            steps = request["Txn"]["OperationsOn" + ("Failure" if txn["Failure"] else "Success")]
+            order = [
+                one[what]["Key"] for one in steps or () for what in one.keys() & {"Put", "Delete"}
+            ]
         elif kind == "leaseGrant":
             self.leases |= {request["LeaseGrant"]["LeaseID"]}
         elif kind == "leaseRevoke":
@@ -62,14 +72,18 @@ class Store:
         elif kind == "compact":
             wanted = request["Compact"]["Revision"]
             if wanted > self.revision:
-                return None
+                return {"ClientError": FUTURE}
             if wanted <= self.compacted:
                 return {"ClientError": COMPACTED}
             self.compacted = wanted
             return {"Revision": NOT_TOLD}
+        elif kind == "defragment":
+            return {"Revision": NOT_TOLD}
         if self.keys != before:
             self.revision += 1
             self.changes = (*self.changes, self.keys)
+            changed = tuple(key for key in order if before.get(key) != self.keys.get(key))
+            self.orders = (*self.orders, changed)
         return answer | {"Revision": self.revision}
 
     def _txn(self, txn: Json) -> Json | None:
@@ -101,10 +115,10 @@ def found(keys: Mapping[str, Any], asked: Json) -> Json:
     """Return what a range finds."""
     start, end = asked["Start"], asked.get("End", "")
     names = sorted(key for key in keys if (start <= key < end if end else key == start))
-    return {
-        "KVs": [key_value(name, keys[name]) for name in names[: asked.get("Limit") or None]],
-        "Count": len(names),
-    }
+    kvs = [key_value(name, keys[name]) for name in names[: asked.get("Limit") or None]]
+    if asked.get("KeysOnly"):
+        kvs = [one | {"Value": {}} for one in kvs]
+    return {"KVs": kvs, "Count": len(names)}
 
 
 def key_value(key: str, stored: tuple[str, int, int, int]) -> Json:
@@ -112,9 +126,9 @@ def key_value(key: str, stored: tuple[str, int, int, int]) -> Json:
     return {"Key": key, "Value": {"Value": value}, "ModRevision": revision, "Version": version}
 
 
-def events_of(changes: Sequence[Mapping[str, Any]], revision: int) -> list[Json]:
+def events_of(store: Store, revision: int) -> list[Json]:
     """Return what watchers are to be told of a revision."""
-    before, now = changes[revision - 2], changes[revision - 1]
+    before, now = store.changes[revision - 2], store.changes[revision - 1]
     return [
         {
             "Type": "put-operation" if key in now else "delete-operation",
@@ -124,8 +138,7 @@ def events_of(changes: Sequence[Mapping[str, Any]], revision: int) -> list[Json]
             "IsCreate": key not in before,
         }
         | ({"PrevValue": _previous(key, before[key])} if key in before else {})
-        for key in sorted({*before, *now})
-        if before.get(key) != now.get(key)
+        for key in store.orders[revision - 1]
     ]
 
 
@@ -141,20 +154,40 @@ class Report(NamedTuple):
     operations: dict[int, list[Json]]
     watches: dict[int, list[Json]]
 
-    def write(self, folder: Path, *, indent: int | None = 2) -> Path:
-        """Write it as etcd's tests do: indented, or on one line each as older ones did."""
-        for name, recorded in (("operations", self.operations), ("watch", self.watches)):
-            separators = None if indent else (",", ":")
-            for client, objects in recorded.items():
-                path = folder / f"client-{client}" / f"{name}.json"
-                path.parent.mkdir(parents=True, exist_ok=True)
-                path.write_text(
-                    "".join(
-                        json.dumps(one, indent=indent, separators=separators) + "\n"
-                        for one in objects
-                    )
-                )
+    def write(self, folder: Path, *, year: int = 2026) -> Path:
+        """Write it as etcd's tests do today, or did at the end of June 2023 or in 2024."""
+        write_report(folder, self.operations, self.watches)
+        if year < 2025:
+            (folder / "traffic.json").unlink()
+            for path in folder.glob("client-*/*.json"):
+                objects = json.loads("[" + path.read_text().replace("}\n{", "},{") + "]")
+                if year == 2023 and path.name == "operations.json":
+                    objects.sort(key=lambda one: bool(one["Output"]["Error"]))
+                lines = (json.dumps(_aged(one, year), separators=(",", ":")) for one in objects)
+                path.write_text("".join(line + "\n" for line in lines))
         return folder
+
+
+def _aged(fields: Any, year: int) -> Any:
+    """Return fields without those that came later, and with those that are left out today."""
+    if isinstance(fields, list):
+        return [_aged(one, year) for one in fields]
+    if not isinstance(fields, dict):
+        return fields
+    later = {"Metadata", "KeysOnly", "Version", "ExpectedVersion"}
+    if "Request" in fields:
+        fields = {"Responses": []} | fields
+    if "Time" in fields:
+        fields = {"Events": None, "IsProgressNotify": False} | fields
+    if {"Type", "Key"} <= fields.keys():
+        fields = {"IsCreate": False, "PrevValue": None} | fields
+    if isinstance(fields.get("Value"), dict):
+        fields = fields | {"Value": {"Value": "", "Hash": 0} | fields["Value"]}
+    if year == 2023:
+        later |= {"IsCreate", "PrevValue", "WithPrevKV", "Persisted", "PersistedRevision", "Error"}
+        if "Persisted" in fields:
+            fields = fields | {"PartialResponse": False, "Err": {} if fields["Error"] else None}
+    return {name: _aged(one, year) for name, one in fields.items() if name not in later}
 
 
 class _Watcher:
@@ -170,7 +203,7 @@ class _Watcher:
         events = [
             event
             for revision in range(self._next, until + 1)
-            for event in events_of(store.changes, revision)
+            for event in events_of(store, revision)
             if matches(self.told["Request"], event["Key"])
         ]
         if events:
@@ -237,7 +270,8 @@ def recorded(
 def _watch_request(rng: random.Random) -> Json:
     with_prefix = rng.random() < 0.7
     key = "" if with_prefix and rng.random() < 0.7 else rng.choice(KEYS)
-    return {"Key": key, "Revision": rng.choice([0, 1, 2, 2, 3]), "WithPrefix": with_prefix}
+    revision = rng.choice([-4, 0, 1, 2, 2, 3, 5])
+    return {"Key": key, "Revision": revision, "WithPrefix": with_prefix, "WithPrevKV": True}
 
 
 def _request(rng: random.Random, store: Store, leases: Sequence[int], number: int) -> Json:
@@ -246,6 +280,7 @@ def _request(rng: random.Random, store: Store, leases: Sequence[int], number: in
     there = store.keys.get(key, ("", 0))[1]
     at = {"Start": key, "End": "", "Limit": 0}
     listed = {"Start": "a", "End": "z", "Limit": rng.choice([0, 0, 1])}
+    other = {"Key": rng.choice([one for one in KEYS if one != key]), "Value": {"Value": "x"}}
     put = {"Key": key, "Value": {"Value": rng.choice(["x", str(number)])}, "LeaseID": 0}
     if leases and rng.random() < 0.5:
         put["LeaseID"] = rng.choice(leases)
@@ -259,7 +294,8 @@ def _request(rng: random.Random, store: Store, leases: Sequence[int], number: in
     read = {"Type": "range-operation", "Range": rng.choice([at, listed])}
     condition = {"Key": key, "ExpectedRevision": rng.choice([there, there, 0])}
     kind = rng.choices(
-        ["range", "old", "put", "txn", "grant", "revoke", "compact"], [6, 2, 5, 6, 1, 1, 1]
+        ["range", "old", "put", "txn", "grant", "revoke", "compact", "defragment"],
+        [6, 2, 5, 6, 1, 1, 3, 0.3],
     )[0]
     if kind == "old":
         revision = rng.randint(1, store.revision)
@@ -268,7 +304,14 @@ def _request(rng: random.Random, store: Store, leases: Sequence[int], number: in
         txn = {"Conditions": None, "OperationsOnSuccess": [write], "OperationsOnFailure": None}
         return {"Type": "txn", "Txn": txn}
     if kind == "txn":
-        then = rng.choice([[write], [write, read], [read, write]])
+        then = rng.choice(
+            [
+                [write],
+                [write, read],
+                [read, write],
+                [write, {"Type": "put-operation", "Put": other}],
+            ]
+        )
         txn = {"Conditions": [condition], "OperationsOnSuccess": then}
         return {"Type": "txn", "Txn": txn | {"OperationsOnFailure": rng.choice([None, [read]])}}
     if kind == "grant":
@@ -276,8 +319,10 @@ def _request(rng: random.Random, store: Store, leases: Sequence[int], number: in
     if kind == "revoke" and leases:
         return {"Type": "leaseRevoke", "LeaseRevoke": {"LeaseID": rng.choice(leases)}}
     if kind == "compact":
-        return {"Type": "compact", "Compact": {"Revision": rng.randint(1, store.revision)}}
-    return {"Type": "range", "Range": rng.choice([at, listed])}
+        return {"Type": "compact", "Compact": {"Revision": rng.randint(1, store.revision + 1)}}
+    if kind == "defragment":
+        return {"Type": "defragment", "Defragment": {}}
+    return {"Type": "range", "Range": rng.choice([at, listed, listed | {"KeysOnly": True}])}
 
 
 def is_explained(report: Report) -> bool:
@@ -336,7 +381,8 @@ def _watches_fit(store: Store, report: Report) -> bool:
 
 def _watch_fits(store: Store, watch: Json) -> bool:
     """Whether a watch was told of all changes in order, whole revisions at a time."""
-    at = watch["Request"]["Revision"] - 1
+    at = watch["Request"]["Revision"]
+    at = max(at, 1) - 1 if at else -1
     for message in watch["Responses"]:
         events = message["Events"] or []
         until = events[-1]["Revision"] if events else message["Revision"]
@@ -347,7 +393,7 @@ def _watch_fits(store: Store, watch: Json) -> bool:
         due = [
             event
             for revision in range(max(2, at + 1), until + 1)
-            for event in events_of(store.changes, revision)
+            for event in events_of(store, revision)
             if matches(watch["Request"], event["Key"])
         ]
         if due != events:
@@ -367,6 +413,11 @@ def spoilt(rng: random.Random, report: Report) -> Report:
     events = [event for message in messages for event in message["Events"] or ()]
     if events and rng.random() < 0.4:
         _spoil_watch(rng, rng.choice(messages), rng.choice(events))
+        return report
+    compactions = [one for one in operations if one["Input"]["Type"] == "compact"]
+    if compactions and rng.random() < 0.5:
+        answers = [{"Revision": NOT_TOLD}, {"ClientError": COMPACTED}, {"ClientError": FUTURE}]
+        rng.choice(compactions)["Output"] = rng.choice(answers)
         return report
     one, other = rng.choice(answered), rng.choice(operations)
     output = one["Output"]

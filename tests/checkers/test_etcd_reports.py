@@ -9,6 +9,8 @@ from typing import Any
 import msgspec
 import pytest
 from tests.checkers.etcd_reports import (
+    COMPACTED,
+    FUTURE,
     Json,
     Report,
     Store,
@@ -24,7 +26,6 @@ from labrys.checkers.etcd.report import Operation, WatchRequest, WatchResponse
 from labrys.checkers.etcd.revisions import Call, Revisions
 from labrys.checkers.etcd.store import Wrong
 from labrys.checkers.etcd.watches import Watches
-from labrys.checkers.history import HistoryError
 from labrys.checkers.verdict import Verdict
 
 
@@ -108,7 +109,8 @@ SCRIPT = {
     "revoke": {"Type": "leaseRevoke", "LeaseRevoke": {"LeaseID": 7}},  # revision 7
     "compact": {"Type": "compact", "Compact": {"Revision": 4}},
     "compact again": {"Type": "compact", "Compact": {"Revision": 4}},
-    "put d and e": txn(put("d", "6"), put("e", "7")),  # revision 8
+    "compact too early": {"Type": "compact", "Compact": {"Revision": 8}},
+    "put e and d": txn(put("e", "6"), put("d", "7")),  # revision 8
     "nothing": txn(delete("b")),
     "last": listed(),
 }
@@ -136,7 +138,7 @@ class Scripted:
         )
 
     def _message(self, revisions: Sequence[int]) -> Json:
-        events = [event for one in revisions for event in events_of(self.store.changes, one)]
+        events = [event for one in revisions for event in events_of(self.store, one)]
         return {"Events": events, "Revision": revisions[-1], "Time": 900 + revisions[-1]}
 
     def __getitem__(self, name: str) -> Json:
@@ -210,8 +212,20 @@ SPOILT: dict[str, tuple[Callable[[Scripted], Any], str]] = {
     # Compactions.
     "compacted twice": (lambda s: s["compact again"].update(ClientError=""), "Compacted twice"),
     "never compacted": (lambda s: s.operations.pop("compact"), "Wrong refusal"),
+    "the present as future": (
+        lambda s: s.operations["compact too early"]["Input"]["Compact"].update(Revision=7),
+        "Wrong refusal",
+    ),
+    "the future as compacted": (
+        lambda s: s["compact too early"].update(ClientError=COMPACTED),
+        "Wrong refusal",
+    ),
+    "the past as future": (
+        lambda s: s["compact again"].update(ClientError=FUTURE),
+        "Wrong refusal",
+    ),
     "compacted the future": (
-        lambda s: s.operations["compact"]["Input"]["Compact"].update(Revision=8),
+        lambda s: s.operations["compact too early"].update(Output={"Revision": -1}),
         "Stale answer",
     ),
     # Watches.
@@ -220,6 +234,8 @@ SPOILT: dict[str, tuple[Callable[[Scripted], Any], str]] = {
     "a missing last event": (lambda s: s.messages.pop(3), "Missing event"),
     "half a transaction": (lambda s: s.events(3).pop(), "Missing event"),
     "an event twice": (lambda s: s.events(1).insert(0, s.events(1)[0]), "Repeated event"),
+    "one event for another": (lambda s: swap(s.events(3), [s.events(3)[1]]), "Repeated event"),
+    "a transaction in another order": (lambda s: s.events(3).reverse(), "Events out of order"),
     "events in another order": (lambda s: s.events(1).reverse(), "Events out of order"),
     "messages in another order": (lambda s: swap(s.messages, s.messages[1:]), "Events"),
     "a split revision": (
@@ -261,20 +277,6 @@ def test_what_is_spoilt_is_convicted(name: str) -> None:
     change(script)
     assert not is_explained(script.report())
     assert (judge(script.report()) or "valid").startswith(begins)
-
-
-@pytest.mark.parametrize("indent", [None, 2])
-def test_both_ways_of_writing_a_report_are_read(tmp_path: Path, indent: int | None) -> None:
-    script = Scripted()
-    folder = script.report().write(tmp_path / "right", indent=indent)
-    result = check_report(folder, Limits())
-    assert result.verdict is Verdict.VALID
-    assert result.summary.endswith("17 operations of 3 clients, 8 revisions, 8 events of watches")
-    script.events(3).pop()
-    folder = script.report().write(tmp_path / "wrong", indent=indent)
-    result = check_report(folder, Limits())
-    assert result.verdict is Verdict.INVALID
-    assert result.reason.startswith("Missing event: client 3's watch of all keys")
 
 
 def test_values_are_compared_as_they_were_recorded(tmp_path: Path) -> None:
@@ -326,15 +328,95 @@ def test_too_many_possible_stores_end_the_check(tmp_path: Path) -> None:
     assert result.hint == "record a watch of all keys, which tells what took effect"
 
 
-@pytest.mark.parametrize(
-    ("name", "text", "problem"),
-    [
-        ("operations.json", '{"Call": 1, ', "operations.json: "),
-        ("watch.json", "{\n}\n", "these are no watches"),
-    ],
-)
-def test_what_is_no_report_is_refused(tmp_path: Path, name: str, text: str, problem: str) -> None:
-    (tmp_path / "client-1").mkdir()
-    (tmp_path / "client-1" / name).write_text(text)
-    with pytest.raises(HistoryError, match=problem):
-        check_report(tmp_path, Limits())
+def in_turn(*done: tuple[Json, Json]) -> Report:
+    """Return the report of one client, given its requests and their answers."""
+    operations = [
+        {"Input": asked, "Call": number * 10 + 1, "Output": told, "Return": number * 10 + 9}
+        for number, (asked, told) in enumerate(done)
+    ]
+    return Report({1: operations}, {})
+
+
+def wrote(revision: int) -> Json:
+    return {"Txn": {"Failure": False, "Results": [{}]}, "Revision": revision}
+
+
+def saw(revision: int, **changed: int) -> Json:
+    """Return the answer to a range: keys with the value "1", by the revision of their put."""
+    kvs = [{"Key": key, "Value": {"Value": "1"}, "ModRevision": at} for key, at in changed.items()]
+    return {"Range": {"KVs": kvs, "Count": len(kvs)}, "Revision": revision}
+
+
+def compact(revision: int) -> Json:
+    return {"Type": "compact", "Compact": {"Revision": revision}}
+
+
+FAILED = {"Error": "context deadline exceeded"}
+PUT_A, PUT_B = txn(put("a", "1")), txn(put("b", "1"))
+BEGUN = [(listed(), saw(1)), (PUT_A, wrote(2)), (PUT_B, wrote(3))]
+HEARSAY = [*BEGUN, (compact(3), FAILED), (compact(2), {"ClientError": COMPACTED})]
+"""The refusal shows that the compaction without an answer took effect."""
+GRANT = {"Type": "leaseGrant", "LeaseGrant": {"LeaseID": 7}}
+LEASED = txn(put("c", "1", lease=7))
+IN_TURN: dict[str, tuple[list[tuple[Json, Json]], Verdict]] = {
+    "a read of the compacted revision": (
+        [*HEARSAY, (listed(Revision=3), saw(3, a=2, b=3))],
+        Verdict.VALID,
+    ),
+    "a read before it": ([*HEARSAY, (listed(Revision=2), saw(3, a=2))], Verdict.INVALID),
+    "its compaction once more": ([*HEARSAY, (compact(3), {"Revision": -1})], Verdict.INVALID),
+    "a refusal for a compaction that was too early": (
+        [*BEGUN, (compact(9), FAILED), (compact(2), {"ClientError": COMPACTED})],
+        Verdict.INVALID,
+    ),
+    "a refused read before it": (
+        [*HEARSAY, (listed(Revision=2), {"ClientError": COMPACTED})],
+        Verdict.VALID,
+    ),
+    "a refused read of it": (
+        [*HEARSAY, (listed(Revision=3), {"ClientError": COMPACTED})],
+        Verdict.INVALID,
+    ),
+    "a refusal of another kind": ([*BEGUN, (PUT_A, {"ClientError": "full"})], Verdict.UNKNOWN),
+    "a patched answer": ([*BEGUN, (PUT_A, {"Persisted": True})], Verdict.UNKNOWN),
+    "a request of another kind": ([*BEGUN, ({"Type": "move"}, FAILED)], Verdict.UNKNOWN),
+    "a negative revision and limit": (
+        [*BEGUN, (listed(Revision=-5, Limit=-1), saw(3, a=2, b=3))],
+        Verdict.VALID,
+    ),
+    "a lease without an answer": ([*BEGUN, (GRANT, FAILED), (LEASED, wrote(4))], Verdict.VALID),
+    "such a lease too late": ([*BEGUN, (LEASED, wrote(4)), (GRANT, FAILED)], Verdict.INVALID),
+    "a condition as the only read": (
+        [(txn(put("a", "1"), unchanged=("a", 0)), wrote(2))],
+        Verdict.VALID,
+    ),
+    "no read of the new store": ([(PUT_A, FAILED), (listed(), saw(2, a=2))], Verdict.VALID),
+    "a key that may be older": ([(PUT_A, FAILED), (listed(), saw(2, b=2))], Verdict.UNKNOWN),
+    "revisions that may be older": ([(PUT_A, FAILED), (PUT_B, wrote(9))], Verdict.UNKNOWN),
+    "a loss from a store that proved new": (
+        [(PUT_A, FAILED), (listed(), saw(2, a=2)), (listed(), saw(2))],
+        Verdict.INVALID,
+    ),
+    "equal requests without an answer": (
+        [(listed(), saw(1)), *[(PUT_A, FAILED)] * 9, (listed(), saw(10, a=10))],
+        Verdict.VALID,
+    ),
+    "one of them twice": (
+        [(listed(), saw(1)), *[(PUT_A, FAILED)] * 9, (listed(), saw(11, a=11))],
+        Verdict.INVALID,
+    ),
+}
+
+
+@pytest.mark.parametrize("name", IN_TURN)
+def test_refusals_and_missing_answers_prove_no_more_than_they_do(tmp_path: Path, name: str) -> None:
+    done, verdict = IN_TURN[name]
+    assert check_report(in_turn(*done).write(tmp_path), Limits()).verdict is verdict
+
+
+@pytest.mark.parametrize(("revision", "is_right"), [(3, True), (4, False)])
+def test_a_slow_read_comes_after_what_preceded_its_revision(revision: int, is_right: bool) -> None:
+    report = in_turn(*BEGUN, (compact(3), {"Revision": -1}), (PUT_A, wrote(4)))
+    read = {"Input": listed(Revision=2), "Call": 30, "Output": saw(revision, a=2), "Return": 99}
+    report.operations[2] = [read]
+    assert (judge(report) is None) is is_right
