@@ -17,17 +17,19 @@ import time
 from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
 import requests
+from tests.checkers.etcd_layout import Json, write_report
 
 from labrys.control.systems import packages
 from labrys.control.systems.builtin.etcd import Etcd
 
 PREFIX, END = "/registry/pods/", "/registry/pods0"
 KEYS_MAX = 15
-COMPACTED = "mvcc: required revision has been compacted"
-Json = dict[str, Any]
+REFUSALS = (
+    "mvcc: required revision has been compacted",
+    "mvcc: required revision is a future revision",
+)
 
 
 class Member:
@@ -73,9 +75,10 @@ class Member:
 class Run:
     """What all clients share."""
 
-    def __init__(self, url: str, folder: Path) -> None:
+    def __init__(self, url: str) -> None:
         self.url = url
-        self.folder = folder
+        self.operations: dict[int, list[Json]] = {}
+        self.watches: dict[int, list[Json]] = {}
         self.is_over = threading.Event()
         self._began_ns = time.monotonic_ns()
         self._lock = threading.Lock()
@@ -94,25 +97,22 @@ class Run:
             self._number += 1
             return self._number
 
-    def write(self, client: int, name: str, recorded: list[Json]) -> None:
-        """Store what a client recorded."""
-        path = self.folder / f"client-{client}" / name
-        path.parent.mkdir()
-        path.write_text("".join(json.dumps(one, indent=2) + "\n" for one in recorded))
-
 
 def chosen(rng: random.Random, run: Run, lease: int) -> Json:
     """Return what a client asks for next, as it is recorded. Its own lease is 0 if it has none."""
     listed = {"Start": PREFIX, "End": END, "Limit": rng.choice([0, 0, 5])}
     draw = rng.random()
     if draw < 0.01:
-        return {"Type": "compact", "Compact": {"Revision": max(1, run.revision - 50)}}
+        revision = max(1, run.revision + rng.randint(-80, 20))
+        return {"Type": "compact", "Compact": {"Revision": revision}}
     if draw < 0.03 and lease:
         return {"Type": "leaseRevoke", "LeaseRevoke": {"LeaseID": lease}}
     if draw < 0.05 and not lease:
         return {"Type": "leaseGrant", "LeaseGrant": {"LeaseID": 0}}
     if draw < 0.1:
         return {"Type": "range", "Range": {**listed, "Revision": max(1, run.revision - 20)}}
+    if draw < 0.15:
+        return {"Type": "range", "Range": {**listed, "KeysOnly": True, "Revision": 0}}
     if draw < 0.5:
         return {"Type": "range", "Range": {**listed, "Revision": 0}}
     known = list(run.known.items())
@@ -163,7 +163,13 @@ def _step(step: Json) -> Json:
 
 
 def _range(asked: Json) -> Json:
-    names = {"Start": "key", "End": "range_end", "Limit": "limit", "Revision": "revision"}
+    names = {
+        "Start": "key",
+        "End": "range_end",
+        "Limit": "limit",
+        "Revision": "revision",
+        "KeysOnly": "keys_only",
+    }
     return {
         names[name]: _text(value) if isinstance(value, str) else value
         for name, value in asked.items()
@@ -175,23 +181,30 @@ def told(asked: Json, answer: Json) -> Json:
     """Return an answer of the gateway as it is recorded."""
     if "header" not in answer:
         message = answer.get("message", str(answer))
-        is_compacted = asked["Type"] == "compact" and message == COMPACTED
-        return {"ClientError" if is_compacted else "Error": message}
+        refusal = message.removeprefix("etcdserver: ")
+        is_refused = asked["Type"] == "compact" and refusal in REFUSALS
+        return {"ClientError": refusal} if is_refused else {"Error": message}
     if asked["Type"] == "compact":
         return {"Revision": -1}
     recorded: Json = {"Revision": int(answer["header"]["revision"])}
     if asked["Type"] == "range":
         recorded["Range"] = _found(answer)
     if asked["Type"] == "txn":
-        results = [_found(next(iter(one.values()))) for one in answer.get("responses", [])]
+        results = [*map(_result, answer.get("responses", []))]
         recorded["Txn"] = {"Failure": not answer.get("succeeded", False), "Results": results}
     return recorded
 
 
+def _result(response: Json) -> Json:
+    ((kind, result),) = response.items()
+    if kind == "response_range":
+        return _found(result)
+    return {"Deleted": int(result.get("deleted", 0))}
+
+
 def _found(answer: Json) -> Json:
     kvs = [{"Key": _plain(one["key"]), **_version(one)} for one in answer.get("kvs", [])]
-    count, deleted = int(answer.get("count", 0)), int(answer.get("deleted", 0))
-    return {"KVs": kvs, "Count": count, "Deleted": deleted}
+    return {"KVs": kvs, "Count": int(answer.get("count", 0))}
 
 
 def _version(stored: Json) -> Json:
@@ -210,10 +223,21 @@ def _plain(text: str) -> str:
     return b64decode(text).decode()
 
 
+def read_new_store(run: Run, client: int) -> None:
+    """Record that the store is empty, as etcd's tests do before anything else."""
+    asked = {"Type": "range", "Range": {"Start": "key"}}
+    path, body = sent(asked)
+    call = run.now()
+    answer = requests.post(f"{run.url}/v3/{path}", json=body, timeout=30).json()
+    run.operations[client] = [
+        {"Input": asked, "Call": call, "Output": told(asked, answer), "Return": run.now()}
+    ]
+
+
 def play(run: Run, client: int) -> None:
     """Ask for one thing after the other, and record it all."""
     rng = random.Random(client)
-    recorded: list[Json] = []
+    recorded = run.operations.setdefault(client, [])
     lease = 0
     with requests.Session() as session:
         while not run.is_over.is_set():
@@ -225,7 +249,7 @@ def play(run: Run, client: int) -> None:
             except requests.RequestException as error:
                 answer = {"message": type(error).__name__}
             output = told(asked, answer)
-            recorded.append({"ClientId": client, "Input": asked, "Call": call, "Output": output})
+            recorded.append({"Input": asked, "Call": call, "Output": output})
             recorded[-1]["Return"] = run.now()
             run.revision = max(run.revision, output.get("Revision", 0))
             if "Error" in output:
@@ -236,12 +260,11 @@ def play(run: Run, client: int) -> None:
                 lease = 0
             elif asked["Type"] == "range" and not asked["Range"]["Revision"]:
                 run.known = {one["Key"]: one["ModRevision"] for one in output["Range"]["KVs"]}
-    run.write(client, "operations.json", recorded)
 
 
 def watch(run: Run, client: int) -> None:
     """Follow all changes from the first on, again and again after each kill."""
-    recorded: list[Json] = []
+    recorded = run.watches.setdefault(client, [])
     seen = 1
     while not run.is_over.is_set():
         asked = {"Key": "", "Revision": seen + 1, "WithPrefix": True, "WithPrevKV": True}
@@ -253,6 +276,11 @@ def watch(run: Run, client: int) -> None:
                 for line in answer.iter_lines(chunk_size=None):
                     message = json.loads(line)["result"]
                     events = [*map(_event, message.get("events", []))]
+                    if compacted := int(message.get("compact_revision", 0)):
+                        seen = compacted - 1
+                        error = f"etcdserver: {REFUSALS[0]}"
+                        recorded[-1]["Responses"].append({"Time": run.now(), "Error": error})
+                        break
                     if events:
                         seen = events[-1]["Revision"]
                         revision = int(message["header"]["revision"])
@@ -260,7 +288,6 @@ def watch(run: Run, client: int) -> None:
                         recorded[-1]["Responses"].append(response)
         except requests.RequestException:
             time.sleep(0.02)
-    run.write(client, "watch.json", recorded)
 
 
 def _event(event: Json) -> Json:
@@ -288,11 +315,12 @@ def main() -> None:
     given = parser.parse_args()
     given.folder.mkdir(parents=True)
     member = Member(given.folder)
-    run = Run(member.url, given.folder)
+    run = Run(member.url)
     played = [threading.Thread(target=play, args=(run, n + 1)) for n in range(given.clients)]
     watched = threading.Thread(target=watch, args=(run, given.clients + 1))
     member.start()
     try:
+        read_new_store(run, given.clients + 2)
         for thread in (watched, *played):
             thread.start()
         for _ in range(given.kills):
@@ -302,9 +330,10 @@ def main() -> None:
         time.sleep(given.seconds / (given.kills + 1))
     finally:
         run.is_over.set()
-        for thread in (watched, *played):
+        for thread in filter(threading.Thread.is_alive, (watched, *played)):
             thread.join()
         member.kill()
+    write_report(given.folder, run.operations, run.watches)
     subprocess.run(["labrys", "check", str(given.folder)], check=False)
 
 
