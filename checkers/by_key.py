@@ -41,6 +41,8 @@ class ByKey:
     """For each kind under UNJUDGED, the words that follow `3 of 20`."""
     _essential: ClassVar[str | None] = None
     """The kind of which a good part has to be judged."""
+    _collections: ClassVar[frozenset[str]] = frozenset()
+    """The `f`s that return a collection. Null is an empty one, as Go and Clojure write it."""
 
     def __init__(self, level: str | None = None, initial: Any = None) -> None:
         """Judge as strictly as `level` says, from the start `initial`.
@@ -58,7 +60,7 @@ class ByKey:
         """Raise `HistoryError` naming the first operation that this checker does not know."""
         for operation in history.operations:
             known_function(operation, self.functions)
-            self.assert_sound(operation)
+            self.assert_sound(self._filled(operation))
 
     def assert_sound(self, operation: Operation) -> None:
         """Raise `HistoryError` if the values of a known operation are of the wrong type."""
@@ -95,6 +97,7 @@ class ByKey:
                 )
             judge = self._judge_in(history)
             for key, operations in history.operations_by_key().items():
+                operations = list(map(self._filled, operations))
                 result = judge(operations)
                 for kind, (count, total) in result.data.get(UNJUDGED, {}).items():
                     before = unjudged.get(kind, [0, 0])
@@ -117,6 +120,13 @@ class ByKey:
     def _judge_in(self, history: History) -> Callable[[Sequence[Operation]], CheckResult]:
         """Return what judges the keys of a history, for checkers that need its marks."""
         return self.judge
+
+    def _filled(self, operation: Operation) -> Operation:
+        """Return an operation with an empty list in the place of a null that means one."""
+        end = operation.completion
+        if end is None or end.value is not None or end.f not in self._collections:
+            return operation
+        return Operation(operation.invoke, msgspec.structs.replace(end, value=[]), operation.client)
 
     def _with_gaps(self, result: CheckResult, unjudged: Mapping[str, list[int]]) -> CheckResult:
         """Add to a result what was not judged, of all keys together."""

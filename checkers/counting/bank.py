@@ -36,6 +36,7 @@ class Bank(ByKey):
     has_start = True
     levels = (COVERED, OVERDRAFTS)
     functions: ClassVar[Mapping[str, str]] = {"transfer": "transfer", "read": "read"}
+    _collections = frozenset({"read"})
 
     def __init__(self, level: str | None = None, initial: Any = None) -> None:
         """Begin with `initial`: {account: balance}, or the total alone.

@@ -91,6 +91,7 @@ class SetFull(ByKey):
     functions: ClassVar[Mapping[str, str]] = {"add": "add", "read": "read", "broadcast": "add"}
     levels = (EVENTUAL, LINEARIZABLE)
     _gaps = _convergence.GAPS
+    _collections = frozenset({"read"})
 
     def assert_sound(self, operation: Operation) -> None:
         if operation.f == "read" and operation.is_ok and not isinstance(operation.value, list):

@@ -60,6 +60,7 @@ class TotalQueue(ByKey):
     }
     levels = (AT_LEAST_ONCE, EXACTLY_ONCE)
     repairable = frozenset({"lost"})
+    _collections = frozenset({"drain"})
 
     def assert_sound(self, operation: Operation) -> None:
         if operation.f == "drain" and operation.is_ok and not isinstance(operation.value, list):

@@ -58,6 +58,7 @@ class Bookings(ByKey):
     functions: ClassVar[Mapping[str, str]] = {"book": "book", "read": "read"}
     _gaps: ClassVar[Mapping[str, str]] = {"bookings": "bookings were never looked for"}
     _essential = "bookings"
+    _collections = frozenset({"read"})
 
     def assert_sound(self, operation: Operation) -> None:
         if operation.f == "book":

@@ -108,6 +108,7 @@ class Log(ByKey):
         "commit": "commit",
     }
     repairable = frozenset({"skipped"})
+    _collections = frozenset({"read", "poll"})
 
     def assert_sound(self, operation: Operation) -> None:
         asked, answer = operation.invoke.value, operation.value
@@ -430,7 +431,7 @@ def _groups(operations: Sequence[Operation]) -> list[_Group]:
         elif one.f == "commit":
             name, offsets = one.invoke.value
             group = groups.setdefault(name, _Group(name))
-            for offset in offsets:
+            for offset in offsets or ():
                 group.commits.setdefault(offset, []).append(one)
     for one in operations:
         if one.f == "poll" and one.invoke.value not in groups:
@@ -483,4 +484,5 @@ def _is_commit(value: object) -> bool:
     if not isinstance(value, list) or len(value) != 2:
         return False
     group, offsets = value
+    offsets = [] if offsets is None else offsets
     return isinstance(group, str) and isinstance(offsets, list) and all(map(_is_offset, offsets))

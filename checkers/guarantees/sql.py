@@ -44,6 +44,7 @@ class Sql(ByKey):
         "change, or with rows that the query leaves open)"
     }
     _essential = "answers"
+    _collections = frozenset({"query"})
 
     def assert_sound(self, operation: Operation) -> None:
         if not isinstance(operation.invoke.value, str):

@@ -91,6 +91,7 @@ class Watch(ByKey):
 
     name = "watch"
     functions: ClassVar[Mapping[str, str]] = {"write": "write", "watch": "watch"}
+    _collections = frozenset({"watch"})
 
     def assert_sound(self, operation: Operation) -> None:
         if operation.f == "write":
@@ -207,7 +208,7 @@ def _result(
 def _answer(watch: Operation) -> _Answer:
     pieces = []
     for (revision, is_bookmark), entries in groupby(
-        watch.value, key=lambda entry: (entry[0], len(entry) == 1)
+        watch.value or (), key=lambda entry: (entry[0], len(entry) == 1)
     ):
         values = () if is_bookmark else tuple(as_key(value) for _, value in entries)
         pieces.append(_Piece(revision, values))

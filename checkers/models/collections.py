@@ -53,7 +53,7 @@ class SetModel(Model):
         f = known_function(operation, self.functions)
         if f == "read":
             elements = operation.value if operation.is_ok else None
-            if operation.is_ok and not isinstance(elements, list):
+            if not isinstance(elements, list | None):  # null is an empty set
                 raise wanted(operation, "a list of elements as its result", elements)
             return Action(f, None, tuple(sorted(json_text(value) for value in elements or ())))
         argument = json_text(operation.invoke.value)
