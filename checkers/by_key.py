@@ -1,12 +1,16 @@
 """What checkers have in common that judge the operations of each key by themselves."""
 
+import copy
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, ClassVar, Final
+from contextlib import suppress
+from typing import Any, ClassVar, Final, TypeAlias
 
 import msgspec
 
-from labrys.checkers.checker import Evidence
+from labrys.checkers._pace import paced
+from labrys.checkers.budget import Budget, BudgetSpent
+from labrys.checkers.checker import Evidence, Limits
 from labrys.checkers.history import History, HistoryError, Operation
 from labrys.checkers.models.model import known_function
 from labrys.checkers.proof import Fact
@@ -24,9 +28,14 @@ _JUDGED_MIN: Final = 0.25
 """With a smaller part of the evidence judged, a history is not called valid."""
 _VALID: Final = CheckResult(Verdict.VALID, "")
 
+_Judge: TypeAlias = "Callable[[Sequence[Operation], Tally], CheckResult]"
+
 
 class ByKey:
-    """A checker of one kind of data. A subclass needs `functions`, `judge` and `missing`."""
+    """A checker of one kind of data. A subclass needs `functions`, `judge` and `missing`.
+
+    At the time limit, any loop over the operations that it was given raises `BudgetSpent`.
+    """
 
     name: ClassVar[str]
     functions: ClassVar[Mapping[str, str]]
@@ -71,7 +80,7 @@ class ByKey:
 
     def judge(self, operations: Sequence[Operation]) -> CheckResult:
         """Judge the operations of one key, in order of invocation."""
-        raise NotImplementedError
+        return self._judge_key(list(map(self._filled, operations)), Tally())
 
     def missing(self, operations: Sequence[Operation]) -> str | None:
         """Say what `valid` would have to rest on but is not there; None if all is."""
@@ -82,33 +91,88 @@ class ByKey:
         return self.check_portions([history], evidence)
 
     def check_portions(self, portions: Iterable[History], evidence: Evidence) -> CheckResult:
-        """Judge a history that comes in portions, each with all operations of some keys."""
+        """Judge a history that comes in portions, each with all operations of some keys.
+
+        The time limit is for all of them together. What was found by then stands.
+        """
+        # Memory grows with the history, so it is bounded by whoever reads that.
+        budget = Budget(msgspec.structs.replace(evidence.limits, memory_used_mib=None))
         results: dict[str | None, CheckResult] = {}
         missing: dict[str | None, str] = {}
         unjudged: dict[str, list[int]] = {}
-        for history in portions:
-            try:
-                self.assert_fits(history)
-            except HistoryError as error:
-                return CheckResult(
-                    Verdict.ERROR,
-                    f"the history does not fit {self.name}: {error}",
-                    hint="choose another model, or say how the history is keyed",
-                )
-            judge = self._judge_in(history)
-            for key, operations in history.operations_by_key().items():
-                operations = list(map(self._filled, operations))
-                result = judge(operations)
-                for kind, (count, total) in result.data.get(UNJUDGED, {}).items():
-                    before = unjudged.get(kind, [0, 0])
-                    unjudged[kind] = [before[0] + count, before[1] + total]
-                what = self.missing(operations) if result.verdict is Verdict.VALID else None
-                if what is not None:
-                    missing[key] = what
-                else:
-                    is_plain = result.verdict is Verdict.VALID and not result.findings
-                    # The figures of a key are listed if there is no other, or if it is not valid.
-                    results[key] = _VALID if is_plain and results else result
+        key, tally = None, Tally(budget)
+        spent: BudgetSpent | None = None
+        try:
+            for portion in portions:
+                history = copy.copy(portion)
+                history.operations = paced(map(self._filled, portion.operations), budget)
+                try:
+                    self.assert_fits(history)
+                except HistoryError as error:
+                    return CheckResult(
+                        Verdict.ERROR,
+                        f"the history does not fit {self.name}: {error}",
+                        hint="choose another model, or say how the history is keyed",
+                    )
+                judge = self._judge_in(history)
+                for key, of_one in history.operations_by_key().items():
+                    operations = paced(of_one, budget)
+                    result = judge(operations, tally)
+                    tally = Tally(budget)
+                    for kind, (count, total) in result.data.get(UNJUDGED, {}).items():
+                        before = unjudged.get(kind, [0, 0])
+                        unjudged[kind] = [before[0] + count, before[1] + total]
+                    what = self.missing(operations) if result.verdict is Verdict.VALID else None
+                    if what is not None:
+                        missing[key] = what
+                    else:
+                        is_plain = result.verdict is Verdict.VALID and not result.findings
+                        # The figures of a key are listed if there is no other, or it is not valid.
+                        results[key] = _VALID if is_plain and results else result
+        except BudgetSpent as error:
+            spent = error
+            if (found := self._found_so_far(tally)) is not None:
+                results[key] = found
+        result = self._together(results, missing, unjudged)
+        return result if spent is None else _stopped(result, spent)
+
+    def _judge_key(self, operations: Sequence[Operation], tally: "Tally") -> CheckResult:
+        """Do what `judge` does, within the budget of `tally`; put each finding there at once."""
+        raise NotImplementedError
+
+    def _judge_in(self, history: History) -> _Judge:
+        """Return what judges the keys of a history, for checkers that need its marks."""
+        return self._judge_of_key()
+
+    def _judge_of_key(self) -> _Judge:
+        """Return `_judge_key`, unless a subclass has a `judge` of its own."""
+        if type(self).judge is ByKey.judge:
+            return self._judge_key
+        return lambda operations, _: self.judge(operations)
+
+    def _convicts(self, kind: str) -> bool:
+        """Whether a finding of this kind is a violation at the level that was asked for."""
+        return True
+
+    def _found_so_far(self, tally: "Tally") -> CheckResult | None:
+        """Return the result for a key whose check was stopped; None if it had no violation yet."""
+        counts = {kind: count for kind, count in tally.counts.items() if self._convicts(kind)}
+        if not counts:
+            return None
+        return CheckResult(
+            Verdict.INVALID,
+            f"at least {counted(sum(counts.values()), 'violation')}",
+            findings=tally.findings(counts),
+            data={LOST_AT: tally.moments.get("lost", [])},
+        )
+
+    def _together(
+        self,
+        results: Mapping[str | None, CheckResult],
+        missing: Mapping[str | None, str],
+        unjudged: Mapping[str, list[int]],
+    ) -> CheckResult:
+        """Return the answers for all keys as one."""
         if not results:
             return vacuous(next(iter(missing.values()), NOTHING_TRIED))
         if len(results) == 1 and not missing:
@@ -117,16 +181,13 @@ class ByKey:
             return self._with_gaps(result, unjudged)
         return self._with_gaps(combined(results, missing), unjudged)
 
-    def _judge_in(self, history: History) -> Callable[[Sequence[Operation]], CheckResult]:
-        """Return what judges the keys of a history, for checkers that need its marks."""
-        return self.judge
-
     def _filled(self, operation: Operation) -> Operation:
         """Return an operation with an empty list in the place of a null that means one."""
         end = operation.completion
-        if end is None or end.value is not None or end.f not in self._collections:
-            return operation
-        return Operation(operation.invoke, msgspec.structs.replace(end, value=[]), operation.client)
+        if end is not None and end.value is None and end.f in self._collections and operation.is_ok:
+            empty = msgspec.structs.replace(end, value=[])
+            return msgspec.structs.replace(operation, completion=empty)
+        return operation
 
     def _with_gaps(self, result: CheckResult, unjudged: Mapping[str, list[int]]) -> CheckResult:
         """Add to a result what was not judged, of all keys together."""
@@ -141,6 +202,14 @@ class ByKey:
             return vacuous("; ".join([*said, result.summary]), data)
         summary = "; ".join([result.summary, *said])
         return msgspec.structs.replace(result, summary=summary, data=data)
+
+
+def _stopped(so_far: CheckResult, spent: BudgetSpent) -> CheckResult:
+    """Return the answer of a check that reached a limit."""
+    if so_far.verdict in (Verdict.VALID, Verdict.UNKNOWN):
+        return CheckResult(Verdict.UNKNOWN, f"reached {spent.limit}", hint=spent.hint)
+    summary = f"{so_far.summary}; the rest was not judged: reached {spent.limit}"
+    return msgspec.structs.replace(so_far, summary=summary)
 
 
 def seen_since_changed(operations: Iterable[Operation], read: str = "read") -> str | None:
@@ -212,7 +281,9 @@ LOST_AT: Final = "lost_at"
 class Tally:
     """Findings by kind: all are counted, and the first few of each kind listed."""
 
-    def __init__(self) -> None:
+    def __init__(self, budget: Budget | None = None) -> None:
+        self.budget = budget or Budget(Limits())
+        """Of the check that it belongs to."""
         self.counts: Counter[str] = Counter()
         self.moments: dict[str, list[int]] = {}
         """The events that matter most, by kind."""
@@ -234,18 +305,21 @@ class Tally:
         `message` says in a sentence what is wrong, and `moment` is the event that matters most.
         `proof` is looked at only if the finding is listed: a generator costs nothing else.
         It is counted under `kind`, even if its own kind can be named more `precisely`.
+        Raises `BudgetSpent` only when there are more findings than are listed.
         """
         self.counts[kind] += 1
         if moment is not None:
             self.moments.setdefault(kind, []).append(moment)
         if self.counts[kind] > TOLD_MAX:
+            self.budget.spend()
             return
         core = sorted(set(ops))
         window = [core[0], core[-1]] if core else [0, 0]
         short = message.partition("\n")[0]
         facts = {"anomaly": kind, "core": core, "window": window, "short": short, **data}
-        if known := list(proof):
-            facts["proof"] = known
+        with suppress(BudgetSpent):  # the finding stands without its proof
+            if known := list(proof):
+                facts["proof"] = known
         if core:
             message += f"\nsee op{'s' if len(core) > 1 else ''} {', '.join(map(str, core))}"
         self._findings.append(

@@ -10,6 +10,8 @@ from collections.abc import Hashable, Sequence
 from typing import Final, Protocol
 
 from labrys.checkers import kinds
+from labrys.checkers._pace import paced
+from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import LOST_AT, UNJUDGED, Tally
 from labrys.checkers.counting._final_reads import FinalReads, final_reads
 from labrys.checkers.history import FOREVER, Operation
@@ -42,19 +44,23 @@ class Data(Protocol):
     ) -> None:
         """Tell of what all `reads` lack."""
 
-    def may_be_late(self, operations: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+    def may_be_late(
+        self, operations: Sequence[Operation], reads: Sequence[Operation], budget: Budget
+    ) -> bool:
         """Whether writes with unknown outcome, still on their way, explain that `reads` differ."""
 
 
-def judge_end(data: Data, operations: Sequence[Operation], since: int | None) -> CheckResult:
+def judge_end(
+    data: Data, operations: Sequence[Operation], since: int | None, budget: Budget
+) -> CheckResult:
     """Judge the final reads of a key; `since` is the `final_phase` of its history."""
     end = final_reads(operations, since)
     if not end.reads:
         return _unread(operations, end, since)
-    owed = _owed(operations, end)
+    owed = paced(_owed(operations, end), budget)
     # A node that is away may have passed a write on to some of the others only.
     is_settled = end.asked is not None and _nodes(operations) <= _nodes(end.binding)
-    certain = _look(data, owed, end.binding, is_settled=is_settled)
+    certain = _look(data, owed, end.binding, budget, is_settled=is_settled)
     if certain.counts and since is not None and end.asked is None:
         return _unknown("the nodes had not converged, but the final reads did not wait", _REPEAT)
     if certain.counts:
@@ -63,7 +69,7 @@ def judge_end(data: Data, operations: Sequence[Operation], since: int | None) ->
     if silent:
         hint = "see the logs of these nodes, or let the run come to its end"
         return _unknown(f"{', '.join(silent)} answered no final read", hint)
-    if _look(data, operations, end.reads, is_settled=True).counts:
+    if _look(data, operations, end.reads, budget, is_settled=True).counts:
         return _in_doubt(operations, end)
     unread = len(_nodes(operations) - _nodes(end.reads))
     return CheckResult(
@@ -90,16 +96,38 @@ def with_end(during: CheckResult, end: CheckResult) -> CheckResult:
 
 
 def _look(
-    data: Data, operations: Sequence[Operation], reads: Sequence[Operation], *, is_settled: bool
+    data: Data,
+    operations: Sequence[Operation],
+    reads: Sequence[Operation],
+    budget: Budget,
+    *,
+    is_settled: bool,
 ) -> Tally:
     """Find what is wrong with `reads`. Unless it `is_settled`, writes may be on their way."""
-    tally = Tally()
+    tally = Tally(budget)
     if not reads:
         return tally
-    data.look_for_loss(operations, reads, tally)
-    first = reads[0]
-    other = next((read for read in reads if data.state(read) != data.state(first)), None)
-    if other is not None and (is_settled or not data.may_be_late(operations, reads)):
+    try:
+        reads = paced(reads, budget)
+        data.look_for_loss(operations, reads, tally)
+        _look_for_divergence(data, operations, reads, tally, is_settled=is_settled)
+    except BudgetSpent:
+        if not tally.counts:  # else it is known that something is wrong
+            raise
+    return tally
+
+
+def _look_for_divergence(
+    data: Data,
+    operations: Sequence[Operation],
+    reads: Sequence[Operation],
+    tally: Tally,
+    *,
+    is_settled: bool,
+) -> None:
+    first, state = reads[0], data.state(reads[0])
+    other = next((read for read in reads if data.state(read) != state), None)
+    if other is not None and (is_settled or not data.may_be_late(operations, reads, tally.budget)):
         pairs = ((first, other), (other, first))
         said = [answered(one, data.difference(one, rest)) for one, rest in pairs]
         tally.tell(
@@ -109,7 +137,6 @@ def _look(
             [ended(one, f"its last answer is {shown(one.value)}") for one in (first, other)],
             moment=other.ret,
         )
-    return tally
 
 
 def _owed(operations: Sequence[Operation], end: FinalReads) -> list[Operation]:

@@ -4,6 +4,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from labrys.checkers import kinds
+from labrys.checkers._pace import paced
+from labrys.checkers.budget import Budget
 from labrys.checkers.by_key import ByKey, Tally, seen_since_changed
 from labrys.checkers.counting import _convergence
 from labrys.checkers.counting._final_reads import final_phase
@@ -42,19 +44,19 @@ class EventualCounter(ByKey):
     def missing(self, operations: Sequence[Operation]) -> str | None:
         return seen_since_changed(operations)
 
-    def _judge_in(self, history: History) -> Callable[[Sequence[Operation]], CheckResult]:
+    def _judge_in(self, history: History) -> Callable[[Sequence[Operation], Tally], CheckResult]:
         since = final_phase(history)
-        return lambda operations: _convergence.with_end(
-            self.judge(operations), _convergence.judge_end(self, operations, since)
+        return lambda operations, tally: _convergence.with_end(
+            self._judge_key(operations, tally),
+            _convergence.judge_end(self, operations, since, tally.budget),
         )
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         """Find reads that no choice of the changes begun so far can explain."""
         reads = sorted((o for o in operations if o.f == "read" and o.is_ok), key=_ret)
         changes = self._changes(operations)[::-1]
         low = high = self._start
-        tally = Tally()
-        for read in reads:
+        for read in paced(reads, tally.budget):
             while changes and changes[-1][0].call < _ret(read):
                 _, by = changes.pop()
                 low, high = low + min(by, 0), high + max(by, 0)
@@ -87,7 +89,7 @@ class EventualCounter(ByKey):
     def look_for_loss(
         self, operations: Sequence[Operation], reads: Sequence[Operation], tally: Tally
     ) -> None:
-        if any(self._is_whole(read.value, operations) for read in reads):
+        if any(self._are_whole(reads, operations, tally.budget)):
             return
         low, high = self._sums(operations)
         best = min(reads, key=lambda read: abs(read.value - low))
@@ -102,19 +104,25 @@ class EventualCounter(ByKey):
             [ended(best, f"its last answer is {best.value}, but {says}")],
         )
 
-    def may_be_late(self, operations: Sequence[Operation], reads: Sequence[Operation]) -> bool:
-        return all(self._is_whole(read.value, operations) for read in reads)
+    def may_be_late(
+        self, operations: Sequence[Operation], reads: Sequence[Operation], budget: Budget
+    ) -> bool:
+        return all(self._are_whole(reads, operations, budget))
 
-    def _is_whole(self, value: int, operations: Sequence[Operation]) -> bool:
-        """Whether a value is the sum of all acknowledged changes and some of the unsure ones."""
+    def _are_whole(
+        self, reads: Sequence[Operation], operations: Sequence[Operation], budget: Budget
+    ) -> list[bool]:
+        """Whether each read is the sum of all acknowledged changes and some of the unsure ones."""
         low, high = self._sums(operations)
-        if not low <= value <= high or high - low > _SPAN_MAX:
-            return low <= value <= high
+        if high - low > _SPAN_MAX:
+            return [low <= read.value <= high for read in reads]
         possible = 1  # bit n: the sum low + n
-        for one, by in self._changes(operations):
+        for one, by in paced(self._changes(operations), budget):
             if one.is_info:
                 possible |= possible << abs(by)
-        return bool(possible >> (value - low) & 1)
+        return [
+            low <= read.value <= high and bool(possible >> (read.value - low) & 1) for read in reads
+        ]
 
     def _sums(self, operations: Sequence[Operation]) -> tuple[int, int]:
         """Return the lowest and the highest sum that has all acknowledged changes."""

@@ -9,6 +9,8 @@ from collections.abc import Callable, Hashable, Mapping, Sequence
 from typing import Any, ClassVar
 
 from labrys.checkers import kinds
+from labrys.checkers._pace import paced
+from labrys.checkers.budget import Budget
 from labrys.checkers.by_key import UNJUDGED, ByKey, Tally, seen_since_changed
 from labrys.checkers.counting import _convergence
 from labrys.checkers.counting._final_reads import final_phase
@@ -53,18 +55,18 @@ class EventualRegister(ByKey):
     def missing(self, operations: Sequence[Operation]) -> str | None:
         return seen_since_changed(self._telling(operations))
 
-    def _judge_in(self, history: History) -> Callable[[Sequence[Operation]], CheckResult]:
+    def _judge_in(self, history: History) -> Callable[[Sequence[Operation], Tally], CheckResult]:
         since = final_phase(history)
-        return lambda operations: _convergence.with_end(
-            self.judge(operations), _convergence.judge_end(self, self._telling(operations), since)
+        return lambda operations, tally: _convergence.with_end(
+            self._judge_key(operations, tally),
+            _convergence.judge_end(self, self._telling(operations), since, tally.budget),
         )
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         """Find reads of values that nobody had begun to write."""
         writes, failed = _writes(operations), failed_writes(o for o in operations if o.f != "read")
         reads = [one for one in self._telling(operations) if one.f == "read" and one.is_ok]
-        tally = Tally()
-        for read in reads:
+        for read in paced(reads, tally.budget):
             value = as_key(read.value)
             if value == self._start:
                 continue
@@ -100,9 +102,12 @@ class EventualRegister(ByKey):
     def look_for_loss(
         self, operations: Sequence[Operation], reads: Sequence[Operation], tally: Tally
     ) -> None:
-        newer = [self._replaced_by(self.state(read), operations) for read in reads]
-        write, read = newer[-1], reads[-1]
-        if write is None or None in newer:
+        writes, read = _writes(operations), reads[-1]
+        write = self._replaced_by(self.state(read), operations, writes)
+        others = set(map(self.state, reads)) - {self.state(read)}
+        if write is None or any(
+            self._replaced_by(one, operations, writes) is None for one in others
+        ):
             return
         old = shown(read.value)
         had = "" if self.state(read) == self._start else f", which had {old} before"
@@ -119,13 +124,20 @@ class EventualRegister(ByKey):
             moment=write.ret,
         )
 
-    def may_be_late(self, operations: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+    def may_be_late(
+        self, operations: Sequence[Operation], reads: Sequence[Operation], budget: Budget
+    ) -> bool:
         unsure = {as_key(one.invoke.value) for one in operations if one.f != "read" and one.is_info}
         return len(set(map(self.state, reads)) - unsure) <= 1
 
-    def _replaced_by(self, value: Hashable, operations: Sequence[Operation]) -> Operation | None:
+    def _replaced_by(
+        self,
+        value: Hashable,
+        operations: Sequence[Operation],
+        writes: Mapping[Any, Sequence[Operation]],
+    ) -> Operation | None:
         """Return the last acknowledged write against which `value` cannot win."""
-        if self._sources(value, _writes(operations)) != 1:
+        if self._sources(value, writes) != 1:
             return None
         had: dict[int | str, int] = {}
         """Since when each node has had the value."""

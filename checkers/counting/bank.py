@@ -77,8 +77,7 @@ class Bank(ByKey):
             return "no transfer succeeded"
         return seen_since_changed(operations)
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
-        tally = Tally()
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         total, total_of = self._total, "the start"
         accounts = self._accounts
         totals: Counter[int] = Counter()

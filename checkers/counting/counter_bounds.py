@@ -4,9 +4,11 @@ After Jepsen's counter. Necessary for linearizability, not sufficient; in return
 amounts, up and down, in one pass.
 """
 
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from labrys.checkers._pace import paced
 from labrys.checkers.by_key import ByKey, Tally, seen_since_changed
 from labrys.checkers.history import Operation
 from labrys.checkers.models.collections import Counter as CounterModel
@@ -38,32 +40,29 @@ class CounterBounds(ByKey):
     def missing(self, operations: Sequence[Operation]) -> str | None:
         return seen_since_changed(operations)
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         assert isinstance(self._model.initial, int), "a counter starts with a number"
         low = high = self._model.initial
-        tally = Tally()
         count = 0
-        open_reads: dict[int, list[int]] = {}
-        for index, operation, is_call in _events(operations):
+        lowest, highest = _Peaks(), _Peaks()
+        for index, operation, is_call in paced(_events(operations), tally.budget):
             action = self._model.action(operation)
             assert action is not None, "a counter knows no operation that says nothing"
             if action.f == "read":
-                if is_call:
-                    open_reads[operation.call] = [low, high]
-                else:
+                if not is_call:
                     count += 1
-                    bounds = open_reads.pop(operation.call)
+                    bounds = -lowest.since(operation.call), highest.since(operation.call)
                     proof = _proof(operations, operation, bounds, self._model)
                     _judge_read(operation, action, bounds, index, tally, proof)
-                continue
-            assert isinstance(action.arg, int), "a counter changes by a number"
-            # A change may have happened from its call on, and must have from its return on.
-            if (action.arg > 0) is is_call:
-                high += action.arg
             else:
-                low += action.arg
-            for bounds in open_reads.values():
-                bounds[:] = min(bounds[0], low), max(bounds[1], high)
+                assert isinstance(action.arg, int), "a counter changes by a number"
+                # A change may have happened from its call on, and must have from its return on.
+                if (action.arg > 0) is is_call:
+                    high += action.arg
+                else:
+                    low += action.arg
+            lowest.add(index, -low)
+            highest.add(index, high)
         wrong = tally.counts["out-of-bounds"]
         return CheckResult(
             Verdict.INVALID if wrong else Verdict.VALID,
@@ -71,6 +70,25 @@ class CounterBounds(ByKey):
             findings=tally.findings(["out-of-bounds"]),
             data={"reads": count, "wrong": wrong, "end": [json_text(low), json_text(high)]},
         )
+
+
+class _Peaks:
+    """The highest value that a number has had since any event."""
+
+    def __init__(self) -> None:
+        self._events: list[int] = []
+        self._values: list[int] = []
+        """Those that were not reached again: they fall."""
+
+    def add(self, event: int, value: int) -> None:
+        while self._values and self._values[-1] <= value:
+            self._events.pop()
+            self._values.pop()
+        self._events.append(event)
+        self._values.append(value)
+
+    def since(self, event: int) -> int:
+        return self._values[bisect_left(self._events, event)]
 
 
 def _events(operations: Sequence[Operation]) -> list[tuple[int, Operation, bool]]:

@@ -55,9 +55,8 @@ class LongFork(ByKey):
                 return None
         return "no transaction read several keys of which some were written and some not yet"
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         writes = _writes(operations)
-        tally = Tally()
         orders: dict[tuple[Any, Any], Operation] = {}
         """Who saw the first key written, and the second not."""
         known: set[tuple[frozenset[Any], frozenset[Any]]] = set()
@@ -70,6 +69,7 @@ class LongFork(ByKey):
                 continue
             known.add(view)
             for before in view[0]:
+                tally.budget.spend(len(view[1]))
                 for after in view[1] - {before}:
                     other = orders.get((after, before))
                     if other is not None:
@@ -149,6 +149,7 @@ def _look_for_unexpected(read: Operation, writes: dict[Any, Operation], tally: T
         if value in ([], [None]):
             continue
         write = writes.get(as_key(key))
+        tally.budget.spend(1 if write is None else len(write.value))
         written = [] if write is None else _written(write, key)
         if as_key(value[0]) not in written:
             where = f"{told(as_key(value[0]))} in {told(as_key(key))}"

@@ -13,6 +13,8 @@ from typing import Any, ClassVar, Final
 import msgspec
 
 from labrys.checkers import kinds
+from labrys.checkers._pace import paced
+from labrys.checkers.budget import Budget
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
 from labrys.checkers.counting import _convergence, _final_reads
 from labrys.checkers.history import FOREVER, History, Operation
@@ -35,6 +37,7 @@ from labrys.checkers.wording import (
 
 EVENTUAL: Final = _final_reads.EVENTUAL
 LINEARIZABLE: Final = _final_reads.LINEARIZABLE
+_KINDS: Final = ("lost", "stale", "unexpected", "duplicated")
 
 
 class _Element:
@@ -124,33 +127,43 @@ class SetFull(ByKey):
             return f"{unseen} of {len(adds)} elements were added after the last read"
         return None
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
-        return self._judge(operations, may_come_back=False)
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
+        return self._judge(operations, tally, may_come_back=False)
 
-    def _judge_in(self, history: History) -> Callable[[Sequence[Operation]], CheckResult]:
+    def _judge_in(self, history: History) -> Callable[[Sequence[Operation], Tally], CheckResult]:
         if self.level == LINEARIZABLE:
-            return self.judge
+            return self._judge_of_key()
         since = _final_reads.final_phase(history)
-        return lambda operations: self._judge_eventual(operations, since)
+        return lambda operations, tally: self._judge_eventual(operations, since, tally)
 
-    def _judge_eventual(self, operations: Sequence[Operation], since: int | None) -> CheckResult:
+    def _convicts(self, kind: str) -> bool:
+        return kind != "stale" or self.level == LINEARIZABLE
+
+    def _judge_eventual(
+        self, operations: Sequence[Operation], since: int | None, tally: Tally
+    ) -> CheckResult:
         end = _final_reads.final_reads(operations, since)
         if end.asked is not None or (since is not None and not end.reads):
-            during = self._judge(operations, may_come_back=True)
+            during = self._judge(operations, tally, may_come_back=True)
         else:
             # Nobody promised to read again, so what is in no later read is lost.
-            during = self.judge(operations)
+            during = self._judge_of_key()(operations, tally)
             if since is not None and during.data.get("lost"):
                 return msgspec.structs.replace(during, hint=_convergence.NOT_REPEATED)
-            if during.verdict is Verdict.INVALID or not (end.reads or _ends_stale(operations)):
+            if during.verdict is Verdict.INVALID or not (
+                end.reads or _ends_stale(operations, tally.budget)
+            ):
                 return during
-        return _convergence.with_end(during, _convergence.judge_end(_Sets(), operations, since))
+        judged = _convergence.judge_end(_Sets(), operations, since, tally.budget)
+        return _convergence.with_end(during, judged)
 
-    def _judge(self, operations: Sequence[Operation], *, may_come_back: bool) -> CheckResult:
+    def _judge(
+        self, operations: Sequence[Operation], tally: Tally, *, may_come_back: bool
+    ) -> CheckResult:
         elements, reads = _elements(operations), _reads(operations)
         failed = failed_writes(operations)
-        tally = Tally()
         for read, seen, values in reads:
+            tally.budget.spend(1 + len(values))
             if len(values) > len(seen):
                 twice = Counter(map(as_key, values)).most_common(1)[0][0]
                 many = sum(as_key(value) == twice for value in values)
@@ -158,11 +171,11 @@ class SetFull(ByKey):
                 fact = ended(read, f"read {told(twice)} {many} times")
                 tally.tell("duplicated", message, [read.call], [fact], moment=read.ret)
             _look(elements, failed, read, seen, tally)
-        _look_for_absence(elements, reads)
+        _look_for_absence(elements, reads, tally.budget)
         latest = max((read.call for read, _, _ in reads), default=-1)
         stable = never_read = absent = 0
         visible_ns: list[int] = []
-        for value, element in elements.items():
+        for value, element in paced(elements.items(), tally.budget):
             if element.known == FOREVER:
                 continue  # never acknowledged and never read: it need not have happened
             if element.is_missed:
@@ -177,11 +190,9 @@ class SetFull(ByKey):
                 stable += 1
             if element.last_seen is not None and element.known_ns >= 0:
                 visible_ns.append(element.hidden_ns)
-        bad = ["lost", "unexpected", "duplicated"]
-        if self.level == LINEARIZABLE:
-            bad.append("stale")
+        bad = list(filter(self._convicts, _KINDS))
         counts = {"stable": stable, "never read": never_read} | {
-            kind: tally.counts[kind] for kind in ("lost", "stale", "unexpected", "duplicated")
+            kind: tally.counts[kind] for kind in _KINDS
         }
         shown_counts = counts | {"not in the last read": absent}
         what = ", ".join(f"{count} {kind}" for kind, count in shown_counts.items() if count)
@@ -214,33 +225,38 @@ class _Sets:
         self, operations: Sequence[Operation], reads: Sequence[Operation], tally: Tally
     ) -> None:
         found = frozenset[Any]().union(*map(self.state, reads))
-        for value, element in _known(operations, without=found).items():
+        for value, element in _known(operations, tally.budget, without=found).items():
             if element.known < reads[0].call:
                 element.missed = reads[-1]
                 _tell_of_loss(value, element, tally)
 
-    def may_be_late(self, operations: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+    def may_be_late(
+        self, operations: Sequence[Operation], reads: Sequence[Operation], budget: Budget
+    ) -> bool:
         states = [self.state(read) for read in reads]
-        everywhere = frozenset.intersection(*states)
+        everywhere, somewhere = frozenset.intersection(*states), frozenset.union(*states)
         return all(
-            element.known > reads[0].call or not any(value in state for state in states)
-            for value, element in _known(operations, without=everywhere).items()
+            element.known > reads[0].call or value not in somewhere
+            for value, element in _known(operations, budget, without=everywhere).items()
         )
 
 
-def _ends_stale(operations: Sequence[Operation]) -> bool:
+def _ends_stale(operations: Sequence[Operation], budget: Budget) -> bool:
     """Whether the read that began last lacks an element that was known by then."""
     return any(
         element.known < last.call
         for last in [one for one in operations if one.f == "read" and one.is_ok][-1:]
-        for element in _known(operations, without=_Sets().state(last)).values()
+        for element in _known(operations, budget, without=_Sets().state(last)).values()
     )
 
 
-def _known(operations: Sequence[Operation], *, without: frozenset[Any]) -> dict[Any, _Element]:
+def _known(
+    operations: Sequence[Operation], budget: Budget, *, without: frozenset[Any]
+) -> dict[Any, _Element]:
     """Return the other elements that were added, with when they were known and last seen."""
     elements = {value: one for value, one in _elements(operations).items() if value not in without}
     for read, seen, _ in _reads(operations) if elements else ():
+        budget.spend(1 + len(seen))
         for value in seen & elements.keys():
             elements[value].note(read)
             elements[value].last_seen = read
@@ -373,11 +389,14 @@ def _look(
 
 
 def _look_for_absence(
-    elements: dict[Any, _Element], reads: Sequence[tuple[Operation, set[Any], list[Any]]]
+    elements: dict[Any, _Element],
+    reads: Sequence[tuple[Operation, set[Any], list[Any]]],
+    budget: Budget,
 ) -> None:
     """Find the last read without each element: going back in time, what is found is done with."""
     rest = set(elements)
     for read, seen, _ in sorted(reads, key=lambda one: -one[0].call):
+        budget.spend(len(rest))
         missing = rest - seen
         rest &= seen
         for value in missing:

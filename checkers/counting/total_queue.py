@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from labrys.checkers import kinds
+from labrys.checkers._pace import paced
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.model import wanted
@@ -39,11 +40,14 @@ class _Value:
 
     def __init__(self) -> None:
         self.puts: list[Operation] = []
+        self.acknowledged: list[Operation] = []
+        """The puts that succeeded."""
         self.takes: list[Operation] = []
 
-    @property
-    def acknowledged(self) -> list[Operation]:
-        return [put for put in self.puts if put.is_ok]
+    def put(self, operation: Operation) -> None:
+        self.puts.append(operation)
+        if operation.is_ok:
+            self.acknowledged.append(operation)
 
 
 class TotalQueue(ByKey):
@@ -66,27 +70,33 @@ class TotalQueue(ByKey):
         if operation.f == "drain" and operation.is_ok and not isinstance(operation.value, list):
             raise wanted(operation, "a list of values as its result", operation.value)
 
+    def _convicts(self, kind: str) -> bool:
+        return kind != "duplicated" or self.level == EXACTLY_ONCE
+
     def missing(self, operations: Sequence[Operation]) -> str | None:
         if any(taken for operation in operations for taken in _taken(operation)):
             return None
         return "nothing was ever taken out"
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         values: dict[Any, _Value] = {}
         for operation in operations:
             if operation.f == "enqueue" and not operation.is_fail:
                 key = as_key(operation.invoke.value)
-                values.setdefault(key, _Value()).puts.append(operation)
+                values.setdefault(key, _Value()).put(operation)
             for value in _taken(operation):
+                tally.budget.spend()
                 values.setdefault(as_key(value), _Value()).takes.append(operation)
         empty = next(filter(_found_empty, reversed(operations)), None)
         failed = failed_writes(operations)
-        tally = Tally()
-        recovered = 0
+        recovered = attempts = acknowledged = taken = 0
         open_ended: list[Any] = []
         gone: list[tuple[Any, _Value, int]] = []
-        for key, value in values.items():
+        for key, value in paced(values.items(), tally.budget):
             recovered += bool(value.takes and value.puts and not value.acknowledged)
+            attempts += len(value.puts)
+            acknowledged += len(value.acknowledged)
+            taken += len(value.takes)
             _look_at_takes(key, value, failed, tally)
             due = [
                 put
@@ -101,13 +111,10 @@ class TotalQueue(ByKey):
         excuses = 0.0 if empty is None else _excuses(operations, empty)
         if empty is not None and lost > excuses:
             _tell_of_lost(gone, excuses, empty, tally)
-        bad = ["lost", "unexpected"]
-        if self.level == EXACTLY_ONCE:
-            bad.append("duplicated")
+        bad = list(filter(self._convicts, ("lost", "unexpected", "duplicated")))
         is_bad = any(tally.counts[kind] for kind in bad)
         verdict, hint = (Verdict.INVALID if is_bad else Verdict.VALID), None
-        attempts = sum(len(value.puts) for value in values.values())
-        parts = [f"{attempts} put in, {sum(len(v.takes) for v in values.values())} taken out"]
+        parts = [f"{attempts} put in, {taken} taken out"]
         if lost:
             parts.append(f"{lost} lost" if lost > excuses else f"{lost} taken by crashed dequeues")
         parts += [f"{tally.counts[kind]} {kind}" for kind in bad[1:] if tally.counts[kind]]
@@ -124,8 +131,8 @@ class TotalQueue(ByKey):
             findings=tally.findings(bad),
             data={
                 "attempts": attempts,
-                "acknowledged": sum(len(value.acknowledged) for value in values.values()),
-                "taken": sum(len(value.takes) for value in values.values()),
+                "acknowledged": acknowledged,
+                "taken": taken,
                 "lost": lost if lost > excuses else 0,
                 "unexpected": tally.counts["unexpected"],
                 "duplicated": tally.counts["duplicated"],

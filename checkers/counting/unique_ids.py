@@ -1,8 +1,9 @@
 """The checker for generators of ids: none is given out twice."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Final
 
+from labrys.checkers._pace import paced
 from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.history import Operation
 from labrys.checkers.models.effect import assert_had_effect
@@ -11,6 +12,9 @@ from labrys.checkers.proof import ended
 from labrys.checkers.text import as_key, json_text, told
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.wording import by, shortened
+
+_LISTED_MAX: Final = 100
+"""So many of the operations that were given one id are named."""
 
 
 class UniqueIds(ByKey):
@@ -28,19 +32,18 @@ class UniqueIds(ByKey):
         acknowledged = sum(operation.is_ok for operation in operations)
         return None if acknowledged > 1 else f"{acknowledged} ids were given out: two can differ"
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         given: dict[Any, list[Operation]] = {}
         for operation in operations:
             if operation.is_ok:
                 given.setdefault(as_key(operation.value), []).append(operation)
-        tally = Tally()
-        for key, ops in given.items():
+        for key, ops in paced(given.items(), tally.budget):
             if len(ops) > 1:
                 given_out = ", ".join(map(by, ops[:4])) + (", ..." if len(ops) > 4 else "")
                 message = f"Duplicate id: {shortened(told(key))} was given out {len(ops)} times: "
                 message += f"{given_out}."
-                facts = [ended(op, f"was given {told(key)}") for op in ops]
-                calls = [op.call for op in ops]
+                facts = [ended(op, f"was given {told(key)}") for op in ops[:_LISTED_MAX]]
+                calls = [op.call for op in ops[:_LISTED_MAX]]
                 tally.tell("duplicated", message, calls, facts, moment=ops[1].ret)
         twice = tally.counts["duplicated"]
         return CheckResult(

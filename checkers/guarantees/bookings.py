@@ -5,11 +5,13 @@ two that do overlap have each missed the row of the other, which did not exist w
 phantom, or G2 in the terms of Adya. Serializable transactions cannot do that, snapshots can.
 """
 
+from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
+from labrys.checkers._pace import paced
 from labrys.checkers.by_key import LOST_AT, UNJUDGED, ByKey, Tally, seen_since_changed
 from labrys.checkers.history import Operation
 from labrys.checkers.models.effect import assert_had_effect
@@ -73,8 +75,7 @@ class Bookings(ByKey):
     def missing(self, operations: Sequence[Operation]) -> str | None:
         return seen_since_changed(operations)
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
-        tally = Tally()
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         books: dict[Any, Operation] = {}
         for one in operations:
             if one.f == "book" and books.setdefault(as_key(one.invoke.value), one) is not one:
@@ -84,11 +85,13 @@ class Bookings(ByKey):
                     "them was read",
                     hint="let the workload give each booking an id of its own",
                 )
-        certain = {key: _booking(one, one) for key, one in books.items() if one.is_ok}
+        certain = {
+            key: _booking(one, one) for key, one in paced(books.items(), tally.budget) if one.is_ok
+        }
         reads = sorted((o for o in operations if o.f == "read" and o.is_ok), key=_ret)
         failed = failed_writes(books.values())
-        for read in reads:
-            for value in read.value:
+        for read in paced(reads, tally.budget):
+            for value in paced(read.value, tally.budget):
                 key = as_key(value)
                 book = books.get(key)
                 if book is not None and not book.is_fail and book.call > _ret(read):
@@ -108,11 +111,8 @@ class Bookings(ByKey):
                 elif key not in certain or _ret(read) < _ret(certain[key].by):
                     certain[key] = _booking(book, read)
             _look_for_copies(read, tally)
-        _look_for_overlaps(sorted(certain.values(), key=_times), tally)
-        shown = [(read, {as_key(value) for value in read.value}) for read in reads]
-        for key, booking in certain.items():
-            without = (read for read, keys in shown if key not in keys)
-            _look_for_loss(booking, without, tally)
+        _look_for_overlaps(paced(sorted(certain.values(), key=_times), tally.budget), tally)
+        _look_for_losses(certain, operations, tally)
         latest = max((read.call for read in reads), default=-1)
         unread = sum(one.by is one.book and _ret(one.book) > latest for one in certain.values())
         counts = [f"{count} {kind}" for kind, count in tally.counts.items()]
@@ -142,7 +142,7 @@ def _tell_of_early(read: Operation, name: str, book: Operation, tally: Tally) ->
 
 def _look_for_copies(read: Operation, tally: Tally) -> None:
     """Find bookings that stand in a read more than once."""
-    for key, count in Counter(map(as_key, read.value)).items():
+    for key, count in Counter(map(as_key, paced(read.value, tally.budget))).items():
         if count > 1:
             message = f"Duplicated: {answered(read, f'{told(key)} {count} times')}."
             facts = [ended(read, f"returned the booking {told(key)} {count} times")]
@@ -176,22 +176,33 @@ def _look_for_overlaps(bookings: Sequence[_Booking], tally: Tally) -> None:
             longest = booking
 
 
-def _look_for_loss(booking: _Booking, without: Iterable[Operation], tally: Tally) -> None:
-    """Find the first read `without` a booking that began when it was there."""
-    for read in without:
-        if read.call > _ret(booking.by):
-            tally.tell(
-                "lost",
-                f"Lost: {booking.name}, is missing when {answered(read, 'all bookings')}.",
-                [booking.book.call, booking.by.call, read.call],
-                [
-                    ended(booking.by, f"showed the booking {booking.start} to {booking.stop}"),
-                    began(read, "began to read"),
-                    ended(read, "returned all bookings without it"),
-                ],
-                moment=booking.by.ret,
-            )
-            return
+def _look_for_losses(
+    bookings: Mapping[Any, _Booking], operations: Sequence[Operation], tally: Tally
+) -> None:
+    """Find for each booking the first read without it that began when it was there."""
+    shown = [(o, set(map(as_key, o.value))) for o in operations if o.f == "read" and o.is_ok]
+    calls = [read.call for read, _ in shown]
+    for key, booking in bookings.items():
+        first = place = bisect_right(calls, _ret(booking.by))
+        while place < len(shown) and key in shown[place][1]:
+            place += 1
+        if place < len(shown):
+            _tell_of_loss(booking, shown[place][0], tally)
+        tally.budget.spend(1 + place - first)
+
+
+def _tell_of_loss(booking: _Booking, read: Operation, tally: Tally) -> None:
+    tally.tell(
+        "lost",
+        f"Lost: {booking.name}, is missing when {answered(read, 'all bookings')}.",
+        [booking.book.call, booking.by.call, read.call],
+        [
+            ended(booking.by, f"showed the booking {booking.start} to {booking.stop}"),
+            began(read, "began to read"),
+            ended(read, "returned all bookings without it"),
+        ],
+        moment=booking.by.ret,
+    )
 
 
 def _booking(book: Operation, shown_by: Operation) -> _Booking:

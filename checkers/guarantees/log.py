@@ -13,9 +13,12 @@ runs should end with a last message that everybody reads and every group receive
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from operator import attrgetter
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
+from labrys.checkers._pace import paced
+from labrys.checkers.budget import Budget
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.effect import assert_had_effect
@@ -136,7 +139,7 @@ class Log(ByKey):
             return "no message was ever read"
         return None
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         sends: dict[Any, Operation] = {}
         for send in operations:
             if send.f == "send":
@@ -148,14 +151,13 @@ class Log(ByKey):
                         f"op {send.call}): it is unknown which of them was read",
                         hint="let the workload send distinct values",
                     )
-        tally = Tally()
         messages = _told_of(operations, sends, tally)
-        reads = [one for one in _answers(operations) if one.f == "read" and one.value]
+        reads = paced((o for o in _answers(operations) if o.f == "read" and o.value), tally.budget)
         there = _look_for_gaps(reads, messages, tally)
         _look_at_places(there, tally)
         for read in reads:
             _look_at_order(read, tally)
-        groups = _groups(operations)
+        groups = _groups(operations, tally.budget)
         undelivered = sum(group.look(there, tally) for group in groups)
         return _result(tally, messages, len(reads), groups, undelivered)
 
@@ -198,16 +200,17 @@ def _result(
 
 def _told_of(
     operations: Sequence[Operation], sends: Mapping[Any, Operation], tally: Tally
-) -> list[_Message]:
+) -> Sequence[_Message]:
     """Return all messages by offset, as they were told first; what nobody sent is a finding."""
     messages: dict[tuple[int, Any], _Message] = {}
-    for one in sorted(_ok(operations), key=_ret):
+    done = paced(sorted(_ok(operations), key=_ret), tally.budget)
+    for one in done:
         if one.f == "send":
             value = as_key(one.invoke.value)
             messages.setdefault((one.value, value), _Message(one.value, value, one, one))
     failed = failed_writes(sends.values())
-    for answer in sorted(_answers(operations), key=_ret):
-        for offset, plain in answer.value:
+    for answer in _answers(done):
+        for offset, plain in paced(answer.value, tally.budget):
             value = as_key(plain)
             known = messages.get((offset, value))
             if known is not None and known.by is not known.send:
@@ -217,7 +220,8 @@ def _told_of(
                 _tell_of_unexpected(value, answer, send, failed, tally)
             else:
                 messages[offset, value] = _Message(offset, value, send, answer)
-    return sorted(messages.values(), key=lambda message: (message.offset, message.send.call))
+    in_order = sorted(messages.values(), key=lambda message: (message.offset, message.send.call))
+    return paced(in_order, tally.budget)
 
 
 def _tell_of_unexpected(
@@ -249,40 +253,47 @@ def _tell_of_unexpected(
 
 def _look_for_gaps(
     reads: Sequence[Operation], messages: Sequence[_Message], tally: Tally
-) -> list[_Message]:
+) -> Sequence[_Message]:
     """Find the messages that reads passed over, and return those that are not lost.
 
     The reads are in order of invocation. One that ended before a message was sent says nothing
     about it: there, another message has the same offset, or a higher one too early.
     """
-    offsets = [message.offset for message in messages]
     having: dict[tuple[int, Any], int] = {}
-    lacking: dict[tuple[int, Any], Operation] = {}
-    for read in reads:
-        answer = _pairs(read)
-        first = bisect_left(offsets, read.invoke.value)
-        for message in messages[first : bisect_right(offsets, _last(read))]:
-            if _ret(read) < message.send.call:
-                continue
-            if message.pair in answer:
-                having[message.pair] = max(_ret(read), having.get(message.pair, -1))
+    lacking: dict[tuple[int, Any], tuple[Operation, int]] = {}
+    """The last read without each message, and the offset that it reached."""
+    rest, offset_of = list(messages), attrgetter("offset")
+    for read in reversed(reads):
+        answer, last = _pairs(read), _last(read)
+        for pair in answer:
+            if pair[0] >= read.invoke.value:
+                having[pair] = max(_ret(read), having.get(pair, -1))
+        first = bisect_left(rest, read.invoke.value, key=offset_of)
+        span = slice(first, bisect_right(rest, last, first, key=offset_of))
+        kept = []
+        for message in paced(rest[span], tally.budget):
+            if message.pair in answer or _ret(read) < message.send.call:
+                kept.append(message)
             else:
-                lacking[message.pair] = read
+                lacking[message.pair] = read, last
+        rest[span] = kept
     places = Counter(message.value for message in messages)
     there = []
     for message in messages:
-        read_without = lacking.get(message.pair)
         is_lost = False
-        if read_without is not None and places[message.value] == 1:  # else it is a duplicate
-            is_lost = having.get(message.pair, -1) < read_without.call
-            _tell_of_gap(message, read_without, is_lost, tally)
+        if message.pair in lacking and places[message.value] == 1:  # else it is a duplicate
+            read, last = lacking[message.pair]
+            is_lost = having.get(message.pair, -1) < max(read.call, message.send.call)
+            _tell_of_gap(message, read, last, is_lost, tally)
         if not is_lost:
             there.append(message)
-    return there
+    return paced(there, tally.budget)
 
 
-def _tell_of_gap(message: _Message, read: Operation, is_lost: bool, tally: Tally) -> None:
-    range_ = f"offsets {read.invoke.value} to {_last(read)}"
+def _tell_of_gap(
+    message: _Message, read: Operation, last: int, is_lost: bool, tally: Tally
+) -> None:
+    range_ = f"offsets {read.invoke.value} to {last}"
     if is_lost:
         sentence = f"Lost: {message.name}, {message.source}, is not in the log any more: "
         sentence += f"{answered(read, f'{range_} without it')}."
@@ -361,12 +372,19 @@ class _Group:
 
     def look(self, messages: Sequence[_Message], tally: Tally) -> int:
         """Find messages that the group missed or received again; count those still to come."""
+        tally.budget.spend(len(messages))
         received: dict[tuple[int, Any], Operation] = {}
-        for poll in self.polls:
+        commits: dict[tuple[int, Any], Operation | None] = {}
+        """For what was received again: the first commit after it was first received."""
+        for poll in paced(self.polls, tally.budget):
             for pair in _pairs(poll):
                 first = received.setdefault(pair, poll)
-                if first is not poll:
-                    self._look_at_repeat(pair, first, poll, tally)
+                if first is poll:
+                    continue
+                if pair not in commits:
+                    of_offset = paced(self.commits.get(pair[0], ()), tally.budget)
+                    commits[pair] = next((one for one in of_offset if one.call > _ret(first)), None)
+                self._look_at_repeat(pair, first, commits[pair], poll, tally)
         undelivered = [message for message in messages if message.pair not in received]
         if not undelivered:
             return 0
@@ -375,18 +393,22 @@ class _Group:
             return len(undelivered)
         before = [poll for poll in self.polls if poll.value and _ret(poll) < empty.call]
         last = max(before, key=_last, default=None)
-        skipped = [one for one in undelivered if last is not None and one.offset < _last(last)]
+        top = -1 if last is None else _last(last)
+        skipped = [one for one in undelivered if one.offset < top]
         for message in skipped:
             assert last is not None, "there are none without it"
-            self._tell_of_skipped(message, last, empty, tally)
+            self._tell_of_skipped(message, last, top, empty, tally)
         return len(undelivered) - len(skipped)
 
     def _look_at_repeat(
-        self, pair: tuple[int, Any], first: Operation, again: Operation, tally: Tally
+        self,
+        pair: tuple[int, Any],
+        first: Operation,
+        commit: Operation | None,
+        again: Operation,
+        tally: Tally,
     ) -> None:
         """Tell of a message that was delivered again after a member had committed it."""
-        commits = (one for one in self.commits.get(pair[0], ()) if one.call > _ret(first))
-        commit = next(commits, None)
         if commit is None or _ret(commit) > again.call:
             return
         name = f"{shortened(told(pair[1]))} (offset {pair[0]})"
@@ -405,26 +427,26 @@ class _Group:
         )
 
     def _tell_of_skipped(
-        self, message: _Message, later: Operation, empty: Operation, tally: Tally
+        self, message: _Message, later: Operation, top: int, empty: Operation, tally: Tally
     ) -> None:
         tally.tell(
             "skipped",
             f"Skipped: group {self.name} never received {message.name}, {message.source}, though "
-            f"it received offset {_last(later)} and had nothing left{ended_at(empty)}.",
+            f"it received offset {top} and had nothing left{ended_at(empty)}.",
             [message.send.call, message.by.call, later.call, empty.call],
             [
                 *message.facts,
-                ended(later, f"delivered offset {_last(later)} to group {self.name}"),
+                ended(later, f"delivered offset {top} to group {self.name}"),
                 ended(empty, f"nothing was left for group {self.name}"),
             ],
             moment=message.known,
         )
 
 
-def _groups(operations: Sequence[Operation]) -> list[_Group]:
+def _groups(operations: Sequence[Operation], budget: Budget) -> list[_Group]:
     """Return all groups, also those whose members never had an answer."""
     groups: dict[str, _Group] = {}
-    for one in sorted(_ok(operations), key=_ret):
+    for one in paced(sorted(_ok(operations), key=_ret), budget):
         if one.f == "poll":
             name = one.invoke.value
             groups.setdefault(name, _Group(name)).polls.append(one)

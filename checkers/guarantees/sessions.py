@@ -8,13 +8,17 @@ the transactional checkers look at.
 """
 
 import re
+from bisect import bisect_left
 from collections import deque
-from collections.abc import Mapping, Sequence
-from graphlib import CycleError, TopologicalSorter
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
+from labrys.checkers._pace import paced
+from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import ByKey, Tally
+from labrys.checkers.guarantees._cycles import sort_graph
 from labrys.checkers.history import Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact
@@ -80,12 +84,15 @@ class Sessions(ByKey):
         if operation.f == "cas" and not (isinstance(value, list) and len(value) == 2):
             raise wanted(operation, "[expected, new]", value)
 
+    def _convicts(self, kind: str) -> bool:
+        return self.level in (ALL, kind) or kind == "unexpected"
+
     def missing(self, operations: Sequence[Operation]) -> str | None:
         if not any(operation.is_ok and operation.f != "write" for operation in operations):
             return "no read succeeded"
         return None
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         versions = {self._initial: 0}
         writers = [-1]
         """By version: the call of who writes it."""
@@ -102,25 +109,27 @@ class Sessions(ByKey):
                 )
             versions[version] = len(versions)
             writers.append(operation.call)
-        names = [told(version) for version in versions]
-        tally = Tally()
+        names = [told(version) for version in paced(versions, tally.budget)]
         demands = _Demands(versions, writers, failed_writes(operations), tally)
         idle = _idle(operations)
         for operation in operations:
             if operation.call not in idle:
                 demands.take(operation)
         violated: dict[str, list[_Demand]] = {}
-        for guarantee in self.levels:
-            circle = _circle(
-                [d for d in demands.all if guarantee in (ALL, d.guarantee) or d.guarantee in _FACTS]
-            )
-            if circle:
-                violated[guarantee] = circle
-            elif guarantee == ALL:
-                break  # where there is an order for all of them, there is one for each
-        for guarantee, circle in violated.items():
-            if guarantee != ALL or len(violated) == 1:
-                _tell(guarantee, circle, names, operations, tally)
+        every = paced(demands.all, tally.budget)
+        try:
+            for guarantee in self.levels:
+                asked = (
+                    d for d in every if guarantee in (ALL, d.guarantee) or d.guarantee in _FACTS
+                )
+                if circle := _circle(asked, tally.budget):
+                    violated[guarantee] = circle
+                elif guarantee == ALL:
+                    break  # where there is an order for all of them, there is one for each
+        except BudgetSpent:
+            _tell_of_all(violated, names, operations, tally)
+            raise
+        _tell_of_all(violated, names, operations, tally)
         assert self.level is not None, "there are levels"
         is_bad = self.level in violated or tally.counts["unexpected"] > 0
         held = [guarantee for guarantee in GUARANTEES if guarantee not in violated]
@@ -249,6 +258,7 @@ class _Demands:
         self._write(operation, written, session)
 
     def _add(self, before: int, after: int, guarantee: str, operation: Operation) -> None:
+        self._tally.budget.spend()
         self.all.append(_Demand(before, after, guarantee, operation.call, operation.process))
 
     def _joined(self, node: int, version: int, guarantee: str, operation: Operation) -> int:
@@ -323,28 +333,29 @@ class _Demands:
         session.last_write = version
 
 
-def _circle(demands: Sequence[_Demand]) -> list[_Demand]:
+def _circle(demands: Iterable[_Demand], budget: Budget) -> list[_Demand]:
     """Return demands that go in a circle, a short one; none if there is an order."""
     successors: dict[int, dict[int, _Demand]] = {}
-    sorter: TopologicalSorter[int] = TopologicalSorter()
     for demand in demands:
-        sorter.add(demand.after, demand.before)
         successors.setdefault(demand.before, {}).setdefault(demand.after, demand)
-    try:
-        sorter.prepare()
-    except CycleError as error:
-        nodes = error.args[1]
-        circles = (_around(node, successors) for node in nodes[:_STARTS_MAX])
-        return min(circles, key=len)
-    return []
+    nodes = sort_graph(successors, budget).cycle
+    pairs = zip(nodes, [*nodes[1:], *nodes[:1]], strict=True)
+    circle = [successors[before][after] for before, after in pairs]
+    with suppress(BudgetSpent):  # a longer one proves the same
+        for node in nodes[:_STARTS_MAX]:
+            circle = min(circle, _around(node, successors, budget), key=len)
+    return circle
 
 
-def _around(start: int, successors: Mapping[int, Mapping[int, _Demand]]) -> list[_Demand]:
+def _around(
+    start: int, successors: Mapping[int, Mapping[int, _Demand]], budget: Budget
+) -> list[_Demand]:
     """Return the shortest circle through `start`, which is on one."""
     came_by: dict[int, _Demand] = {}
     queue = deque([start])
     while start not in came_by:
         node = queue.popleft()
+        budget.spend(1 + len(successors.get(node, ())))
         for after, demand in successors.get(node, {}).items():
             if after not in came_by:
                 came_by[after] = demand
@@ -353,6 +364,18 @@ def _around(start: int, successors: Mapping[int, Mapping[int, _Demand]]) -> list
     while path[-1].before != start:
         path.append(came_by[path[-1].before])
     return path[::-1]
+
+
+def _tell_of_all(
+    violated: Mapping[str, Sequence[_Demand]],
+    names: Sequence[str],
+    operations: Sequence[Operation],
+    tally: Tally,
+) -> None:
+    """Add a finding for each guarantee that is violated, or else for all of them together."""
+    for guarantee, circle in violated.items():
+        if guarantee != ALL or len(violated) == 1:
+            _tell(guarantee, circle, names, operations, tally)
 
 
 def _tell(
@@ -381,7 +404,7 @@ def _tell(
         lines.append(f"{before} before {after}: {reason}")
         if moment is None and demand.guarantee not in _FACTS:
             name = "Session guarantees" if level == ALL else level.replace("-", " ").capitalize()
-            operation = next(one for one in operations if one.call == demand.op)
+            operation = operations[bisect_left(operations, demand.op, key=lambda one: one.call)]
             did = f"{_OP.sub('', reason)}{on_node(operation)}{ended_at(operation)}"
             sentence = f"{name} violated: {did}, but {after} came before {before}."
             moment = demand.op

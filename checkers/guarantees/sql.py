@@ -11,10 +11,12 @@ import sqlite3
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
-from functools import partial
 from typing import Any, ClassVar, Final
 
+from labrys.checkers._pace import paced
+from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import UNJUDGED, ByKey, Tally
+from labrys.checkers.guarantees._sqlite import Reference, TooLong
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
@@ -23,8 +25,6 @@ from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.wording import answered, shortened, shown
 
-_STEPS_MAX: Final = 50_000_000
-"""Instructions of SQLite's machine for one statement: a history may come from anywhere."""
 _REPLAYED_MAX: Final = 20_000
 """So many statements are executed again to find the changes that a wrong answer depends on."""
 _LISTED_MAX: Final = 100
@@ -62,16 +62,21 @@ class Sql(ByKey):
             is_changed = is_changed or operation.f == "execute"
         return "no query was answered after a change"
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         changes: list[str] = []
-        tally = Tally()
         count = 0
         answers = sum(one.f == "query" and one.is_ok for one in operations)
-        with closing(_reference()) as reference:
+        with closing(Reference(tally.budget)) as reference:
             for operation in _in_order(operations):
                 statement = operation.invoke.value
                 try:
-                    rows = _rows(reference, statement)
+                    rows = reference.rows(statement)
+                except TooLong as error:
+                    return CheckResult(
+                        Verdict.UNKNOWN,
+                        f"op {operation.call}: SQLite gave up on {shortened(statement)}: {error}",
+                        hint="use statements that take less work, or smaller tables",
+                    )
                 except sqlite3.Error as error:
                     return CheckResult(
                         Verdict.ERROR,
@@ -81,10 +86,10 @@ class Sql(ByKey):
                 if operation.f == "execute":
                     changes.append(statement)
                     continue
-                is_right = _is_right(reference, statement, rows, operation.value)
+                is_right = _is_right(reference, statement, rows, operation.value, tally.budget)
                 count += is_right is not None
                 if is_right is False:
-                    _tell(tally, operation, rows, _needed(changes, statement, rows))
+                    _tell(tally, operation, rows, _needed(changes, statement, rows, tally.budget))
                     answers = count
                     break  # later answers may be wrong for the same reason
         wrong = tally.counts["different"]
@@ -127,25 +132,27 @@ def _ret(operation: Operation) -> int:
 
 
 def _is_right(
-    reference: sqlite3.Connection, query: str, rows: list[list[Any]], answer: list[Any]
+    reference: Reference, query: str, rows: list[list[Any]], answer: list[Any], budget: Budget
 ) -> bool | None:
     """Whether an answer is SQLite's `rows`; None if the query allows other rows than these."""
     if answer == rows:
         return True
-    has_same_rows = _bag(answer) == _bag(rows)
-    if has_same_rows and "order" not in _outer_words(query):
-        return True
     if len(answer) != len(rows):
         return False
+    bag = _bag(rows, budget)
+    has_same_rows = _bag(answer, budget) == bag
+    if has_same_rows and "order" not in _outer_words(query):
+        return True
     # Where SQLite can give other answers, by ties in the order or by a LIMIT, so can anybody.
-    others = _other_answers(reference, query, len(rows[0]))
-    is_open = any(one != rows if has_same_rows else _bag(one) != _bag(rows) for one in others)
+    try:
+        others = _other_answers(reference, query, len(rows[0]))
+    except TooLong:
+        return None
+    is_open = any(one != rows if has_same_rows else _bag(one, budget) != bag for one in others)
     return None if is_open else False
 
 
-def _other_answers(
-    reference: sqlite3.Connection, query: str, columns: int
-) -> list[list[list[Any]]]:
+def _other_answers(reference: Reference, query: str, columns: int) -> list[list[list[Any]]]:
     """Return SQLite's answers when it reads tables backwards, and when it breaks ties otherwise."""
     queries = [query] + [
         query.rstrip("; \n") + "".join(f"\n, {column + 1} {way}" for column in range(columns))
@@ -153,11 +160,10 @@ def _other_answers(
         if _outer_words(query) & {"order", "limit"} == {"order"}
     ]
     answers = []
-    reference.execute("PRAGMA reverse_unordered_selects = ON")
-    for one in queries:
-        with suppress(sqlite3.Error):  # then that is no other answer
-            answers.append(_rows(reference, one))
-    reference.execute("PRAGMA reverse_unordered_selects = OFF")
+    with reference.reading_backwards():
+        for one in queries:
+            with suppress(sqlite3.Error):  # then that is no other answer
+                answers.append(reference.rows(one))
     return answers
 
 
@@ -171,33 +177,22 @@ def _outer_words(statement: str) -> set[str]:
     return words
 
 
-def _bag(rows: list[Any]) -> Counter[Any]:
+def _bag(rows: list[Any], budget: Budget) -> Counter[Any]:
     """Return rows without their order; 1 and 1.0 are the same, as when rows are compared."""
-    return Counter(tuple(map(_cell, row)) if isinstance(row, list) else repr(row) for row in rows)
+    return Counter(
+        tuple(map(_cell, row)) if isinstance(row, list) else repr(row)
+        for row in paced(rows, budget)
+    )
 
 
 def _cell(value: Any) -> Any:
     return (repr(value),) if isinstance(value, list | dict) else value
 
 
-def _reference() -> sqlite3.Connection:
-    """Return an empty database in memory, from which no statement reaches a file."""
-    # No cache: SQLite counts the steps of a statement over all the times that it is used.
-    reference = sqlite3.connect(":memory:", isolation_level=None, cached_statements=0)
-    reference.setlimit(sqlite3.SQLITE_LIMIT_ATTACHED, 0)
-    # No function in Python: Ctrl-C would be raised in it, and SQLite drops what is raised there.
-    reference.set_progress_handler(partial(bool, 1), _STEPS_MAX)
-    return reference
-
-
-def _rows(reference: sqlite3.Connection, statement: str) -> list[list[Any]]:
-    return [list(row) for row in reference.execute(statement)]
-
-
-def _needed(changes: Sequence[str], query: str, rows: list[list[Any]]) -> list[str]:
+def _needed(changes: Sequence[str], query: str, rows: list[list[Any]], budget: Budget) -> list[str]:
     """Return fewer of the changes that lead to the same answer, in their order.
 
-    It tries to leave out each half, then each quarter, and so on, within `_REPLAYED_MAX`.
+    It leaves out each half, then each quarter, and so on, within `_REPLAYED_MAX` and `budget`.
     """
     needed, size, left = list(changes), len(changes), _REPLAYED_MAX
     while size > 1:
@@ -207,23 +202,27 @@ def _needed(changes: Sequence[str], query: str, rows: list[list[Any]]) -> list[s
             left -= len(fewer)
             if left < 0:
                 return needed
-            if _answer(fewer, query) == rows:
-                needed = fewer
+            try:
+                if _answer(fewer, query, budget) == rows:
+                    needed = fewer
+            except BudgetSpent:
+                return needed
     return needed
 
 
-def _answer(changes: Sequence[str], query: str) -> list[list[Any]] | None:
+def _answer(changes: Sequence[str], query: str, budget: Budget) -> list[list[Any]] | None:
     """Return the answer to `query` after `changes`; None if SQLite refuses one of them."""
-    with closing(_reference()) as reference:
+    with closing(Reference(budget)) as reference:
         try:
             for change in changes:
-                reference.execute(change)
-            return _rows(reference, query)
-        except sqlite3.Error:
+                reference.rows(change)
+            return reference.rows(query)
+        except (sqlite3.Error, TooLong):
             return None
 
 
 def _tell(tally: Tally, query: Operation, rows: list[list[Any]], changes: Sequence[str]) -> None:
+    rows = rows[:_LISTED_MAX]  # more than a sentence shows
     message = f"Different answer: {answered(query, shown(query.value))}, but SQLite {shown(rows)}."
     if len(changes) > _LISTED_MAX:
         changes = [*changes[:_LISTED_MAX], f"-- and {len(changes) - _LISTED_MAX} more changes"]

@@ -21,12 +21,13 @@ from typing import Any, ClassVar, Final, NamedTuple
 import msgspec
 
 from labrys.checkers import kinds
+from labrys.checkers._pace import paced
 from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, FOREVER, History, Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import began, ended
-from labrys.checkers.text import as_key, told
+from labrys.checkers.text import as_key, json_text, told
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.wording import began_at, by, client, ended_at
 
@@ -44,6 +45,7 @@ BROKEN: Final = {
 }
 """By promise: what a finding is called that breaks it."""
 KINDS: Final = (*BROKEN.values(), LOST, UNEXPECTED, DISAGREED, REAL_TIME)
+_NAMED_MAX: Final = 10
 
 
 class _Piece(NamedTuple):
@@ -141,7 +143,7 @@ class Watch(ByKey):
             hint="look at the last watches of that process: were they answered at all?",
         )
 
-    def judge(self, operations: Sequence[Operation]) -> CheckResult:
+    def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         writers: dict[Any, Operation] = {}
         for write in operations:
             for value in _values(write) if write.f == "write" else ():
@@ -154,18 +156,18 @@ class Watch(ByKey):
                         hint="let the workload write distinct values",
                     )
         answers = [_answer(one) for one in _ok(operations) if one.f == "watch"]
-        tally = Tally()
         order = _Order(writers, tally)
         marks: set[int] = set()
-        for answer in sorted(answers, key=lambda one: _ret(one.watch)):
+        for answer in paced(sorted(answers, key=lambda one: _ret(one.watch)), tally.budget):
             _look_at_sequence(answer, order.take(answer), marks, tally)
         revisions = sorted(order.changes)
-        changes = [order.changes[revision] for revision in revisions]
+        changes = paced(map(order.changes.__getitem__, revisions), tally.budget)
         for answer in answers:
+            tally.budget.spend(1 + len(answer.pieces))
             _look_for_gaps(answer, order.changes, revisions, tally)
         _look_at_real_time(changes, tally)
         acknowledged = [one for one in _ok(operations) if one.f == "write"]
-        unseen = [write for write in acknowledged if write.call not in order.places]
+        unseen = paced((w for w in acknowledged if w.call not in order.places), tally.budget)
         open_ended = _look_for_lost(unseen, changes, answers, tally)
         return _result(tally, answers, changes, len(acknowledged), open_ended)
 
@@ -294,7 +296,7 @@ class _Order:
     def take(self, answer: _Answer) -> dict[int, _Change]:
         """Add what an answer tells, and return by place what fits: changes that are whole."""
         whole: dict[int, _Change] = {}
-        for place, piece in enumerate(answer.pieces):
+        for place, piece in enumerate(paced(answer.pieces, self._tally.budget)):
             writes = self._writes(answer.watch, piece)
             if not writes:
                 continue
@@ -303,7 +305,9 @@ class _Order:
                 self._put(answer.watch, piece.revision, write)
             if change is None:
                 continue
-            missing = [value for value in _values(change.write) if value not in piece.values]
+            written, got = _values(change.write), set(piece.values)
+            self._tally.budget.spend(len(written))
+            missing = [value for value in written if value not in got]
             if missing:
                 says = f"was told of revision {piece.revision} without {told(missing[0])}"
                 _tell(self._tally, "atomic", answer.watch, change, says)
@@ -522,16 +526,17 @@ def _claimed(answers: Sequence[_Answer]) -> list[tuple[int, int]]:
 def _behind(history: History) -> list[Operation]:
     """Return the last writes after recovery of which their own processes were not told."""
     waiting: dict[tuple[str | None, int | str], Operation] = {}
-    for operation in history.operations:
+    values: dict[tuple[str | None, int | str], set[Any]] = {}
+    for operation in history.operations if history.phases.marks else ():
         if not operation.is_ok or history.phase_of(operation.call) != FINAL:
             continue
         who = operation.key, operation.process
         if operation.f == "write":
-            waiting[who] = operation
-        elif who in waiting:
-            values = set(_values(waiting[who]))
-            if any(values.intersection(piece.values) for piece in _answer(operation).pieces):
-                del waiting[who]
+            waiting[who], values[who] = operation, set(_values(operation))
+        elif who in waiting and any(
+            values[who].intersection(piece.values) for piece in _answer(operation).pieces
+        ):
+            del waiting[who]
     return list(waiting.values())
 
 
@@ -550,4 +555,8 @@ def _values(write: Operation) -> tuple[Any, ...]:
 
 
 def _written(write: Operation) -> str:
-    return " and ".join(map(told, _values(write)))
+    """Return what a write writes in words: of many values only the first ones."""
+    value = write.invoke.value
+    values = value if isinstance(value, list) else [value]
+    more = [f"{len(values) - _NAMED_MAX} more"] * (len(values) > _NAMED_MAX)
+    return " and ".join([*map(json_text, values[:_NAMED_MAX]), *more])

@@ -7,7 +7,7 @@ from tests.checkers import written
 
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence
-from labrys.checkers.guarantees import sql
+from labrys.checkers.guarantees import _sqlite, sql
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
@@ -71,19 +71,25 @@ def test_nothing_but_changes_is_no_evidence() -> None:
         "ATTACH 'made.db' AS made",
         "VACUUM INTO 'made.db'",
         "no SQL",
-        "CREATE TABLE n AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n)"
-        " SELECT count(*) FROM n",
+        "CREATE TABLE n AS SELECT hex(zeroblob(100000000))",
     ],
 )
 def test_statement_of_a_history_reaches_no_file_and_ends(
     statement: str, tmp_path: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("labrys.checkers.guarantees.sql._STEPS_MAX", 10_000)
     result = judged((CREATE, None), (statement, None), (ALL, []))
     assert result.verdict is Verdict.ERROR
     assert "SQLite refuses" in result.summary
     assert not list(tmp_path.iterdir())
+
+
+def test_endless_statement_ends_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_sqlite, "_STEPS_MAX", 10_000)
+    endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n) SELECT count(*) FROM n"
+    result = judged((CREATE, None), (endless, None), (ALL, []))
+    assert result.verdict is Verdict.UNKNOWN
+    assert "has not ended after 10,000 steps" in result.summary
 
 
 def change(statement: str, outcome: str = "ok") -> tuple[Any, ...]:
@@ -146,7 +152,7 @@ def test_only_what_a_query_determines_is_demanded(
 
 
 def test_the_limit_of_steps_is_for_one_use_of_a_statement(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sql, "_STEPS_MAX", 500)
+    monkeypatch.setattr(_sqlite, "_STEPS_MAX", 500)
     assert judged((CREATE, None), (ONE, None), *[(ALL, [[1]])] * 200).verdict is Verdict.VALID
 
 
@@ -154,7 +160,7 @@ def test_explaining_a_wrong_answer_takes_a_limited_number_of_replays(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     replayed: list[int] = []
-    monkeypatch.setattr(sql, "_answer", lambda changes, query: replayed.append(len(changes)))
+    monkeypatch.setattr(sql, "_answer", lambda changes, *_: replayed.append(len(changes)))
     inserts = [(f"INSERT INTO t VALUES ({n}, 1)", None) for n in range(1000)]
     result = judged((CREATE, None), *inserts, ("SELECT count(*) FROM t", [[999]]))
     assert result.verdict is Verdict.INVALID

@@ -1,0 +1,53 @@
+"""Sequences that spend a budget while they are walked, so that no loop over them outlasts it."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
+from typing import Final, TypeVar
+
+from labrys.checkers.budget import Budget
+from labrys.checkers.history import Operation
+
+T = TypeVar("T")
+
+_PIECE_MOVES: Final = 512
+"""So much is walked between two looks at the budget."""
+
+
+def paced(items: Iterable[T], budget: Budget) -> tuple[T, ...]:
+    """Return `items` as a tuple; this call, and any loop over it, may raise `BudgetSpent`.
+
+    An item costs one move, and an operation one more for each member of its value.
+    """
+    pieces: list[list[T]] = [[]]
+    piece, moves = pieces[0], 0
+    for item in items:
+        piece.append(item)
+        moves += 1
+        if type(item) is Operation and isinstance(value := item.value, list | dict):
+            moves += len(value)
+        if moves >= _PIECE_MOVES:
+            budget.poll()
+            piece, moves = [], 0
+            pieces.append(piece)
+    budget.spend(moves)
+    if len(pieces) == 1:
+        return tuple(piece)
+    whole = _Paced(chain.from_iterable(pieces))
+    whole.pieces, whole.budget = pieces, budget
+    return whole
+
+
+class _Paced(tuple[T, ...]):
+    pieces: Sequence[Sequence[T]]
+    budget: Budget
+
+    def __iter__(self) -> Iterator[T]:
+        return chain.from_iterable(self._polled(self.pieces))
+
+    def __reversed__(self) -> Iterator[T]:
+        return chain.from_iterable(map(reversed, self._polled(reversed(self.pieces))))
+
+    def _polled(self, pieces: Iterable[Sequence[T]]) -> Iterator[Sequence[T]]:
+        for piece in pieces:
+            self.budget.poll()
+            yield piece
