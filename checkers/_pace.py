@@ -23,7 +23,7 @@ def paced(items: Iterable[T], budget: Budget) -> tuple[T, ...]:
     for item in items:
         piece.append(item)
         moves += 1
-        if type(item) is Operation and isinstance(value := item.value, list | dict):
+        if isinstance(item, Operation) and isinstance(value := item.value, list | dict):
             moves += len(value)
         if moves >= _PIECE_MOVES:
             budget.poll()

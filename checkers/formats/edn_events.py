@@ -2,6 +2,7 @@
 
 from typing import Any, Final
 
+from labrys.checkers.formats._kafka_fields import with_notes
 from labrys.checkers.formats.edn import read_recorded
 from labrys.checkers.formats.event import Events, events_of
 
@@ -16,13 +17,16 @@ def read_edn(text: bytes) -> Events:
 
 
 def plain_fields(fields: Any) -> Any:
-    """Take the colons away that tell keywords from strings, where only a keyword can be."""
+    """Take the colons away that tell keywords from strings, where only a keyword can be.
+
+    The notes of a kafka history move into the value.
+    """
     if not isinstance(fields, dict):
         return fields
     has_colon = any(name[:1] == ":" for name in fields) or any(
         isinstance(word := fields.get(name), str) and word[:1] == ":" for name in _WORDS
     )
-    return _without_colons(fields) if has_colon else fields
+    return with_notes(_without_colons(fields) if has_colon else fields)
 
 
 def _without_colons(fields: dict[str, Any]) -> dict[str, Any]:

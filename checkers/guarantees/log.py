@@ -8,11 +8,14 @@ against that.
 How soon a message can be read, or reaches a group, is not promised. That one is missing is known
 only when somebody read past it, or when its group had nothing left after a later message. Hence
 runs should end with a last message that everybody reads and every group receives.
+
+Histories of Jepsen's kafka workload have other operations: see `_kafka`.
 """
 
 from bisect import bisect_left, bisect_right
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from operator import attrgetter
 from typing import Any, ClassVar, Final, NamedTuple
 
@@ -20,12 +23,14 @@ from labrys.checkers import kinds
 from labrys.checkers._pace import paced
 from labrys.checkers.budget import Budget
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
-from labrys.checkers.history import FOREVER, Operation
+from labrys.checkers.guarantees import _kafka
+from labrys.checkers.guarantees._kafka_steps import is_kafka
+from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact, began, ended
 from labrys.checkers.text import as_key, told
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import (
     answered,
     before_it_began,
@@ -112,6 +117,17 @@ class Log(ByKey):
     }
     repairable = frozenset({"skipped"})
     _collections = frozenset({"read", "poll"})
+    _gaps = _kafka.GAPS
+
+    def assert_fits(self, history: History) -> None:
+        if not any(map(is_kafka, history.operations)):
+            super().assert_fits(history)
+            return
+        for operation in history.operations:
+            _kafka.assert_sound(operation)
+
+    def is_final(self, finding: Finding) -> bool:
+        return super().is_final(finding) and _kafka.PROVISIONAL not in finding.data
 
     def assert_sound(self, operation: Operation) -> None:
         asked, answer = operation.invoke.value, operation.value
@@ -133,13 +149,22 @@ class Log(ByKey):
             raise wanted(operation, "[[offset, value], ...] as its result", answer)
 
     def missing(self, operations: Sequence[Operation]) -> str | None:
+        if any(map(is_kafka, operations)):
+            return _kafka.missing(operations)
         if not any(operation.f == "send" for operation in _ok(operations)):
             return "nothing was sent"
         if not any(operation.value for operation in _answers(operations)):
             return "no message was ever read"
         return None
 
+    def _judge_in(self, history: History) -> Callable[[Sequence[Operation], Tally], CheckResult]:
+        if history.readings.get("format") == "jepsen-edn" and any(map(is_kafka, history)):
+            return partial(_kafka.judge, has_notes=True)
+        return self._judge_of_key()
+
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
+        if any(map(is_kafka, operations)):
+            return _kafka.judge(operations, tally, has_notes=False)
         sends: dict[Any, Operation] = {}
         for send in operations:
             if send.f == "send":

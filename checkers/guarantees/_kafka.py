@@ -1,0 +1,231 @@
+"""The log checker for histories of Jepsen's and Maelstrom's kafka workload.
+
+There a poll does not say from which offset it asks, and one operation sends to and polls several
+logs. So these histories have no keys to be divided by: `_kafka_logs` puts all logs together,
+`_kafka_consumers` follows each process through them, and `_kafka_cycles` looks at transactions.
+
+How soon a message can be polled is not promised. It is lost only if no successful operation polled
+it, though one polled a later message of its log.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Any, Final
+
+from labrys.checkers._pace import paced
+from labrys.checkers.budget import Budget
+from labrys.checkers.by_key import LOST_AT, UNJUDGED, Tally
+from labrys.checkers.checker import Limits
+from labrys.checkers.guarantees._kafka_consumers import BEGINNING, Consumer, Jump
+from labrys.checkers.guarantees._kafka_cycles import UNCOMMITTED, look_for_cycles
+from labrys.checkers.guarantees._kafka_logs import Logs
+from labrys.checkers.guarantees._kafka_steps import (
+    IGNORED,
+    WITH_KEYS,
+    WITH_STEPS,
+    Record,
+    Steps,
+    keys_of,
+    steps_of,
+)
+from labrys.checkers.history import FOREVER, HistoryError, Operation
+from labrys.checkers.models.model import known_function
+from labrys.checkers.proof import ended
+from labrys.checkers.text import counted
+from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.wording import answered
+
+GAPS: Final = {
+    "transactions": "operations are transactions with sends, whose isolation (G0, G1c by offsets) "
+    "is not judged",
+    "polls": "polls jumped back or ahead, which a rebalance allows",
+    "crashed": "messages were never polled, though others of their crashed transaction were",
+}
+"""See `ByKey._gaps`."""
+PROVISIONAL: Final = "provisional"
+"""The field in the data of a finding that a later poll can disprove."""
+_KINDS: Final = (
+    "lost",
+    "missed",
+    "unexpected",
+    "duplicated",
+    "disagreed",
+    "reordered",
+    "not-ordered",
+    UNCOMMITTED,
+)
+"""What can be wrong, the worst first."""
+_FUNCTIONS: Final = {f: f for f in (*WITH_STEPS, *WITH_KEYS, *IGNORED)}
+_UNLIMITED: Final = Budget(Limits())
+
+
+def assert_sound(operation: Operation) -> None:
+    """Raise `HistoryError` for an operation that is none of this workload."""
+    f = known_function(operation, _FUNCTIONS)
+    if operation.key is not None:
+        raise HistoryError(
+            f"op {operation.call}: in a kafka history the keys are in the value of an "
+            "operation: leave out the field key, and --keyed",
+            op_index=operation.call,
+        )
+    if f in WITH_STEPS:
+        steps_of(operation, _UNLIMITED)
+    elif f in WITH_KEYS:
+        keys_of(operation)
+
+
+def missing(operations: Sequence[Operation]) -> str | None:
+    """Say what `valid` would have to rest on but is not there; None if all is."""
+    done = (one for one in operations if one.f in WITH_STEPS and one.is_ok)
+    if any(steps_of(one, _UNLIMITED).polled for one in done):
+        return None
+    return "no message was ever polled"
+
+
+def judge(operations: Sequence[Operation], tally: Tally, *, has_notes: bool) -> CheckResult:
+    """Judge all logs. `has_notes`: whether the history would say where there was a rebalance."""
+    budget = tally.budget
+    done = paced((steps_of(one, budget) for one in operations if one.f in WITH_STEPS), budget)
+    sends: dict[tuple[str, Any], Record] = {}
+    for send in paced((send for steps in done for send in steps.sent), budget):
+        if (other := sends.setdefault(send.message, send)) is not send:
+            return CheckResult(
+                Verdict.UNKNOWN,
+                f"{send.name} is sent twice (by op {other.by.call} and op {send.by.call}): it "
+                "is unknown which of them was polled",
+                hint="let the workload send distinct values to each key",
+            )
+    logs = Logs(done, sends, tally)
+    has_notes = has_notes or any(steps.rebalanced for steps in done)
+    lost: set[tuple[str, Any]] = set()
+    allowed: set[int] = set()
+    doubtful: set[int] = set()
+    for jump in _jumps(operations, done, logs, budget):
+        if jump.is_allowed:
+            allowed.add(jump.to.by.call)
+        elif jump.needs_notes and not has_notes:
+            doubtful.add(jump.to.by.call)
+        else:
+            _tell_of_jump(jump, logs, lost, tally)
+    _look_for_losses(done, logs, lost, tally)
+    look_for_cycles(done, logs, tally)
+    return _result(tally, done, logs, len(allowed), doubtful)
+
+
+def _jumps(
+    operations: Sequence[Operation], done: Sequence[Steps], logs: Logs, budget: Budget
+) -> Iterator[Jump]:
+    """Yield the jumps of all consumers. A client that continues after a crash is a new one."""
+    consumers: dict[int | str, Consumer] = defaultdict(lambda: Consumer(logs, budget))
+    steps = iter(done)
+    for operation in operations:
+        if operation.f in WITH_KEYS:
+            consumers[operation.invoke.process].choose_keys(operation)
+        elif operation.f in WITH_STEPS:
+            yield from consumers[operation.invoke.process].poll(next(steps))
+
+
+def _tell_of_jump(jump: Jump, logs: Logs, lost: set[tuple[str, Any]], tally: Tally) -> None:
+    start, to, over = jump.start, jump.to, jump.over
+    is_first = start.offset == BEGINNING
+    polled = answered(to.by, f"{to.name} {'first' if is_first else f'after offset {start.offset}'}")
+    had = "went back to the beginning" if is_first else f"polled offset {start.offset}"
+    facts = [ended(start.by, had), ended(to.by, f"polled {to.name} next")]
+    ops = [start.by.call, to.by.call]
+    if over is None:
+        tally.tell("not-ordered", f"Not ordered: {polled}.", ops, facts, moment=to.end)
+        return
+    ops.append(over.by.call)
+    facts = [*logs.facts(over), *facts]
+    if over.message in logs.delivered:
+        says = f"Missed: {polled}, without {over.name}, which was {logs.source(over)}."
+        tally.tell("missed", says, ops, facts, moment=to.end)
+    elif over.message not in lost:
+        lost.add(over.message)
+        says = f"Lost: {over.name}, {logs.source(over)}, is in no successful poll; {polled}."
+        tally.tell("lost", says, ops, facts, moment=over.end)
+
+
+def _look_for_losses(
+    done: Sequence[Steps], logs: Logs, lost: set[tuple[str, Any]], tally: Tally
+) -> None:
+    """Find messages that were never delivered though later ones were, besides those `lost` already.
+
+    A consumer may begin behind what another one polled and committed before it crashed.
+    """
+    blind = min((steps.operation.call for steps in done if steps.is_blind), default=FOREVER)
+    settled = lost | {
+        one.message for steps in done if steps.operation.is_info for one in steps.polled
+    }
+    for log in logs.by_key.values():
+        later: Record | None = None
+        """Of the later messages that were delivered, the first poll."""
+        for record in reversed(paced(log, tally.budget)):
+            if record.message in logs.delivered:
+                poll = logs.polls[record.message]
+                later = poll if later is None or poll.end < later.end else later
+            elif later is not None and later.end < blind and record.message not in settled:
+                settled.add(record.message)
+                _tell_of_loss(record, later, logs, tally)
+
+
+def _tell_of_loss(record: Record, later: Record, logs: Logs, tally: Tally) -> None:
+    tally.tell(
+        "lost",
+        f"Lost: {record.name}, {logs.source(record)}, is in no successful poll, though "
+        f"{answered(later.by, later.name)}.",
+        [record.by.call, later.by.call],
+        [*logs.facts(record), ended(later.by, f"polled {later.name}")],
+        moment=record.end,
+        provisional=True,
+    )
+
+
+def _result(
+    tally: Tally, done: Sequence[Steps], logs: Logs, allowed: int, doubtful: set[int]
+) -> CheckResult:
+    counts = {kind: tally.counts[kind] for kind in _KINDS if tally.counts[kind]}
+    sent = paced((send for steps in logs.committed for send in steps.sent), tally.budget)
+    undelivered = Counter(send.by.is_ok for send in sent if send.message not in logs.delivered)
+    unread, polls = undelivered[True], sum(bool(steps.polled) for steps in done)
+    keys = len({send.key for send in sent})
+    verdict, hint = Verdict.VALID, None
+    parts = [f"{counted(len(sent), 'message')} in {counted(keys, 'log')}, {counted(polls, 'poll')}"]
+    if counts:
+        verdict = Verdict.INVALID
+        parts.insert(0, ", ".join(f"{count} {kind}" for kind, count in counts.items()))
+    elif doubtful:
+        verdict, hint = Verdict.UNKNOWN, "check the history.edn of the run, which notes them"
+        parts.insert(
+            0,
+            f"the poll of op {min(doubtful)} jumped back or ahead, and this file does not note "
+            "rebalances and rewinds",
+        )
+    elif unread:
+        verdict, hint = (
+            Verdict.UNKNOWN,
+            "let the workload poll every log from its beginning to its end",
+        )
+        parts.insert(0, f"{unread} acknowledged messages were never polled, and may be lost")
+    several = sum(
+        bool(steps.sent) and len(steps.sent) + len(steps.polled) > 1 for steps in logs.committed
+    )
+    return CheckResult(
+        verdict,
+        "; ".join(parts),
+        hint=hint,
+        findings=tally.findings(_KINDS),
+        data={
+            "messages": len(sent),
+            "logs": keys,
+            "polls": polls,
+            "unread": unread,
+            **{kind.replace("-", "_"): tally.counts[kind] for kind in _KINDS},
+            LOST_AT: tally.moments.get("lost", []),
+            UNJUDGED: {
+                "transactions": [several, len(done)],
+                "polls": [allowed, polls],
+                "crashed": [undelivered[False], len(sent)],
+            },
+        },
+    )
