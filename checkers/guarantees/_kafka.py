@@ -8,7 +8,7 @@ How soon a message can be polled is not promised. It is lost only if no successf
 it, though one polled a later message of its log.
 """
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
@@ -40,6 +40,7 @@ GAPS: Final = {
     "is not judged",
     "polls": "polls jumped back or ahead, which a rebalance allows",
     "crashed": "messages were never polled, though others of their crashed transaction were",
+    "unread": "messages were acknowledged and never polled",
 }
 """See `ByKey._gaps`."""
 PROVISIONAL: Final = "provisional"
@@ -56,6 +57,9 @@ _KINDS: Final = (
 )
 """What can be wrong, the worst first."""
 _FUNCTIONS: Final = {f: f for f in (*WITH_STEPS, *WITH_KEYS, *IGNORED)}
+_UNREAD_MAX: Final = 0.05
+"""So many of the messages may have been sent after the last poll of their log, as in runs of
+Maelstrom that end without final polls."""
 _UNLIMITED: Final = Budget(Limits())
 
 
@@ -97,32 +101,48 @@ def judge(operations: Sequence[Operation], tally: Tally, *, has_notes: bool) -> 
             )
     logs = Logs(done, sends, tally)
     has_notes = has_notes or any(steps.rebalanced for steps in done)
-    lost: set[tuple[str, Any]] = set()
-    allowed: set[int] = set()
-    doubtful: set[int] = set()
-    for jump in _jumps(operations, done, logs, budget):
-        if jump.is_allowed:
-            allowed.add(jump.to.by.call)
-        elif jump.needs_notes and not has_notes:
-            doubtful.add(jump.to.by.call)
-        else:
-            _tell_of_jump(jump, logs, lost, tally)
-    _look_for_losses(done, logs, lost, tally)
+    polls = _Polls()
+    for steps, consumer in _follow(operations, done, logs, budget):
+        for jump in consumer.poll(steps):
+            if jump.is_allowed:
+                polls.allowed.add(jump.to.by.call)
+            elif jump.needs_notes and not has_notes:
+                polls.doubtful.add(jump.to.by.call)
+            else:
+                _tell_of_jump(jump, logs, polls.lost, tally)
+        if steps.is_answered and steps.operation.is_ok:
+            budget.spend(len(consumer.keys))
+            polls.latest |= dict.fromkeys(consumer.keys, steps.operation.call)
+    _look_for_losses(done, logs, polls.lost, tally)
     look_for_cycles(done, logs, tally)
-    return _result(tally, done, logs, len(allowed), doubtful)
+    return _result(tally, done, logs, polls)
 
 
-def _jumps(
+class _Polls:
+    """What the polls of all consumers have shown, besides findings."""
+
+    def __init__(self) -> None:
+        self.allowed: set[int] = set()
+        """The calls of those that jumped, and may have."""
+        self.doubtful: set[int] = set()
+        """The calls of those that jumped, and may have if the file has left out a note."""
+        self.lost: set[tuple[str, Any]] = set()
+        """The messages that were passed over and never delivered."""
+        self.latest: dict[str, int] = {}
+        """By key: when the last one began that asked for it and was answered."""
+
+
+def _follow(
     operations: Sequence[Operation], done: Sequence[Steps], logs: Logs, budget: Budget
-) -> Iterator[Jump]:
-    """Yield the jumps of all consumers. A client that continues after a crash is a new one."""
+) -> Iterator[tuple[Steps, Consumer]]:
+    """Yield each operation with its consumer, which is a new one after a crash."""
     consumers: dict[int | str, Consumer] = defaultdict(lambda: Consumer(logs, budget))
     steps = iter(done)
     for operation in operations:
         if operation.f in WITH_KEYS:
             consumers[operation.invoke.process].choose_keys(operation)
         elif operation.f in WITH_STEPS:
-            yield from consumers[operation.invoke.process].poll(next(steps))
+            yield next(steps), consumers[operation.invoke.process]
 
 
 def _tell_of_jump(jump: Jump, logs: Logs, lost: set[tuple[str, Any]], tally: Tally) -> None:
@@ -181,32 +201,26 @@ def _tell_of_loss(record: Record, later: Record, logs: Logs, tally: Tally) -> No
     )
 
 
-def _result(
-    tally: Tally, done: Sequence[Steps], logs: Logs, allowed: int, doubtful: set[int]
-) -> CheckResult:
+def _result(tally: Tally, done: Sequence[Steps], logs: Logs, shown: _Polls) -> CheckResult:
     counts = {kind: tally.counts[kind] for kind in _KINDS if tally.counts[kind]}
     sent = paced((send for steps in logs.committed for send in steps.sent), tally.budget)
-    undelivered = Counter(send.by.is_ok for send in sent if send.message not in logs.delivered)
-    unread, polls = undelivered[True], sum(bool(steps.polled) for steps in done)
+    undelivered = [send for send in sent if send.message not in logs.delivered]
+    unread = [send for send in undelivered if send.by.is_ok]
+    is_overdue = any(send.end < shown.latest.get(send.key, -1) for send in unread)
+    polls = sum(bool(steps.polled) for steps in done)
     keys = len({send.key for send in sent})
     verdict, hint = Verdict.VALID, None
     parts = [f"{counted(len(sent), 'message')} in {counted(keys, 'log')}, {counted(polls, 'poll')}"]
     if counts:
         verdict = Verdict.INVALID
         parts.insert(0, ", ".join(f"{count} {kind}" for kind, count in counts.items()))
-    elif doubtful:
+    elif shown.doubtful:
         verdict, hint = Verdict.UNKNOWN, "check the history.edn of the run, which notes them"
-        parts.insert(
-            0,
-            f"the poll of op {min(doubtful)} jumped back or ahead, and this file does not note "
-            "rebalances and rewinds",
-        )
-    elif unread:
-        verdict, hint = (
-            Verdict.UNKNOWN,
-            "let the workload poll every log from its beginning to its end",
-        )
-        parts.insert(0, f"{unread} acknowledged messages were never polled, and may be lost")
+        jumped = f"the poll of op {min(shown.doubtful)} jumped back or ahead"
+        parts.insert(0, f"{jumped}, and this file does not note rebalances and rewinds")
+    elif is_overdue or len(unread) > _UNREAD_MAX * len(sent):
+        verdict, hint = Verdict.UNKNOWN, "let the workload poll every log to its end"
+        parts.insert(0, "what was never polled may be lost, or only late")
     several = sum(
         bool(steps.sent) and len(steps.sent) + len(steps.polled) > 1 for steps in logs.committed
     )
@@ -219,13 +233,14 @@ def _result(
             "messages": len(sent),
             "logs": keys,
             "polls": polls,
-            "unread": unread,
+            "unread": len(unread),
             **{kind.replace("-", "_"): tally.counts[kind] for kind in _KINDS},
             LOST_AT: tally.moments.get("lost", []),
             UNJUDGED: {
                 "transactions": [several, len(done)],
-                "polls": [allowed, polls],
-                "crashed": [undelivered[False], len(sent)],
+                "polls": [len(shown.allowed), polls],
+                "crashed": [len(undelivered) - len(unread), len(sent)],
+                "unread": [len(unread), len(sent)],
             },
         },
     )

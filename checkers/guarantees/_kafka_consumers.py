@@ -43,6 +43,8 @@ class Consumer:
     """Follows the operations of one process."""
 
     def __init__(self, logs: Logs, budget: Budget) -> None:
+        self.keys: set[str] = set()
+        """Those that it polls, as far as that is known."""
         self._logs = logs
         self._budget = budget
         self._places: dict[str, Place] = {}
@@ -61,12 +63,14 @@ class Consumer:
             self._places = dict.fromkeys(keys, Place(BEGINNING, operation))
         self._is_subscribed = operation.f == "subscribe"
         self._assigned_at = operation.call
+        self.keys = keys
 
     def poll(self, steps: Steps) -> Iterator[Jump]:
         """Follow the polls of an operation, and yield its jumps."""
         reached: dict[str, Place] = {}
         for record in paced(steps.polled, self._budget):
             key, offset = record.key, record.offset
+            self.keys.add(key)
             if offset is None:  # the place is not known any more
                 reached.pop(key, None)
                 self._places.pop(key, None)

@@ -60,6 +60,8 @@ class Steps(NamedTuple):
     sent: list[Record]
     polled: list[Record]
     rebalanced: set[str]
+    is_answered: bool
+    """Whether it has the answer to a poll, even an empty one."""
     is_blind: bool
     """Whether it may have polled messages that the history does not list."""
 
@@ -86,7 +88,7 @@ def steps_of(operation: Operation, budget: Budget) -> Steps:
     sent: list[Record] = []
     polled: list[Record] = []
     rebalanced: set[str] = set()
-    is_blind = False
+    is_answered = is_blind = False
     for step in steps:
         budget.spend()
         function = _function(step)
@@ -94,8 +96,10 @@ def steps_of(operation: Operation, budget: Budget) -> Steps:
             offset, value = step[2] if _is_pair(step[2]) else (None, step[2])
             sent.append(Record(key_text(step[1]), as_key(value), offset, operation))
         elif function == "poll" and step[1:] in ([], [None]):
+            is_answered |= len(step) == 2
             is_blind = operation.is_info
         elif function == "poll" and len(step) == 2 and isinstance(step[1], dict):
+            is_answered = True
             polled += _records(operation, step[1], budget)
         elif function == REBALANCE and len(step) == 2 and isinstance(step[1], list | None):
             rebalanced.update(
@@ -103,7 +107,7 @@ def steps_of(operation: Operation, budget: Budget) -> Steps:
             )
         else:
             raise wanted(operation, _STEPS, step)
-    return Steps(operation, sent, polled, rebalanced, is_blind)
+    return Steps(operation, sent, polled, rebalanced, is_answered, is_blind)
 
 
 def keys_of(operation: Operation) -> tuple[set[str], bool]:

@@ -106,6 +106,7 @@ class Log(ByKey):
     `send` sends a value and returns its offset. `read` returns the next messages from an offset on,
     as [[offset, value], ...]. `poll` does so for a group, and returns [] only if nothing is left
     for it. `commit [group, offsets]` says that these need not be delivered to the group again.
+    It also takes the operations of Jepsen's kafka workload.
     """
 
     name = "log"

@@ -56,6 +56,7 @@ def outcome(result: CheckResult) -> str:
 SENT = send(0, 10) + send(2, 12) + send(3, 13)
 """Offset 1 is empty."""
 READ = SENT + poll(0, 2, 3, by=9)
+LONG = "".join(send(n, n + 10) for n in range(30)) + poll(*range(30))
 REWIND = keys("assign", more=", :seek-to-beginning? true")
 MOVED = ", :rebalance-log [{:type :revoked, :keys [7]}]"
 CRASH = event(1, "invoke", "crash", "nil") + event(1, "info", "crash", "nil")
@@ -64,6 +65,13 @@ SAW_A, SAW_B = "[:poll {1 [[0 :a]]}]", "[:poll {2 [[0 :b]]}]"
 CASES = {
     "gapless": (SENT + poll(0) + poll() + poll(2, 3), "valid"),
     "never polled": (SENT + poll(0, 2), "unknown"),
+    "a few sent after the last poll": (LONG + send(30, 40) + poll(), "valid"),
+    "many sent after the last poll": (READ + send(30, 40), "unknown"),
+    "asked for in vain": (LONG + send(30, 40) + txn(1, "[:poll {}]"), "unknown"),
+    "asked for another key": (
+        LONG + send(30, 40) + keys("assign", "[8]") + txn(1, "[:poll {}]"),
+        "valid",
+    ),
     "nothing polled": (keys("assign") + keys("debug-topic-partitions") + poll(), "unknown"),
     "lost within a poll": (SENT + poll(0, 3), "lost"),
     "lost at the beginning": (SENT + poll(2, 3), "lost"),
@@ -144,6 +152,7 @@ def test_what_is_not_judged_is_said() -> None:
     for text, said in (
         (crossed, "2 of 3 operations are transactions with sends, whose isolation (G0"),
         (CASES["moved by its group"][0], "2 of 4 polls jumped back or ahead"),
+        (LONG + send(30, 40), "1 of 31 messages were acknowledged and never polled"),
         (txn(2, f"{A} {C}", "info") + txn(3, SAW_A), "1 of 2 messages were never polled"),
     ):
         result = judge_text(text, "log")
