@@ -15,7 +15,7 @@ from labrys.checkers.history import History, HistoryError, Operation
 from labrys.checkers.models.model import known_function
 from labrys.checkers.proof import Fact
 from labrys.checkers.text import counted, json_text
-from labrys.checkers.together import hints
+from labrys.checkers.together import _stopped, hints
 from labrys.checkers.verdict import NOTHING_TRIED, CheckResult, Finding, Verdict, combine, vacuous
 from labrys.checkers.wording import key_name
 
@@ -93,17 +93,19 @@ class ByKey:
     def check_portions(self, portions: Iterable[History], evidence: Evidence) -> CheckResult:
         """Judge a history that comes in portions, each with all operations of some keys.
 
-        The time limit is for all of them together. What was found by then stands.
+        What was found when the time is over stands.
         """
         # Memory grows with the history, so it is bounded by whoever reads that.
-        budget = Budget(msgspec.structs.replace(evidence.limits, memory_used_mib=None))
+        limits = msgspec.structs.replace(evidence.limits, memory_used_mib=None)
         results: dict[str | None, CheckResult] = {}
         missing: dict[str | None, str] = {}
         unjudged: dict[str, list[int]] = {}
-        key, tally = None, Tally(budget)
+        key, tally = None, Tally()
         spent: BudgetSpent | None = None
         try:
             for portion in portions:
+                budget = Budget(limits)
+                tally = Tally(budget)
                 history = copy.copy(portion)
                 history.operations = paced(map(self._filled, portion.operations), budget)
                 try:
@@ -202,14 +204,6 @@ class ByKey:
             return vacuous("; ".join([*said, result.summary]), data)
         summary = "; ".join([result.summary, *said])
         return msgspec.structs.replace(result, summary=summary, data=data)
-
-
-def _stopped(so_far: CheckResult, spent: BudgetSpent) -> CheckResult:
-    """Return the answer of a check that reached a limit."""
-    if so_far.verdict in (Verdict.VALID, Verdict.UNKNOWN):
-        return CheckResult(Verdict.UNKNOWN, f"reached {spent.limit}", hint=spent.hint)
-    summary = f"{so_far.summary}; the rest was not judged: reached {spent.limit}"
-    return msgspec.structs.replace(so_far, summary=summary)
 
 
 def seen_since_changed(operations: Iterable[Operation], read: str = "read") -> str | None:

@@ -33,7 +33,7 @@ class Limits(msgspec.Struct, frozen=True):
     memory_used_mib: Callable[[], float] | None = None
     """Resident memory of this process; None: no memory bound."""
     started_at: float | None = None
-    """From when the seconds count, by `clock`; None: each checker has them all for itself."""
+    """From when the seconds count, by `clock`; None: each checker and each portion has them all."""
 
 
 class Evidence(msgspec.Struct, frozen=True):

@@ -3,7 +3,10 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from labrys.checkers.verdict import CheckResult, combine
+import msgspec
+
+from labrys.checkers.budget import BudgetSpent
+from labrys.checkers.verdict import CheckResult, Verdict, combine
 
 
 def those_that_count(parts: Sequence[CheckResult]) -> Sequence[CheckResult]:
@@ -14,6 +17,14 @@ def those_that_count(parts: Sequence[CheckResult]) -> Sequence[CheckResult]:
     seen = [part for part in parts if not part.is_vacuous]
     verdict = combine(part.verdict for part in seen)
     return [part for part in seen if part.verdict is verdict] or parts
+
+
+def _stopped(so_far: CheckResult, spent: BudgetSpent) -> CheckResult:
+    """Return the answer of a check that reached a limit before its last part."""
+    if so_far.verdict in (Verdict.VALID, Verdict.UNKNOWN):
+        return CheckResult(Verdict.UNKNOWN, f"reached {spent.limit}", hint=spent.hint)
+    summary = f"{so_far.summary}; the rest was not judged: reached {spent.limit}"
+    return msgspec.structs.replace(so_far, summary=summary)
 
 
 def summed(figures: Iterable[Mapping[str, Any]]) -> dict[str, Any]:

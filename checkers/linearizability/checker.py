@@ -23,7 +23,7 @@ from labrys.checkers.models import MODELS
 from labrys.checkers.models.model import Model
 from labrys.checkers.models.versioned import assert_unversioned
 from labrys.checkers.text import json_text
-from labrys.checkers.together import hints, summed, those_that_count
+from labrys.checkers.together import _stopped, hints, summed, those_that_count
 from labrys.checkers.verdict import CheckResult, Finding, Verdict, combine, vacuous
 
 _EXPLAINED_MAX: Final = 10
@@ -149,7 +149,16 @@ class Linearizable:
 
     def check_portions(self, portions: Iterable[History], evidence: Evidence) -> CheckResult:
         """Judge a history that comes in portions, each with all operations of some keys."""
-        return self.together([self.check(portion, evidence) for portion in portions])
+        limits = msgspec.structs.replace(evidence.limits, memory_used_mib=None)
+        parts: list[CheckResult] = []
+        for portion in portions:
+            try:
+                if parts:
+                    Budget(limits).poll()
+            except BudgetSpent as spent:
+                return _stopped(self.together(parts), spent)
+            parts.append(self.check(portion, evidence))
+        return self.together(parts)
 
     @staticmethod
     def together(parts: Sequence[CheckResult]) -> CheckResult:

@@ -6,13 +6,12 @@ formats/_normal.py), or refuses what is not in that form.
 """
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final, Protocol
 
 import msgspec
 
-from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import (
     Checker,
     DataChecker,
@@ -185,28 +184,10 @@ class _ByKey(msgspec.Struct, frozen=True):
             events_max=(count + 1) * (share if self.fits_always else max(share, 0.75)),
             clients=self.clients,
         )
-        spent: list[BudgetSpent] = []
-        result = self.checker.check_portions(self._in_time(each, evidence, spent), evidence)
+        result = self.checker.check_portions(each, evidence)
         if result.verdict is Verdict.ERROR:
             raise Unfit(result.summary)  # read as a whole, the error gets its line
-        if spent and result.verdict is not Verdict.INVALID:
-            return CheckResult(Verdict.UNKNOWN, f"reached {spent[0].limit}", hint=spent[0].hint)
         return result
-
-    @staticmethod
-    def _in_time(
-        portions: Iterable[History], evidence: Evidence, spent: list[BudgetSpent]
-    ) -> Iterator[History]:
-        """Yield portions until the time is over; that is put into `spent`."""
-        budget = Budget(msgspec.structs.replace(evidence.limits, memory_used_mib=None))
-        for portion in portions:
-            yield portion
-            del portion
-            try:
-                budget.poll()
-            except BudgetSpent as limit:
-                spent.append(limit)
-                return
 
 
 class _WholeApart(msgspec.Struct, frozen=True):

@@ -102,8 +102,9 @@ def test_limit_is_for_all_portions_and_an_invalid_key_stands() -> None:
         for key in count():
             yield History(ran(("generate", None, 1), ("generate", None, 2), key=str(key)))
 
-    evidence = Evidence(limits=Limits(seconds=3, clock=count().__next__))
+    evidence = Evidence(limits=Limits(seconds=3, clock=count().__next__, started_at=0))
     assert UniqueIds().check_portions(portions(2), evidence).verdict is Verdict.UNKNOWN
+    evidence = Evidence(limits=Limits(seconds=3, clock=count().__next__, started_at=0))
     result = UniqueIds().check_portions(portions(1), evidence)
     assert result.verdict is Verdict.INVALID
     assert result.summary.endswith("the rest was not judged: reached 3 s of checking")
