@@ -249,6 +249,11 @@ def _convicted(subject: Subject, violation: Violation, budget: Budget) -> Judged
             )
         if isinstance(decided, Stuck):
             return Judged(Verdict.INVALID, explained(subject, decided, budget, violation=violation))
+    return _contradiction(subject, violation, budget)
+
+
+def _contradiction(subject: Subject, violation: Violation, budget: Budget) -> Judged:
+    """Tell a violation by the operations that show it, without a search."""
     numbers = numbers_of(subject, violation.ops)
     head = of_violation(subject, violation)
     return Judged(

@@ -1,10 +1,10 @@
 """Judges the registers of a file event by event; see live/stream.py."""
 
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import islice
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -14,16 +14,18 @@ from labrys.checkers.checker import DataChecker, Evidence, run_checker
 from labrys.checkers.formats._conduct import Conduct
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.history import History, HistoryError
-from labrys.checkers.linearizability.checker import Linearizable
+from labrys.checkers.linearizability.checker import Linearizable, _contradiction
+from labrys.checkers.linearizability.distinct.outcome import Violation
 from labrys.checkers.linearizability.object_history import Reading, Subject
-from labrys.checkers.live._pairing import numbered, pairs
+from labrys.checkers.live._pairing import Pair, numbered, pairs
 from labrys.checkers.live.register import Unfit, Violated
 from labrys.checkers.live.stream import Stream, stream_of
 from labrys.checkers.op import Op
+from labrys.checkers.text import json_text
 from labrys.checkers.verdict import CheckResult, Finding, Verdict, vacuous
 
-_EXPLAINED_MAX: Final = 200_000
-"""A violation of a register with more events is told without a search for the best explanation."""
+_EXPLAINED_MAX: Final = 100_000
+"""A violation of a register with more events is explained by an excerpt."""
 _LATE_S: Final = 5.0
 """How long a violation waits for lines that could excuse it."""
 _NEED_A_WRITE: Final = frozenset({kinds.UNWRITTEN, kinds.TOO_EARLY, kinds.FAILED_WRITE})
@@ -45,7 +47,8 @@ class _InPieces(msgspec.Struct, frozen=True):
     has_deadline: bool = True
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        stream, budget = stream_of(self.checker), Budget(evidence.limits)
+        stream = stream_of(self.checker)
+        budget = Budget(msgspec.structs.replace(evidence.limits, memory_used_mib=None))
         stream._heeds_time = events.recorded_bytes is not None
         for batch in events._plain_batches():
             if (violation := _first_violation(stream, batch)) is not None:
@@ -67,29 +70,60 @@ class _InPieces(msgspec.Struct, frozen=True):
         count: int | None = None,
     ) -> CheckResult:
         """Explain a violation by the first `count` events, as well as time and memory allow."""
-        assert isinstance(self.checker, Linearizable), "only those can be judged in pieces"
         violated, summary = violation.violated, _summary(stream, "not linearizable")
-        subject = Subject(Reading(self.checker.model), (), stream.key)
-        with suppress(_Overdue, MemoryError):
+
+        def of_key() -> Iterator[tuple[Op, Pair]]:
             ops = islice(numbered(EventFile(events.path)._plain()), count)
-            of_key, named = _told_by(violation, stream.key, ops)
-            history = History(named, monotonic=False, clients=self.clients)
-            subject = Subject(Reading(self.checker.model), history.operations, stream.key)
-            if of_key:
-                history = History(of_key, monotonic=False, clients=self.clients)
-                usual = run_checker(self.checker, history, evidence)
-                if usual.verdict is Verdict.INVALID:
-                    return msgspec.structs.replace(usual, summary=summary)
-                if usual.verdict is not Verdict.UNKNOWN:
-                    raise Unfit(usual.summary)
-        message = "\n".join(
-            [
-                f"{subject.name()} is not linearizable: {violated}",
-                *(f"  {subject.told(number)}" for number in range(len(subject.kept))),
-            ]
-        )
-        finding = Finding(message, ops=violated.ops, key=stream.key, kind=kinds.NO_ORDER)
+            return (one for one in pairs(ops) if one[1].invoke.key == stream.key)
+
+        finding = None
+        with suppress(_Overdue, MemoryError):
+            if (usual := self._as_usual(of_key(), evidence)) is not None:
+                return msgspec.structs.replace(usual, summary=summary)
+            finding = self._by_excerpt(violation, stream.key, of_key, evidence)
+        if finding is None:
+            name = "the history" if stream.key is None else f"key {json_text(stream.key)}"
+            see = ", ".join(map(str, violated.ops))
+            message = f"{name} is not linearizable: {violated}\nsee op {see}"
+            finding = Finding(message, ops=violated.ops, key=stream.key, kind=kinds.NO_ORDER)
         return CheckResult(Verdict.INVALID, summary, findings=(finding,))
+
+    def _as_usual(
+        self, events: Iterable[tuple[Op, Pair]], evidence: Evidence
+    ) -> CheckResult | None:
+        """Return what the checker says of a register; None if that takes too much."""
+        with suppress(MemoryError):
+            ops = [op for op, _ in islice(events, _EXPLAINED_MAX + 1)]
+            if len(ops) <= _EXPLAINED_MAX:
+                usual = run_checker(self.checker, self._history(ops), evidence)
+                if usual.verdict in (Verdict.VALID, Verdict.ERROR):
+                    raise Unfit(usual.summary)
+                return usual if usual.verdict is Verdict.INVALID else None
+        return None
+
+    def _by_excerpt(
+        self,
+        violation: _Violation,
+        key: str | None,
+        events: Callable[[], Iterable[tuple[Op, Pair]]],
+        evidence: Evidence,
+    ) -> Finding | None:
+        from labrys.checkers.live._excerpt import excerpt
+
+        assert isinstance(self.checker, Linearizable), "only those can be judged in pieces"
+        model = self.checker.model
+        try:
+            some = excerpt(events, violation.event, violation.violated.ops, model.functions)
+            subject = Subject(Reading(model), self._history(some.events).operations, key)
+        except (LookupError, TypeError, HistoryError):  # later events are none of a register
+            return None
+        if not isinstance(subject.outcome, Violation):
+            return None
+        finding = _contradiction(subject, subject.outcome, Budget(evidence.limits)).finding
+        return finding if finding and some.changed.isdisjoint(finding.ops) else None
+
+    def _history(self, ops: Iterable[Op]) -> History:
+        return History(ops, monotonic=False, clients=self.clients)
 
 
 class _Growing(msgspec.Struct, frozen=True):
@@ -147,35 +181,11 @@ def _first_violation(stream: Stream, ops: Iterable[Op]) -> _Violation | None:
         try:
             stream.see(op)
         except Violated as violated:
-            return _Violation(violated, op)
+            index = op.index if op.index >= 0 else stream.events - 1
+            return _Violation(violated, msgspec.structs.replace(op, index=index))
         except HistoryError as error:
             raise Unfit(str(error)) from None
     return None
-
-
-def _told_by(
-    violation: _Violation, key: str | None, ops: Iterable[Op]
-) -> tuple[list[Op], list[Op]]:
-    """Return the events of a register, or none if they are too many; and those that show the
-    violation, with who wrote the value that was found."""
-    found: Any = violation.event.value
-    of_key: list[Op] = []
-    named: list[Op] = []
-    count = 0
-    for op, pair in pairs(ops):
-        invoke = pair.invoke
-        if invoke.key != key:
-            continue
-        count += 1
-        if count <= _EXPLAINED_MAX:
-            of_key.append(op)
-        elif of_key:
-            of_key = []
-        if (invoke.value is not None and invoke.value == found) or (
-            invoke.index in violation.violated.ops
-        ):
-            named.append(op)
-    return of_key, named
 
 
 def _without_violation(stream: Stream) -> CheckResult:

@@ -95,13 +95,19 @@ def _by_first(ways: Iterable[Strategy], events: EventFile, evidence: Evidence) -
 
 
 class _Limited(msgspec.Struct, frozen=True):
-    """Another strategy, within the memory limit."""
+    """Another strategy, within the memory limit: that is for what it takes, beside Python."""
 
     strategy: Strategy
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        with memory.limited(evidence.limits.memory_mib):
-            return self.strategy.judge(events, evidence)
+        limits = evidence.limits
+        if (used_mib := limits.memory_used_mib) is not None:
+            before_mib = used_mib()
+            limits = msgspec.structs.replace(
+                limits, memory_used_mib=lambda: used_mib() - before_mib
+            )
+        with memory.limited(limits.memory_mib):
+            return self.strategy.judge(events, msgspec.structs.replace(evidence, limits=limits))
 
 
 class _Whole(msgspec.Struct, frozen=True):

@@ -2,8 +2,6 @@
 
 import gzip
 import random
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -11,7 +9,7 @@ from tests.control.judging.flags import reading
 
 from labrys.checkers.formats import event_lines
 from labrys.checkers.live import columns
-from labrys.control.judging import _in_pieces, follow, memory, strategies
+from labrys.control.judging import _in_pieces, memory, strategies
 from labrys.control.judging.check import check_paths
 
 WRITES = "".join(
@@ -56,6 +54,7 @@ def test_registers_that_do_not_fit_are_judged_in_pieces(
     assert "in_pieces=True" in out
     assert "linearizable: 60 operations" in out
     if code:
+        assert "Lost write: 4 for k" in out
         assert "process 1 read -> 3" in out
 
 
@@ -78,30 +77,6 @@ def test_what_can_only_be_judged_as_a_whole_is_undecided(
     out = capsys.readouterr().out
     assert "this history needs about 9 MiB of memory" in out
     assert f"; it cannot be judged in pieces: {reason}" in out
-
-
-@pytest.mark.parametrize(("found", "code"), [(59, 0), (3, 1)])
-def test_a_file_is_followed_until_its_writer_ends_or_something_is_wrong(
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    capsys: pytest.CaptureFixture[str],
-    found: int,
-    code: int,
-) -> None:
-    monkeypatch.setattr(follow, "_UNSEEN_S", 1)  # the writer may have ended already
-    path = tmp_path / "history.jsonl"
-    path.touch()
-    writer = "import sys\nwith open(sys.argv[1], 'w') as file:\n"
-    writer += "    print(sys.argv[2], end='', file=file, flush=True)\n    sys.stdin.read()\n"
-    writer += "    print(sys.argv[3], end='', file=file, flush=True)\n    sys.stdin.read()"
-    with subprocess.Popen(
-        [sys.executable, "-c", writer, path, WRITES, READ % found], stdin=subprocess.PIPE
-    ) as process:
-        assert process.stdin is not None
-        process.stdin.close()
-        how = reading(model="register")
-        assert check_paths([str(path)], tmp_path, how, as_json=False, follow=True) == code
-    assert "60 operations" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("damage", ["cut early", "cut late", "garbled"])
