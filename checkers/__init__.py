@@ -4,6 +4,7 @@ For notebooks and other people's tests: `read` a history file, then `check` it; 
 has examples.
 """
 
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -17,15 +18,30 @@ if TYPE_CHECKING:
 # What is imported from here stays light: a node and `labrys --help` pass through it.
 
 
-def read(path: str | Path, file_format: str = "auto", *, keyed: bool | None = None) -> "History":
-    """Read a history file: JSONL, Jepsen's EDN or console log, or Porcupine's kv format.
+def read(
+    path: str | Path | Sequence[str | Path],
+    file_format: str = "auto",
+    *,
+    keyed: bool | None = None,
+    fields: Mapping[str, str | Sequence[str]] | None = None,
+    ops: Mapping[Any, str] | None = None,
+    outcomes: Mapping[Any, str] | None = None,
+) -> "History":
+    """Read a history file: JSON, CSV, Jepsen's EDN or console log, or Porcupine's kv format.
 
-    `keyed`: whether the values are [key, value]; None: look at them. Raises `HistoryError` naming
-    path and line.
+    Several paths are joined by their times. `keyed`: whether the values are [key, value]; None:
+    look at them. `fields`, `ops` and `outcomes` say what `--field`, `--op` and `--outcome` do:
+    `{"call": "t0", "ignore": ["a", "b"]}`, `{0: "get"}`, `{"busy": "fail"}`. Raises `HistoryError`
+    naming path and line, and `ValueError` for a wrong argument.
     """
+    from labrys.checkers.formats._layout import layout_from
     from labrys.checkers.formats.read import read_any
 
-    return read_any(path, file_format, keyed=keyed)
+    paths = path if isinstance(path, Sequence) and not isinstance(path, str) else [path]
+    if not paths:
+        raise ValueError("no file to read: give at least one path")
+    layout = layout_from(fields or {}, ops or {}, outcomes or {})
+    return read_any(paths[0], file_format, keyed=keyed, layout=layout, joined=paths[1:])
 
 
 def check(history: "History", model: "str | Model", **how: Any) -> "CheckResult":

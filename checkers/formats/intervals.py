@@ -4,61 +4,74 @@
      "Output": {}, "Return": 20}
 
 What `Input` and `Output` hold may also stand in the operation itself. One without a return, or with
-an error in its output, may have happened or not.
+an error, may have happened or not.
 """
 
-from collections.abc import Collection, Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Sequence
+from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from labrys.checkers.formats.event import Events, KeyNames, op_of
+from labrys.checkers.formats import _guess as guess
+from labrys.checkers.formats._layout import USUAL, Unclear, on_line
+from labrys.checkers.formats._names import UPDATES
+from labrys.checkers.formats._plan import Plans
+from labrys.checkers.formats._records import Record, Records, process_of
+from labrys.checkers.formats._times import is_never
+from labrys.checkers.formats.event import Events
 from labrys.checkers.formats.keyed import ASKING
-from labrys.checkers.formats.text_file import LineError
 from labrys.checkers.formats.ties import by_time
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.text import json_text
 
-_CALL: Final = ("call", "calltime", "start", "starttime", "invoke", "begin")
-_RETURN: Final = ("return", "returntime", "ret", "end", "endtime", "finish")
-_CLIENT: Final = ("clientid", "client", "process")
-_FUNCTION: Final = ("op", "f", "type", "operation")
-_SUCCESS: Final = ("ok", "success", "succeeded", "applied")
-"""Fields of an output that are false when the operation did nothing."""
-_UPDATES: Final = frozenset(
-    {"write", "put", "cas", "append", "add", "remove", "enqueue", "push", "broadcast"}
-    | {"inc", "increment", "dec", "decrement", "transfer", "commit", "execute", "book"}
-)
-"""Functions whose answer says no more than that what was asked for has been done."""
-_ABOUT: Final = frozenset({*_CALL, *_RETURN, *_SUCCESS, "output", "result", "error", "metadata"})
-"""What stands in an operation beside that which was asked for."""
+_Pairs: TypeAlias = list[tuple[Op, Op | None, int]]
+"""Invocations, each with its completion, unless the outcome is unknown, and its line."""
 _NEVER: Final = (1 << 63) - 1
-"""A return that Go programs write where there was none."""
 
 
 def is_interval(value: Any) -> bool:
     """Whether this is an operation with a call, and with a return or an input."""
-    if not isinstance(value, dict) or len(value) < 3:
+    try:
+        return isinstance(value, dict) and Plans(USUAL).of(value)[1].is_whole
+    except ValueError:
         return False
-    fields = _plain(value)
-    return _first(fields, _CALL) is not None and not fields.keys().isdisjoint((*_RETURN, "input"))
 
 
 def operations_of(values: Sequence[tuple[Any, int]]) -> Events:
     """Return the events of operations, in the order of their times. Raises `LineError`."""
-    in_seconds = any(
-        type(time) is float
-        for value, _ in values
-        if isinstance(value, dict)
-        for time in value.values()
-    )
-    names = KeyNames()
+    return _operations_in(Records(values, USUAL))
+
+
+def _are_whole(records: Records) -> bool:
+    """Whether the records are whole operations. The first may lack its return."""
+    plans = records.plans
+    is_open = bool(plans) and "call" in plans[0].paths and not plans[0].is_invocation
+    return any(plan.is_whole for plan in (plans if is_open else plans[:1]))
+
+
+def _operations_in(records: Records) -> Events:
+    pairs, about = _pairs_in(records)
+    events = _ordered(pairs)
+    return about._replace(ops=events.ops, lines=events.lines, by_time=events.by_time)
+
+
+def _pairs_in(records: Records) -> tuple[_Pairs, Events]:
+    """Return the operations in the order of their lines, and no events but what is known of them.
+
+    Raises `LineError`.
+    """
+    has_returns = any(not plan.roles.isdisjoint(("return", "duration")) for plan in records.plans)
     pairs = []
-    for value, line in values:
+    for record in records.all:
         try:
-            pairs.append((*_pair(value, names, in_seconds=in_seconds), line))
+            pairs.append((*_pair(records, record, has_returns=has_returns), record[2]))
         except ValueError as error:
-            raise LineError(str(error), line) from None
+            raise on_line(error, record[2]) from None
+    records.guesses.add("whole operations")
+    return pairs, records.finished(Events([], []))
+
+
+def _ordered(pairs: _Pairs) -> Events:
+    """Return the events of operations in the order of their times."""
     pairs.sort(key=lambda pair: pair[0].time)
     free_at: dict[int | str, int] = {}
     spare = 1 + max((op.process for op, _, _ in pairs if isinstance(op.process, int)), default=-1)
@@ -83,74 +96,61 @@ def operations_of(values: Sequence[tuple[Any, int]]) -> Events:
     return Events([op for _, _, op, _ in events], [line for *_, line in events])
 
 
-def _pair(value: Any, names: KeyNames, *, in_seconds: bool) -> tuple[Op, Op | None]:
+def _pair(records: Records, record: Record, *, has_returns: bool) -> tuple[Op, Op | None]:
     """Return the invocation and the completion of an operation. Raises `ValueError`."""
-    if not is_interval(value):
-        raise ValueError(f"not an operation with its call and return: {json_text(value)[:80]}")
-    fields = _plain(value)
-    call, ret = _first(fields, _CALL), _first(fields, _RETURN)
-    if fields.keys().isdisjoint(_RETURN):
-        _assert_open(value)
-    asked = _plain(fields["input"]) if "input" in fields else _without(fields, _ABOUT)
-    function = _first(asked, _FUNCTION)
-    if not isinstance(function, str):
-        raise ValueError(
-            f"the operation has no name like 'put' or 'read' under 'op': {json_text(asked)[:80]}"
-        )
-    about = {"process": _first(fields, _CLIENT) or 0, "f": function}
-    asked = {"value": None, **_without(asked, (*_FUNCTION, *_CLIENT)), **about}
-    answer = _answer(fields, function)
-    if function in ASKING:  # what it was asked with is no value, but may stand for the answer
-        answer = {"value": asked["value"], **answer}
-        asked["value"] = None
-    invoke = op_of({**asked, "type": "invoke", "time": call}, in_seconds=in_seconds)
-    if invoke.key is not None:
-        names.name(asked["key"])
-    if ret in (None, _NEVER) or answer.get("error") or answer.get("unknown") is True:
+    fields, plan, _ = record
+    paths = plan.paths
+    call_role = "call" if "call" in paths else "time"
+    if call_role not in paths:
+        raise guess.about_shape(record)
+    call_ns = records.time(record, call_role)
+    if not has_returns and (found := guess.about_return(record)):
+        ((_, path),) = found.fields
+        message = f"unknown field {path!r}: if it is the time of the return, call it 'return'"
+        raise Unclear(message, found)
+    if plan.rivals or plan.suspects:
+        records.assert_clear(record)
+    f, key, process = records.function(record), records.key(record), process_of(record) or 0
+    node = str(fields[paths["node"]]) if "node" in paths else None
+    asked = records.asked(record, f)
+    if f in ASKING:  # what it was asked with is no value, but may stand for the answer
+        kind, value, error, is_confirmed = records.ending(record, f, None)
+        asked = None
+    else:
+        kind, value, error, is_confirmed = records.ending(record, f, asked)
+    invoke = Op(OpType.INVOKE, process, f, -1, call_ns, key, asked, None, node)
+    if kind is OpType.INFO:
         return invoke, None
-    is_fail = any(answer.get(name) is False for name in _SUCCESS)
-    about |= {"key": invoke.key, "type": OpType.FAIL if is_fail else OpType.OK, "time": ret}
-    answer = {"value": None, **_without(answer, _SUCCESS)}
-    completion = op_of({**answer, **about}, in_seconds=in_seconds)
-    if invoke.value is not None and (function in _UPDATES or completion.value is None):
-        completion = msgspec.structs.replace(completion, value=invoke.value)
-    if completion.time < invoke.time:
-        raise ValueError(f"the operation returned at {ret}, before its call at {call}")
-    return invoke, completion
+    return_ns = _return_ns(records, record, call_role, call_ns)
+    if return_ns is None and kind is OpType.OK:
+        if is_confirmed and "return" not in plan.roles:
+            raise ValueError("the operation is ok, but no field has the time of its return")
+        return invoke, None
+    if f in UPDATES or value is None:
+        value = asked
+    ended_ns = call_ns if return_ns is None else return_ns
+    return invoke, Op(kind, process, f, -1, ended_ns, key, value, error, node)
 
 
-def _answer(fields: Mapping[str, Any], function: str) -> dict[str, Any]:
-    """Return what an operation answered, by the names of `_plain`."""
-    if "output" not in fields:
-        answer = {name: fields[name] for name in (*_SUCCESS, "error") if name in fields}
-        return {"value": fields["result"], **answer} if "result" in fields else answer
-    output = fields["output"]
-    if isinstance(output, bool) and function != "contains":
-        return {"ok": output}
-    return {"value": None, **_plain(output)} if isinstance(output, dict) else {"value": output}
-
-
-def _assert_open(operation: Mapping[str, Any]) -> None:
-    """Raise `ValueError` if an operation without a return may have one by another name."""
-    known = {*_CALL, *_CLIENT, *_FUNCTION, *_ABOUT, "key", "value", "id"}
-    for name, value in operation.items():
-        if type(value) in (int, float) and not known.intersection(_plain({name: None})):
+def _return_ns(records: Records, record: Record, call_role: str, call_ns: int) -> int | None:
+    """Return when an operation returned, if it did. Raises `ValueError`."""
+    fields, plan, _ = record
+    paths = plan.paths
+    role = "return" if "return" in paths else "duration"
+    if role not in paths or (role == "return" and is_never(fields[paths[role]], call_ns)):
+        return None
+    call, ret = paths[call_role], paths[role]
+    has_unit = plan.units[call_role] is not None or type(fields[call]) is str
+    if has_unit != (plan.units[role] is not None or type(fields[ret]) is str):
+        named = plan.units[call_role] or plan.units[role]
+        if named != 1 or role == "duration":
             raise ValueError(
-                f"unknown field {name!r}: if it is the time of the return, call it 'return'"
+                f"only one of {call!r} and {ret!r} has a unit: end both names in one, as _ms"
             )
-
-
-def _without(fields: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
-    return {name: value for name, value in fields.items() if name not in names}
-
-
-def _plain(fields: Mapping[str, Any]) -> dict[str, Any]:
-    """Return fields by their names in small letters alone: `ClientId` and `client_id` are one."""
-    if not isinstance(fields, Mapping):
-        raise ValueError(f"expected an object, not {json_text(fields)[:80]}")
-    return {"".join(filter(str.isalnum, name)).lower(): value for name, value in fields.items()}
-
-
-def _first(fields: Mapping[str, Any], names: Sequence[str]) -> Any:
-    """Return what stands under the first of the names that is there."""
-    return next((fields[name] for name in names if fields.get(name) is not None), None)
+    return_ns = records.time(record, role) + (call_ns if role == "duration" else 0)
+    if return_ns < call_ns:
+        raise ValueError(
+            f"the operation returned at {fields[ret]}, before its call at {fields[call]} "
+            f"({ret!r} and {call!r})"
+        )
+    return return_ns

@@ -8,14 +8,16 @@
 
 import json
 import re
+from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, Final, NoReturn, TypeAlias
 
 import msgspec
 
-from labrys.checkers.formats.event import Events, events_of
-from labrys.checkers.formats.intervals import is_interval, operations_of
+from labrys.checkers.formats._layout import USUAL, Layout
+from labrys.checkers.formats.event import Events, _assert_ok_without_error, events_of, op_of
 from labrys.checkers.formats.text_file import LineError, pieces_of
-from labrys.checkers.op import Op, OpDecoder
+from labrys.checkers.op import Op, OpDecoder, OpType
 
 _COMMENT: Final = re.compile(rb"^[ \t]*(?:#|//)[^\n]*", re.MULTILINE)
 _BETWEEN: Final = re.compile(r"[\s,\[\]]*")
@@ -26,12 +28,17 @@ _Values: TypeAlias = list[tuple[Any, int]]
 """JSON values, and the line on which each begins."""
 
 
-def read_json(text: bytes) -> Events:
-    """Read events in any layout. Raises `LineError`."""
+def read_json(text: bytes, layout: Layout = USUAL) -> Events:
+    """Read events or whole operations, however they are arranged. Raises `LineError`."""
     if _COMMENT.match(text):  # who begins with a comment may write more of them
         text = _COMMENT.sub(b"", text)
-    first = next((line for line in text.split(b"\n", 100) if line.strip()), b"")
-    return read_lines(text) if _is_event(first) or not first else _read_values(text.decode())
+    events = None if layout else _plain_events(text)
+    if events is None:
+        values, torn = _json_values(text)
+        events = events_of(values, torn=torn, layout=layout)
+    if b"error" in text:
+        _assert_ok_without_error(events)
+    return events
 
 
 def may_have_halves(text: bytes) -> bool:
@@ -45,30 +52,11 @@ def read_lines(text: bytes) -> Events:
 
     Half a line at the end is left out: a process that is killed leaves one. A whole one counts.
     """
-    last = text.rfind(b"\n") + 1
-    torn = is_cut_off(text[last:])
-    if torn:
-        text = text[:last]
-    if not may_have_halves(text):
-        try:  # all at once is three times as fast as one by one, which tells what is wrong
-            decode = OpDecoder().decode_lines
-            ops = [op for piece in pieces_of(text) for op in decode(piece)]
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            pass
-        else:
-            if text.count(b"\n") + (not text.endswith(b"\n")) == len(ops):
-                return Events(ops, range(1, len(ops) + 1), torn)
-            lines = [n for n, line in enumerate(text.split(b"\n"), 1) if line.strip()]
-            return Events(ops, lines, torn)
-    text.decode()  # tells where it is not UTF-8
-    found: _Values = []
-    for number, line in enumerate(text.split(b"\n"), 1):
-        if line.strip():
-            try:
-                found.append((_value(line), number))
-            except ValueError as error:
-                raise LineError(str(error), number) from None
-    return events_of(found, torn=torn)
+    events = _plain_events(text)
+    if events is not None:
+        return events
+    text, torn = _whole_lines(text)
+    return _like_ours(_line_values(text), torn=torn)
 
 
 def decode_event(line: bytes | str) -> Op:
@@ -76,7 +64,7 @@ def decode_event(line: bytes | str) -> Op:
     try:
         return _decoder.decode(line)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        return events_of([(_value(line), 1)]).ops[0]
+        return _like_ours([(_value(line), 1)]).ops[0]
 
 
 def is_cut_off(line: bytes) -> bool:
@@ -93,13 +81,87 @@ def is_cut_off(line: bytes) -> bool:
     return False
 
 
-def _is_event(line: bytes) -> bool:
-    """Whether a line is one event, right or wrong, or the beginning of one."""
+def _like_ours(values: _Values, *, torn: bool = False) -> Events:
+    """Return the events of a history of ours, in which no other types can be meant."""
+    for value, line in values:
+        if isinstance(value, dict) and value.get("type") not in list(OpType):
+            try:
+                op_of(value)
+            except ValueError as error:
+                raise LineError(str(error), line) from None
+    return events_of(values, torn=torn)
+
+
+def _whole_lines(text: bytes) -> tuple[bytes, bool]:
+    """Return a text without half a line at its end, and whether there was one."""
+    last = text.rfind(b"\n") + 1
+    return (text[:last], True) if is_cut_off(text[last:]) else (text, False)
+
+
+def _plain_events(text: bytes) -> Events | None:
+    """Return the events of a text that has one a line and needs no closer look; else None."""
+    if may_have_halves(text):
+        return None
+    whole, torn = _whole_lines(text)
+    try:  # all at once is three times as fast as one by one, which tells what is wrong
+        ops = _decoded(whole)
+    except (ValueError, msgspec.DecodeError, RecursionError):
+        return None
+    if not ops and torn and b'"type"' not in text:
+        return None
+    if whole.count(b"\n") + (not whole.endswith(b"\n")) == len(ops):
+        return Events(ops, range(1, len(ops) + 1), torn)
+    lines = [n for n, line in enumerate(whole.split(b"\n"), 1) if line.strip()]
+    return Events(ops, lines, torn) if len(lines) == len(ops) else None
+
+
+def _decoded(text: bytes) -> list[Op]:
+    """Raises `ValueError` or `msgspec.DecodeError` if some line is no event like ours."""
+    ops: list[Op] = []
+    decode: Callable[[bytes], list[Op]] = OpDecoder().decode_lines
+    for piece in pieces_of(text):
+        try:
+            ops += decode(piece)
+        except msgspec.ValidationError:
+            from labrys.checkers.formats._extra_fields import decoder_for
+
+            decode = decoder_for(piece)
+            ops += decode(piece)
+    return ops
+
+
+def _json_values(text: bytes) -> tuple[_Values, bool]:
+    """Return the records of a text, and whether it was cut off in the last one."""
+    first = next((line for line in text.split(b"\n", 100) if line.strip()), b"")
     try:
-        value = msgspec.json.decode(line)
+        value = msgspec.json.decode(first)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        return is_cut_off(line) and b'"type"' in line
-    return isinstance(value, dict) and "type" in value and not is_interval(value)
+        value = None
+    if isinstance(value, dict) and _only_array(value) is None:
+        whole, torn = _whole_lines(text)
+        try:
+            return _line_values(whole), torn
+        except LineError:
+            if "type" in value:  # else later ones may take several lines
+                raise
+    return _values(text.decode())
+
+
+def _line_values(text: bytes) -> _Values:
+    """Return the value on each line that has one."""
+    lines = text.split(b"\n")
+    decode = msgspec.json.Decoder().decode
+    with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return [(decode(line), number) for number, line in enumerate(lines, 1) if line]
+    text.decode()  # tells where it is not UTF-8
+    found: _Values = []
+    for number, line in enumerate(lines, 1):
+        if line.strip():
+            try:
+                found.append((_value(line), number))
+            except ValueError as error:
+                raise LineError(str(error), number) from None
+    return found
 
 
 def _value(line: bytes | str) -> Any:
@@ -109,14 +171,6 @@ def _value(line: bytes | str) -> Any:
         raise ValueError("not a history event: nested too deeply") from None
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ValueError(f"not a history event: {error}") from None
-
-
-def _read_values(text: str) -> Events:
-    """Read events or whole operations, wherever lines end."""
-    values, torn = _values(text)
-    if values and is_interval(values[0][0]):
-        return operations_of(values)._replace(torn=torn)
-    return events_of(values, torn=torn)
 
 
 def _values(text: str, position: int = 0, count: int | None = None) -> tuple[_Values, bool]:
@@ -155,15 +209,29 @@ def _values(text: str, position: int = 0, count: int | None = None) -> tuple[_Va
 
 def _only_array(value: Any) -> str | None:
     """Return the name of the one array of objects in an object that is no event itself."""
-    if not isinstance(value, dict) or "type" in value or is_interval(value):
+    if not isinstance(value, dict) or "type" in value:
         return None
     arrays = [
         name
         for name, member in value.items()
         if isinstance(member, list) and member and isinstance(member[0], dict)
-        if "type" in member[0] or is_interval(member[0])
     ]
-    return arrays[0] if len(arrays) == 1 else None
+    if not arrays:
+        return None
+    from labrys.checkers.formats._plan import Plans
+
+    plan_of = Plans(USUAL).of
+    try:
+        outer = plan_of(value)[1]
+        plans = {name: plan_of(value[name][0])[1] for name in arrays}
+    except ValueError:
+        return None
+    if "f" in outer.paths and (outer.is_whole or "type" in outer.paths):
+        return None
+    known = [name for name, plan in plans.items() if plan.is_whole or "type" in plan.paths]
+    if not known and not {"f", "call", "value"} & {*outer.paths}:
+        known = [name for name, plan in plans.items() if "f" in plan.paths] or arrays
+    return known[0] if len(known) == 1 else None
 
 
 def _no_number(name: str) -> NoReturn:

@@ -6,45 +6,86 @@ jepsen-log    what Jepsen prints, or its events alone (jepsen_log.py)
 porcupine-kv  EDN maps with a :key, one a line
 polysi        transactions of sessions, as PolySI and plume have them (sessions.py)
 dbcop         the same, as dbcop has them
+csv, tsv      a table with an event or a whole operation in each row (_table.py)
 """
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from labrys.checkers.formats.edn_events import read_edn
+import msgspec
+
+from labrys.checkers.formats._layout import USUAL, Layout, UnclearLine, layout_of
+from labrys.checkers.formats.edn import read_recorded
+from labrys.checkers.formats.edn_events import plain_fields
 from labrys.checkers.formats.edn_lines import read_event_lines
-from labrys.checkers.formats.event import Events
+from labrys.checkers.formats.event import Events, _assert_ok_without_error, events_of
 from labrys.checkers.formats.jepsen_log import is_log, read_log
-from labrys.checkers.formats.json_events import read_json
+from labrys.checkers.formats.json_events import _json_values, read_json
 from labrys.checkers.formats.keyed import by_value, is_keyed
 from labrys.checkers.formats.order import Arranged, arrange
 from labrys.checkers.formats.sessions import format_of, read_dbcop, read_polysi
 from labrys.checkers.formats.text_file import LineError, read_head, read_unpacked
 from labrys.checkers.history import Doubt, History, HistoryError, unreadable
+from labrys.checkers.op import OpType
+
+if TYPE_CHECKING:
+    from labrys.checkers.formats.intervals import _Pairs
 
 AUTO: Final = "auto"
-FORMATS: Final = ("jsonl", "jepsen-edn", "jepsen-log", "porcupine-kv", "polysi", "dbcop")
+FORMATS: Final = (
+    "jsonl",
+    "jepsen-edn",
+    "jepsen-log",
+    "porcupine-kv",
+    "polysi",
+    "dbcop",
+    "csv",
+    "tsv",
+)
 
 INITIAL: Final = {"porcupine-kv": ""}
 """What an object of the format reads as before anything was written, where that is no null."""
 _PORCUPINE: Final = re.compile(r'\{(?=[^}]*:f :(?:get|put|append)\b)(?=[^}]*:key ")')
+_FILE_LINES: Final = 1 << 40
+"""The lines of joined files are numbered as if each file had so many."""
+_RETRIED_BYTES_MAX: Final = 1 << 20
+_RETRIES_MAX: Final = 12
+_FURTHER_MAX: Final = 3
+_FUNCTIONS: Final = (
+    ("get", "read", "r", "load", "lookup", "fetch", "dequeue", "pop"),
+    ("put", "write", "w", "set", "store", "insert", "update", "enqueue", "push", "add"),
+    ("acquire", "lock"),
+    ("release", "unlock"),
+    ("delete", "remove"),
+)
+"""Names that may be meant for one another."""
 
 
-def read_any(path: str | Path, form: str = AUTO, *, keyed: bool | None = None) -> History:
+def read_any(
+    path: str | Path,
+    form: str = AUTO,
+    *,
+    keyed: bool | None = None,
+    layout: Layout = USUAL,
+    joined: Sequence[str | Path] = (),
+) -> History:
     """Read a history file in one of `FORMATS`; `auto` looks at how it begins.
 
     `keyed`: whether the values of the clients' ops are [key, value]. None: look at them.
+    `layout`: what is said about its records. `joined`: further files of the same history.
     Raises `HistoryError` naming path and line; `OSError` when the file cannot be read.
     """
-    return _arranged(path, detect(path) if form == AUTO else form, keyed=keyed).history
+    paths = (path, *joined)
+    return _arranged(paths, _detect_all(paths) if form == AUTO else form, layout, keyed).history
 
 
 def with_line(path: str | Path, form: str, history: History, error: HistoryError) -> HistoryError:
     """Return `error` with path and line of the op that it is about.
 
-    `history` was read from there.
+    `history` was read from there, and from the files and with the layout that its readings name.
     """
     index = error.op_index
     # Before there was that field, models of users could name the op only in this way.
@@ -53,8 +94,12 @@ def with_line(path: str | Path, form: str, history: History, error: HistoryError
     if index is None:
         return HistoryError(f"{path}: {error}", error.position)
     position = next(place for place, op in enumerate(history.ops) if op.index == index)
-    line = _arranged(path, form, keyed=False).lines[position]
-    return HistoryError(f"{path}:{line}: {error}", position, op_index=index)
+    readings = history.readings
+    paths = readings.get("joined", [path])
+    layout = layout_of(*(readings.get(name, ()) for name in Layout.__struct_fields__))
+    number, line = divmod(_arranged(paths, form, layout, False).lines[position], _FILE_LINES)
+    hint = "" if form in _FIXED else _about_functions(history, str(error))
+    return HistoryError(f"{paths[number]}:{line}: {error}{hint}", position, op_index=index)
 
 
 def detect(path: str | Path) -> str:
@@ -70,21 +115,158 @@ def detect(path: str | Path) -> str:
         return "jsonl"
     if re.match(r"[\[({;#]", head):
         return "porcupine-kv" if _PORCUPINE.match(head) else "jepsen-edn"
+    from labrys.checkers.formats import _table
+
+    if (table := _table.format_of(head)) is not None:
+        return table
     raise HistoryError(f"{path}: not one of the formats {', '.join(FORMATS)}")
 
 
-def _arranged(path: str | Path, form: str, *, keyed: bool | None) -> Arranged:
-    try:
-        events = _READERS[form](read_unpacked(path))
+def _detect_all(paths: Sequence[str | Path]) -> str:
+    """Return the format of files that are joined. Raises `HistoryError` if they have several."""
+    formats = {detect(path): path for path in paths if len(paths) == 1 or read_head(path).strip()}
+    if len(formats) > 1:
+        found = " and ".join(f"{path} is {form}" for form, path in formats.items())
+        raise HistoryError(f"files that are joined must have one format, but {found}")
+    return next(iter(formats), "jsonl")
+
+
+def _read_text(text: bytes, form: str, layout: Layout = USUAL) -> Events:
+    """Return the events of a text, or of some whole lines of it. Raises `LineError`."""
+    if form == "jsonl":
+        return read_json(text, layout)
+    if form in ("csv", "tsv"):
+        from labrys.checkers.formats._table import read_table
+
+        return read_table(text, form, layout)
+    return _FIXED[form](text) if form in _FIXED else _read_edn(text, layout)
+
+
+def _read_pairs(text: bytes, form: str, layout: Layout = USUAL) -> "tuple[_Pairs, Events] | None":
+    """Return the whole operations of JSON or a table as they are written, and no events but what
+    is known of them; None if the records are events. Raises `LineError`."""
+    from labrys.checkers.formats._records import Records
+    from labrys.checkers.formats._table import table_values
+    from labrys.checkers.formats.intervals import _are_whole, _pairs_in
+
+    guesses: frozenset[str] = frozenset()
+    values: Sequence[tuple[object, int]]
+    if form == "jsonl":
+        values, torn = _json_values(text)
+    else:
+        values, torn, guesses = table_values(text, form, layout)
+    records = Records(values, layout)
+    if not _are_whole(records):
+        return None
+    pairs, about = _pairs_in(records)
+    return pairs, about._replace(torn=torn, guesses=about.guesses | guesses)
+
+
+def _arranged(
+    paths: Sequence[str | Path], form: str, layout: Layout, keyed: bool | None
+) -> Arranged:
+    if form not in FORMATS:
+        raise HistoryError(f"no format {form!r}: choose from {', '.join((AUTO, *FORMATS))}")
+    if layout and form in _FIXED:
+        flags = ", ".join(layout.flag_names())
+        raise HistoryError(f"{paths[0]}: {flags}: a file of the format {form} has no named fields")
+    if keyed and form in ("polysi", "dbcop"):
+        raise HistoryError(f"{paths[0]}: --keyed: the transactions of {form} name their own keys")
+    if len({Path(path).resolve() for path in paths}) < len(paths):
+        raise HistoryError(f"{paths[0]}: a file is named twice among those that are joined")
+    files = []
+    for path in paths:
+        with _located([path]):
+            files.append(_read_file(path, form, layout))
+    readings: dict[str, object] = {"format": form, **layout.readings()}
+    with _located(paths):
+        events = files[0] if len(files) == 1 else _joined(files)
+        if len(files) > 1:
+            readings["joined"] = [str(path) for path in paths]
+        _assert_named(paths[0], events, layout)
         seen = is_keyed(events.ops) if keyed is None else keyed
         if seen:
-            return arrange(by_value(events), {"format": form, "keyed": True})
+            return arrange(by_value(events), {**readings, "keyed": True})
         doubts = () if seen is False else (_about_keys(events),)
-        return arrange(events, {"format": form}, doubts)
-    except (LineError, UnicodeDecodeError) as error:
-        raise unreadable(path, error) from None
+        return arrange(events, readings, (*doubts, *_about_empty(events, layout)))
+
+
+@contextmanager
+def _located(paths: Sequence[str | Path]) -> Iterator[None]:
+    """Raise `HistoryError` with file and line for what cannot be read."""
+    try:
+        yield
+    except LineError as error:
+        number, line = divmod(error.line, _FILE_LINES)
+        raise unreadable(paths[number], LineError(str(error), line)) from None
+    except UnicodeDecodeError as error:
+        raise unreadable(paths[0], error) from None
     except RecursionError:
-        raise HistoryError(f"{path}: nested too deeply") from None
+        raise HistoryError(f"{paths[0]}: nested too deeply") from None
+
+
+def _read_file(path: str | Path, form: str, layout: Layout) -> Events:
+    text = read_unpacked(path)
+    try:
+        return _read_text(text, form, layout)
+    except UnclearLine as error:
+        raise _with_flags(error, text, form, layout) from None
+
+
+def _with_flags(error: UnclearLine, text: bytes, form: str, layout: Layout) -> LineError:
+    """Return the error with all flags that the file seems to need, and the reason for each."""
+    if len(text) > _RETRIED_BYTES_MAX:
+        text = text[: text.rfind(b"\n", 0, _RETRIED_BYTES_MAX) + 1]
+    guess, further = error.guess, []
+    for _ in range(_RETRIES_MAX if guess else 0):
+        try:
+            _read_text(text, form, layout + guess)
+        except UnclearLine as then:
+            if not then.guess or then.guess.flags() in (layout + guess).flags():
+                break
+            further.append(f"\n  line {then.line}: {str(then)[:170]}")
+            guess += then.guess
+        except (LineError, UnicodeDecodeError):
+            break  # no flag helps there, and it is told once these are given
+        else:
+            break
+    flags = f"\n  if that is what the file means, add: {guess.flags()}" if guess else ""
+    return LineError("".join([str(error), *further[:_FURTHER_MAX], flags]), error.line)
+
+
+def _joined(files: Sequence[Events]) -> Events:
+    from labrys.checkers.formats._join import joined
+
+    return joined(
+        [
+            events._replace(lines=[number * _FILE_LINES + line for line in events.lines])
+            for number, events in enumerate(files)
+        ]
+    )
+
+
+def _assert_named(path: str | Path, events: Events, layout: Layout) -> None:
+    """Raise `HistoryError` if `--field` names what no record has."""
+    for ours, theirs in layout.fields:
+        if events.ops and not any(f"{one}.".startswith(f"{theirs}.") for one in events.fields):
+            raise HistoryError(
+                f"{path}: --field {ours}={theirs}: no record has this field; they have "
+                f"{', '.join(sorted(events.fields))[:300]}"
+            )
+
+
+def _about_functions(history: History, message: str) -> str:
+    """Return the flags for the functions that a model does not know, if that is its complaint."""
+    _, is_about, listed = message.partition("' is not one of ")
+    known = listed.split(", ")
+    meant = [
+        (f, next((one for one in alike if one in known), None))
+        for f in sorted({operation.f for operation in history}.difference(known))
+        for alike in _FUNCTIONS
+        if is_about and f.lower() in alike
+    ]
+    flags = Layout(ops=tuple((f, ours) for f, ours in meant if ours is not None)).flags()
+    return f"\n  if that is what the file means, add: {flags}" if flags else ""
 
 
 def _about_keys(events: Events) -> Doubt:
@@ -96,16 +278,41 @@ def _about_keys(events: Events) -> Doubt:
     )
 
 
-def _read_edn(text: bytes) -> Events:
-    events = read_event_lines(text)
-    return read_edn(text) if events is None else events
+def _about_empty(events: Events, layout: Layout) -> tuple[Doubt, ...]:
+    """Say that "" may stand for no value, as in Go, where no read has another way to say so."""
+    if not events.is_foreign or layout.meaning("get", '""'):
+        return ()
+    reads = [op for op in events.ops if op.type is OpType.OK and op.f in ("get", "read")]
+    if all(op.value != "" for op in reads) or any(op.value is None for op in reads):
+        return ()
+
+    def without_empty() -> History:
+        ops = [msgspec.structs.replace(op, value=_emptied(op.value)) for op in events.ops]
+        return arrange(events._replace(ops=ops)).history
+
+    hint = """add --outcome '""=absent' if it does, or --outcome '""=ok' if it is a value"""
+    reason = 'a read returned "", which may mean that it found nothing'
+    return (Doubt(reason, hint, without_empty, only_invalid=True),)
 
 
-_READERS: Final[dict[str, Callable[[bytes], Events]]] = {
-    "jsonl": read_json,
-    "jepsen-edn": _read_edn,
+def _emptied(value: object) -> object:
+    return [*map(_emptied, value)] if isinstance(value, list) else None if value == "" else value
+
+
+def _read_edn(text: bytes, layout: Layout) -> Events:
+    events = None if layout else read_event_lines(text)
+    if events is None:
+        members, torn = read_recorded(text.decode())
+        records = [(plain_fields(form), line) for form, line in members]
+        events = events_of(records, torn=torn, layout=layout)
+    if b":error" in text:
+        _assert_ok_without_error(events, are_remarks=True)
+    return events
+
+
+_FIXED: Final[dict[str, Callable[[bytes], Events]]] = {
     "jepsen-log": read_log,
-    "porcupine-kv": _read_edn,
     "polysi": read_polysi,
     "dbcop": read_dbcop,
 }
+"""The readers of the formats whose fields have no names."""

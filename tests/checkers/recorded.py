@@ -9,12 +9,12 @@ from labrys.checkers.history import History
 from labrys.checkers.verdict import CheckResult
 
 
-def read_text(text: str | bytes, *, keyed: bool | None = None) -> History:
+def read_text(text: str | bytes, *, keyed: bool | None = None, **how: Any) -> History:
     """Return the history that a file with this text is."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "history"
         path.write_bytes(text.encode() if isinstance(text, str) else text)
-        return labrys.checkers.read(path, keyed=keyed)
+        return labrys.checkers.read(path, keyed=keyed, **how)
 
 
 def judge_text(

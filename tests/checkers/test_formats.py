@@ -148,7 +148,7 @@ def test_keyed_values_lose_their_key_where_all_have_one(tmp_path: Path) -> None:
         (LOG + "INFO  jepsen.util - 2 :ok\n", "auto", 7, "not an event"),
         (LOG + "INFO  jepsen.util - 2 :ok :write [3\n", "auto", 7, "[ is never closed"),
         (LOG + "INFO  jepsen.util - 2 :ok :write 3\n", "auto", 7, "without having invoked it"),
-        (EDN.replace(":type :ok", ":type :done"), "auto", 4, "Invalid enum value 'done'"),
+        (EDN.replace(":type :ok", ":type :fine"), "auto", 4, "its type is 'fine'"),
         (EDN.replace(":process 0,\n", "\n"), "auto", 4, "missing required field `process`"),
         (EDN.replace("[{:p", "{:p"), "auto", 6, "unexpected ]"),
         (EDN.replace(":error [", ":error ("), "auto", 6, "unexpected ]"),

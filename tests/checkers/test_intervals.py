@@ -54,10 +54,10 @@ def test_an_operation_without_a_known_outcome_stays_open() -> None:
         assert judge_text(done((PUT, answer), *reversed(read)), "kv").verdict is INVALID
 
 
-@pytest.mark.parametrize("name", ["val", "arg", "k"])
+@pytest.mark.parametrize("name", ["vlaue", "v", "k"])
 def test_a_misspelled_input_is_refused(name: str) -> None:
     asked = {"op": "put", ("value" if name == "k" else "key"): "1", name: "1"}
-    with pytest.raises(HistoryError, match=f"unknown field '{name}'"):
+    with pytest.raises(HistoryError, match=f"unknown field 'Input.{name}'"):
         judge_text(done((asked, {})), "kv")
 
 

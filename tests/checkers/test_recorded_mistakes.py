@@ -19,8 +19,8 @@ def lines(*events: dict[str, object]) -> str:
 @pytest.mark.parametrize(
     ("wrong", "right"),
     [
-        ("vlaue", "value"), ("val", "value"), ("values", "value"), ("result", "value"),
-        ("k", "key"), ("Key", "key"), ("kye", "key"), ("tme", "time"), ("timestamp", "time"),
+        ("vlaue", "value"), ("v", "value"), ("values", "value"), ("result", "value"),
+        ("k", "key"), ("keys", "key"), ("kye", "key"), ("tme", "time"), ("t", "time"),
     ],
 )  # fmt: skip
 def test_a_field_that_looks_like_one_of_ours_is_refused_by_name(wrong: str, right: str) -> None:
@@ -28,7 +28,7 @@ def test_a_field_that_looks_like_one_of_ours_is_refused_by_name(wrong: str, righ
     for text in (
         lines(event),
         json.dumps([event]),
-        f"{{:type :ok, :process 0, :f :w, :{wrong} 1}}",
+        f"{{:type :invoke, :process 0, :f :write, :{wrong} 1}}",
     ):
         with pytest.raises(
             HistoryError, match=f"'{wrong}': if it is the {right}, call it '{right}'"
@@ -38,17 +38,17 @@ def test_a_field_that_looks_like_one_of_ours_is_refused_by_name(wrong: str, righ
 
 def test_other_fields_are_left_out() -> None:
     """So are those beside the field that they look like."""
-    event = {"process": 0, "f": "read", "value": 1, "result": "cached", "latency": 3, "link": None}
+    event = {"process": 0, "f": "read", "value": 1, "val": "cached", "latency": 3, "link": None}
     (read,) = read_text(lines({"type": "invoke", **event}, {"type": "ok", **event})).operations
     assert read.value == 1
 
 
 def test_a_whole_last_line_with_a_mistake_is_not_torn() -> None:
     good = {"type": "invoke", "process": 0, "f": "read"}
-    text = lines(good, {**good, "type": "OK", "value": 1})
+    text = lines(good, {**good, "type": "oky", "value": 1})
     for saved in (text, text.rstrip()):
         with pytest.raises(
-            HistoryError, match=r"history:2: .*'OK'.*the types are invoke, ok, fail"
+            HistoryError, match=r"history:2: .*'oky'.*the types are invoke, ok, fail"
         ):
             read_text(saved)
     assert read_text(text[:-9]).torn
@@ -58,7 +58,7 @@ def test_a_whole_last_line_with_a_mistake_is_not_torn() -> None:
     ("event", "message"),
     [
         ({"value": "\ud800"}, "half a character in a text"),
-        ({"time": 1e300}, "Expected `int`, got `float`"),
+        ({"time": 1e300}, "not a time: 1e+300"),
         ({"time": "yesterday"}, "not a time: 'yesterday'"),
         ({"f": None}, "missing required field `f`"),
     ],
@@ -109,8 +109,8 @@ def test_false_is_an_answer_of_sets_and_a_value_of_others() -> None:
 
 
 def test_half_an_operation_is_no_crashed_one() -> None:
-    whole = {"ClientId": 0, "Input": {"op": "read"}, "Call": 1, "returned_at": 5}
-    with pytest.raises(HistoryError, match="'returned_at': if it is the time of the return, call"):
+    whole = {"ClientId": 0, "Input": {"op": "read"}, "Call": 1, "back_at": 5}
+    with pytest.raises(HistoryError, match="'back_at': if it is the time of the return, call"):
         read_text(lines(whole))
 
 
