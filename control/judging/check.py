@@ -12,32 +12,24 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 import msgspec
 
-from labrys.checkers.catalogue import (
-    Kind,
-    checker_for,
-    name_of,
-    names,
-)
 from labrys.checkers.checker import Limits
-from labrys.checkers.formats.read import AUTO, FORMATS
 from labrys.checkers.history import HistoryError
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.text import counted, json_text
 from labrys.checkers.verdict import CheckResult, Verdict, combine
-from labrys.control.choices import check_choice
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.given_file import given_file, rereadable
 from labrys.control.judging import judge, memory
+from labrys.control.judging._flags import flags_for_files
+from labrys.control.judging._flags import parse_reading as parse_reading
 from labrys.control.judging.check_file import Checked, Reading, check_file, check_in_pieces
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report import text
 from labrys.control.store.results import Results
-from labrys.control.systems.file_names import is_file
 
 if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
     from labrys.control.store.run_directory import RunDirectory
-    from labrys.workloads.workload import Workload
 
 _JEPSENS: Final = ("history.edn", "history.txt", "jepsen.log")
 """Where a folder of Jepsen's store has the history, the best first."""
@@ -50,26 +42,37 @@ _ERROR_CHARS_MAX: Final = 1_000
 
 
 def check_paths(
-    paths: Sequence[str], runs_dir: Path, reading: Reading, *, as_json: bool, follow: bool = False
+    paths: Sequence[str],
+    runs_dir: Path,
+    reading: Reading,
+    *,
+    as_json: bool,
+    follow: bool = False,
+    join: bool = False,
 ) -> int:
     """Check every path, print one block (or JSON line) each and return the exit code.
 
     A path that cannot be read is reported, and the others are still checked; then the code is that
     of a usage error, unless something is invalid. With `follow`, the only path is a file that is
-    still being written.
+    still being written. With `join`, the paths are the files of one history.
     """
+    if follow and join:
+        raise UsageError(
+            "--follow, --join: use only one of them; join the files when they are whole"
+        )
     if follow and (len(paths) > 1 or not Path(paths[0]).is_file()):
         raise UsageError("--follow: needs one history file, and no run or pipe")
     verdicts: list[Verdict] = []
     refused = is_interrupted = False
-    for path in paths:
+    for path in paths[:1] if join else paths:
         try:
             if follow:
                 checked, is_interrupted = _follow(path, runs_dir, reading)
             else:
-                checked = _check_within(path, runs_dir, reading)
+                checked = _check_within(path, runs_dir, reading, paths if join else ())
         except UsageError as error:
-            click.echo(f"labrys: error: {_cut(str(error), _ERROR_CHARS_MAX)}", err=True)
+            lines = [_cut(line, _ERROR_CHARS_MAX) for line in str(error).split("\n", _LISTED_MAX)]
+            click.echo("labrys: error: " + "\n".join(lines), err=True)
             refused = True
             continue
         verdicts.append(checked.verdict)
@@ -78,6 +81,11 @@ def check_paths(
         else:
             for line in _lines(checked):
                 click.echo(line)
+    if len(verdicts) > 1 and not refused:
+        from labrys.control.judging._joining import JOIN_HINT, are_of_one_client_each
+
+        if are_of_one_client_each(paths, reading):
+            click.echo(JOIN_HINT, err=True)
     verdict = combine(verdicts)
     if refused and verdict is not Verdict.INVALID:
         return UsageError.exit_code
@@ -86,10 +94,14 @@ def check_paths(
     return EXIT_CODES[verdict]
 
 
-def _check_within(path: str, runs_dir: Path, reading: Reading) -> Checked:
-    """Check a path within the memory limit."""
+def _check_within(
+    path: str, runs_dir: Path, reading: Reading, joined: Sequence[str] = ()
+) -> Checked:
+    """Check a path, or all that are `joined`, within the memory limit."""
     try:
         with judge.no_collection():
+            if joined:
+                return _check_given(joined, reading)
             return _check(path, runs_dir, reading)
     except memory.OutOfMemory as error:
         exhausted = CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint)
@@ -117,85 +129,9 @@ def _follow(path: str, runs_dir: Path, reading: Reading) -> tuple[Checked, bool]
         return checked or _check_within(path, runs_dir, reading), interruption.count > 0
 
 
-def parse_reading(
-    *,
-    model: str | None,
-    workload: str | None,
-    file_format: str,
-    initial: str | None,
-    keyed: bool | None,
-    nil_read: str | None,
-    timeout: float,
-    memory: int,
-    failed_cas: str | None = None,
-    level: str | None = None,
-    all_keys: bool = False,
-    moves: int = Limits().moves,
-) -> Reading:
-    """Return the flags of `labrys check`, checked. Raises UsageError naming the flag."""
-    if model is not None and workload is not None:
-        raise UsageError("--model, --workload: use only one of them; a workload implies its model")
-    kind: Kind | None = model
-    if workload is not None:
-        judged = _workload(workload)
-        usual = judged.options()
-        kind = judged.model
-        level = judged.level(usual) if level is None else level
-        if initial is None and judged.initial(usual) is not None:
-            initial = json_text(judged.initial(usual))
-    if model is not None and is_file(model):
-        from labrys.control.systems.registry import find_model
-
-        kind = find_model(model)
-    elif model is not None:
-        check_choice("model", model, names(), where="--model")
-    check_choice("format", file_format, (AUTO, *FORMATS), where="--format")
-    if not 0 < timeout < float("inf"):
-        raise UsageError(f"--check-timeout {timeout:g}: must be a number above 0")
-    if moves < 1:
-        raise UsageError(f"--moves {moves}: must be at least 1")
-    if memory < 1:
-        raise UsageError(f"--check-memory {memory}: must be at least 1")
-    try:
-        start = None if initial is None else msgspec.json.decode(initial)
-    except msgspec.DecodeError as error:
-        raise UsageError(
-            f"--initial {initial}: not JSON: {error}; write 0, null or '\"text\"'"
-        ) from error
-    if kind is not None:
-        try:
-            checker_for(kind, initial=start, nil_read=nil_read, failed_cas=failed_cas, level=level)
-        except ValueError as error:
-            given = f"--initial {initial}" if initial is not None else f"--model {name_of(kind)}"
-            raise UsageError(f"{given}: {error}") from error
-    return Reading(
-        kind,
-        file_format,
-        start,
-        keyed,
-        nil_read,
-        timeout,
-        memory,
-        failed_cas,
-        level,
-        all_keys,
-        moves,
-    )
-
-
-def _workload(name: str) -> "Workload[Any]":
-    from labrys.workloads.registry import WORKLOADS
-
-    if name in WORKLOADS:  # so that a file without a run does not import them
-        return WORKLOADS[name]
-    from labrys.control.systems.registry import SIMULATED, find_workload
-
-    return find_workload(name, SIMULATED)
-
-
 def _check(path: str, runs_dir: Path, reading: Reading) -> Checked:
-    if (file := given_file(path)) is not None:
-        return _check_given(path, file, reading)
+    if given_file(path) is not None:
+        return _check_given([path], reading)
     is_name = re.fullmatch(r"-?\d+|latest", path) or (runs_dir / path / "latest").exists()
     if not Path(path).exists() and not is_name:
         raise UsageError(
@@ -225,8 +161,16 @@ def _check_report(path: str, reading: Reading) -> Checked:
             f"{path}: this is a report of etcd's robustness tests, whose model is known; leave out "
             "--model and --workload"
         )
+    flags = flags_for_files(reading)
+    flags += ["--format"] * (reading.file_format == "jsonl") + ["--all-keys"] * reading.all_keys
+    flags += ["--level"] * (reading.level is not None)
+    if flags:
+        raise UsageError(
+            f"{path}: this is a report of etcd's robustness tests, which is read and checked in "
+            f"one way; leave out {', '.join(flags)}"
+        )
     try:
-        budget = judge.limits(reading.seconds, reading.memory_mib)
+        budget = judge.limits(reading.seconds, reading.memory_mib, reading.moves)
         result = check_report(Path(path), budget)
     except HistoryError as error:
         raise UsageError(str(error)) from error
@@ -235,18 +179,33 @@ def _check_report(path: str, reading: Reading) -> Checked:
     return Checked(path, result.verdict, {"format": "etcd-report"}, {NAME: result})
 
 
-def _check_given(name: str, file: Path, reading: Reading) -> Checked:
-    """Check a file or pipe, and call it as the user does."""
+def _check_given(names: Sequence[str], reading: Reading) -> Checked:
+    """Check files or pipes as one history, and call them as the user does."""
+    with ExitStack() as stack:
+        with memory.limited(reading.memory_mib):
+            paths = [_readable(name, stack) for name in names]
+        try:
+            checked = check_file(paths[0], reading, paths[1:])
+        except UsageError as error:
+            message = str(error)
+            for path, name in zip(paths, names, strict=True):
+                message = message.replace(path, name)
+            raise UsageError(message) from error
+    readings = checked.readings | ({"joined": list(names)} if len(names) > 1 else {})
+    return msgspec.structs.replace(checked, path=names[0], readings=readings)
+
+
+def _readable(name: str, stack: ExitStack) -> str:
+    """Return where a file or pipe can be read again and again, while the stack lasts."""
+    file = given_file(name)
+    if file is None:
+        what = "is a folder" if Path(name).is_dir() else "is no file"
+        raise UsageError(f"--join: {name} {what}; name the history files themselves")
     try:
-        with ExitStack() as stack:
-            with memory.limited(reading.memory_mib):
-                path = stack.enter_context(rereadable(file))
-            try:
-                return msgspec.structs.replace(check_file(str(path), reading), path=name)
-            except UsageError as error:
-                raise UsageError(str(error).replace(str(path), name)) from error
+        path = stack.enter_context(rereadable(file))
     except OSError as error:
         raise UsageError(f"{name}: cannot be read: {error.strerror}") from error
+    return name if path == Path(name) else str(path)
 
 
 def _runs_below(folder: Path) -> str:
@@ -316,14 +275,7 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
 
 def _assert_read_as_recorded(run: "RunDirectory", reading: Reading) -> None:
     """Raise UsageError for a flag that says how to read a file: a run says that itself."""
-    given = {
-        "--initial": reading.initial is not None,
-        "--keyed": reading.keyed is True,
-        "--format": reading.file_format not in (AUTO, "jsonl"),
-        "--nil-read": reading.nil_read == "any",
-        "--failed-cas": reading.failed_cas == "asserted",
-    }
-    if flags := [flag for flag, is_given in given.items() if is_given]:
+    if flags := flags_for_files(reading):
         raise UsageError(
             f"{', '.join(flags)}: a run is read as its workload recorded it; to read its history "
             f"in another way: labrys check {run.history} --model MODEL {' '.join(flags)} ..."
@@ -378,10 +330,15 @@ def _cut(text: str, chars_max: int) -> str:
     return text if len(text) <= chars_max else f"{text[:chars_max]}..."
 
 
+def _reading_text(name: str, value: Any) -> str:
+    if name == "initial":  # "" must not look like no value at all
+        return json_text(value)
+    return ",".join(value) if isinstance(value, list) else str(value)
+
+
 def _lines(checked: Checked) -> list[str]:
-    # An initial "" must not look like no value at all.
     how = "  ".join(
-        f"{name}={_cut(json_text(value) if name == 'initial' else str(value), _READING_CHARS_MAX)}"
+        f"{name}={_cut(_reading_text(name, value), _READING_CHARS_MAX)}"
         for name, value in checked.readings.items()
     )
     return [

@@ -1,6 +1,6 @@
 """Checks a history file without a run, and says how it was read."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
@@ -17,8 +17,9 @@ from labrys.checkers.catalogue import (
     names,
 )
 from labrys.checkers.checker import DataChecker, Evidence, Limits
+from labrys.checkers.formats._layout import USUAL, Layout
 from labrys.checkers.formats.event_lines import EventFile
-from labrys.checkers.formats.read import AUTO, INITIAL, detect
+from labrys.checkers.formats.read import AUTO, INITIAL, _detect_all
 from labrys.checkers.history import History, HistoryError
 from labrys.checkers.kinds import UNWRITTEN
 from labrys.checkers.live.register import Unfit
@@ -55,19 +56,29 @@ class Reading(msgspec.Struct, frozen=True):
     level: str | None = None
     all_keys: bool = False
     moves: int = Limits().moves
+    layout: Layout = USUAL
+    starts_with_null: bool = False
+    """Whether `--initial null` was given, which `initial` cannot tell from no flag."""
 
 
-def check_file(path: str, reading: Reading) -> Checked:
-    """Check a file. Raises UsageError if it is no history of this kind, and OutOfMemory."""
+def check_file(path: str, reading: Reading, joined: Sequence[str] = ()) -> Checked:
+    """Check a file, and those `joined` with it.
+
+    Raises UsageError if it is no history of this kind, and OutOfMemory.
+    """
     with _refusing(path):
-        file_format = detect(path) if reading.file_format == AUTO else reading.file_format
+        is_auto = reading.file_format == AUTO
+        file_format = _detect_all((path, *joined)) if is_auto else reading.file_format
         if reading.model is None:
             raise UsageError(
                 f"{path}: the model of this history is not known: "
                 f"add --workload, or --model with one of {', '.join(names())}"
             )
-        events = EventFile(path, file_format, keyed=reading.keyed)
-        if reading.initial is None and reading.model == "kv" and file_format in INITIAL:
+        events = EventFile(
+            path, file_format, keyed=reading.keyed, layout=reading.layout, joined=joined
+        )
+        has_initial = reading.initial is not None or reading.starts_with_null
+        if not has_initial and reading.model == "kv" and file_format in INITIAL:
             with memory.limited(reading.memory_mib):
                 memory.assert_fits(events.path)
                 if not _reads_null(events.whole(keep=True)):
@@ -82,7 +93,9 @@ def check_in_pieces(
     if reading.model is None:
         raise Unfit("its model is not known")
     with _refusing(path):
-        return _check(EventFile(path, keyed=reading.keyed, more=more), reading)
+        form = "jsonl" if reading.file_format == AUTO else reading.file_format
+        events = EventFile(path, form, keyed=reading.keyed, more=more, layout=reading.layout)
+        return _check(events, reading)
 
 
 @contextmanager
@@ -93,7 +106,7 @@ def _refusing(path: str) -> Iterator[None]:
     except HistoryError as error:
         raise UsageError(str(error)) from error
     except OSError as error:
-        raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
+        raise UsageError(f"{error.filename or path}: cannot be read: {error.strerror}") from error
 
 
 def _check(events: EventFile, reading: Reading) -> Checked:
@@ -135,6 +148,7 @@ def _checked(
         "level": how.level or next(iter(levels_of(how.model)), None),
         "nil_read": how.nil_read,
         "failed_cas": how.failed_cas,
+        **how.layout.readings(),
         **seen,
     }
     keeps_null = {"initial"} if has_start(how.model) else set()
@@ -148,7 +162,8 @@ def _checked(
 
 def _with_initial(result: CheckResult) -> CheckResult:
     """Add a hint if a read found a value that may be from before the history."""
-    if not any(finding.kind == UNWRITTEN for finding in result.findings):
+    is_unwritten = any(finding.kind == UNWRITTEN for finding in result.findings)
+    if not is_unwritten or (result.verdict is Verdict.UNKNOWN and result.hint):
         return result
     hint = "if that value was there before the history began, set it with --initial JSON"
     return msgspec.structs.replace(result, hint=hint)

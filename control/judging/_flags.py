@@ -1,0 +1,124 @@
+"""The flags of `labrys check`, checked."""
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from labrys.checkers.catalogue import (
+    Kind,
+    checker_for,
+    name_of,
+    names,
+)
+from labrys.checkers.checker import Limits
+from labrys.checkers.formats._layout import layout_of
+from labrys.checkers.formats.read import AUTO, FORMATS
+from labrys.checkers.text import json_text
+from labrys.control.choices import check_choice
+from labrys.control.errors import UsageError
+from labrys.control.judging.check_file import Reading
+from labrys.control.systems.file_names import is_file
+
+if TYPE_CHECKING:
+    from labrys.workloads.workload import Workload
+
+
+def parse_reading(
+    *,
+    model: str | None,
+    workload: str | None,
+    file_format: str,
+    initial: str | None,
+    keyed: bool | None,
+    nil_read: str | None,
+    timeout: float,
+    memory: int,
+    failed_cas: str | None = None,
+    level: str | None = None,
+    all_keys: bool = False,
+    moves: int = Limits().moves,
+    fields: Sequence[str] = (),
+    ops: Sequence[str] = (),
+    outcomes: Sequence[str] = (),
+) -> Reading:
+    """Return the flags of `labrys check`, checked. Raises UsageError naming the flag."""
+    if model is not None and workload is not None:
+        raise UsageError("--model, --workload: use only one of them; a workload implies its model")
+    kind: Kind | None = model
+    if workload is not None:
+        judged = _workload(workload)
+        usual = judged.options()
+        kind = judged.model
+        level = judged.level(usual) if level is None else level
+        if initial is None and judged.initial(usual) is not None:
+            initial = json_text(judged.initial(usual))
+    if model is not None and is_file(model):
+        from labrys.control.systems.registry import find_model
+
+        kind = find_model(model)
+    elif model is not None:
+        check_choice("model", model, names(), where="--model")
+    check_choice("format", file_format, (AUTO, *FORMATS), where="--format")
+    if not 0 < timeout < float("inf"):
+        raise UsageError(f"--check-timeout {timeout:g}: must be a number above 0")
+    if moves < 1:
+        raise UsageError(f"--moves {moves}: must be at least 1")
+    if memory < 1:
+        raise UsageError(f"--check-memory {memory}: must be at least 1")
+    try:
+        start = None if initial is None else msgspec.json.decode(initial)
+    except msgspec.DecodeError as error:
+        raise UsageError(
+            f"--initial {initial}: not JSON: {error}; write 0, null or '\"text\"'"
+        ) from error
+    if kind is not None:
+        try:
+            checker_for(kind, initial=start, nil_read=nil_read, failed_cas=failed_cas, level=level)
+        except ValueError as error:
+            flags = {"level": level, "nil_read": nil_read, "failed_cas": failed_cas}
+            name = next((name for name in flags if name in str(error)), "initial")
+            value = flags.get(name, initial)
+            given = f"--{name.replace('_', '-')} {value}" if value else f"--model {name_of(kind)}"
+            raise UsageError(f"{given}: {error}") from error
+    try:
+        layout = layout_of(fields, ops, outcomes)
+    except ValueError as error:
+        raise UsageError(str(error)) from error
+    return Reading(
+        kind,
+        file_format,
+        start,
+        keyed,
+        nil_read,
+        timeout,
+        memory,
+        failed_cas,
+        level,
+        all_keys,
+        moves,
+        layout,
+        starts_with_null=initial is not None and start is None,
+    )
+
+
+def _workload(name: str) -> "Workload[Any]":
+    from labrys.workloads.registry import WORKLOADS
+
+    if name in WORKLOADS:  # so that a file without a run does not import them
+        return WORKLOADS[name]
+    from labrys.control.systems.registry import SIMULATED, find_workload
+
+    return find_workload(name, SIMULATED)
+
+
+def flags_for_files(reading: Reading) -> list[str]:
+    """Return the flags that ask to read a history otherwise than runs and reports are."""
+    given = {
+        "--initial": reading.initial is not None or reading.starts_with_null,
+        "--keyed": reading.keyed is True,
+        "--format": reading.file_format not in (AUTO, "jsonl"),
+        "--nil-read": reading.nil_read == "any",
+        "--failed-cas": reading.failed_cas == "asserted",
+    }
+    return [flag for flag, is_given in given.items() if is_given] + reading.layout.flag_names()
