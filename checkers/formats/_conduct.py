@@ -28,6 +28,7 @@ class Conduct:
         """The latest ones."""
         self._monotonic = monotonic
         self._crashed: set[int] = set()
+        self._has_ok_with_error = False
 
     def see(self, ops: Iterable[Op]) -> None:
         """Take the next events, and give an index to those that have none.
@@ -60,11 +61,20 @@ class Conduct:
                     raise Unfit(f"process {process} ends what it did not begin")
                 if op.type is info:
                     crashed.add(process)
+                elif op.error is not None and op.type is OpType.OK:
+                    self._has_ok_with_error = True
                 if op.f in _COMPARED and (op.value is False or op.value != begun.value):
                     self._compare(begun, op)
         if index >= FOREVER:
             raise Unfit("its indices are too large")
         self.index, self.time, self.events = index, time, position + 1
+
+    def assert_normal(self) -> None:
+        """Raise Unfit if the events so far are a history, but not one in normal form."""
+        if self.happened:
+            raise Unfit("what was done differs from what was asked for")
+        if self._has_ok_with_error:
+            raise Unfit("an operation is ok and has an error")
 
     def _compare(self, begun: Op, end: Op) -> None:
         happened = as_happened(begun, end)

@@ -8,21 +8,28 @@ its own normal form. Any other is rewritten by the rules that `read_any` applies
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from itertools import islice
 from typing import IO, Any, Final, NamedTuple
 
 import msgspec
 
 from labrys.checkers.formats._conduct import Conduct
-from labrys.checkers.formats._pieces import entries_of
 from labrys.checkers.formats._spool import OnDisk, append, in_batches, scratch_file
 from labrys.checkers.formats._store import Entry, Store
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.keyed import _by_value, is_keyed
-from labrys.checkers.formats.order import _numbers_for_names, _Order, _reordered, _with_number
+from labrys.checkers.formats.order import (
+    _about_ties,
+    _numbers_for_names,
+    _Order,
+    _reordered,
+    _with_number,
+)
+from labrys.checkers.formats.read import _EMPTY_READ, _PAIRS, _assert_named, _may_be_absent
 from labrys.checkers.formats.text_file import LineError
 from labrys.checkers.history import ORDER, UNTIMED
 from labrys.checkers.live.register import Unfit
-from labrys.checkers.op import Op
+from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
 
 _BATCH: Final = 1_000
@@ -54,6 +61,8 @@ def normalised(events: EventFile) -> Iterator[Normal]:
                 normal = _rewritten(events, OnDisk(scratch), file)
             except LineError as error:
                 raise Unfit(f"line {error.line}: {error}") from None
+            except (ValueError, RecursionError) as error:
+                raise Unfit(str(error)) from None
         yield normal
 
 
@@ -64,22 +73,26 @@ def _is_normal(events: EventFile) -> bool:
             return False
         for batch in events._plain_batches():
             conduct.see(batch)
-            if conduct.happened:
-                return False
+            conduct.assert_normal()
     except Unfit:
         return False
     return True
 
 
 def _rewritten(events: EventFile, store: Store, file: IO[bytes]) -> Normal:
-    entries = entries_of(events, store)
-    readings = dict(events.readings)
+    from labrys.checkers.formats._pieces import read_in_pieces  # it loads all readers
+
+    entries, about = read_in_pieces(events, store)
+    _assert_named(events.name, about._replace(ops=[*islice(_ops(entries), 1)]), events.layout)
+    readings: dict[str, Any] = {"torn": about.torn}
     doubts: dict[Verdict, str] = {}
     keyed = is_keyed(_ops(entries)) if events.keyed is None else events.keyed
     if keyed:
         entries, readings["keyed"] = _by_value(entries, store), True
     elif keyed is None:
-        doubts[Verdict.INVALID] = "every value is a pair, which may be [key, value]"
+        doubts[Verdict.INVALID] = _PAIRS
+    if about.is_foreign and _may_be_absent(_ops(entries), events.layout):
+        doubts[Verdict.INVALID] = _EMPTY_READ
     if numbers := _numbers_for_names(_ops(entries)):
         entries = store.keep((_with_number(op, numbers), line) for op, line in entries)
         readings["clients"] = numbers
@@ -92,7 +105,7 @@ def _rewritten(events: EventFile, store: Store, file: IO[bytes]) -> Normal:
         raise Unfit("it has no invocations")
     if order.name:
         readings[ORDER] = order.name
-    for doubt in order.doubts:
+    for doubt in (*order.doubts, *(_about_ties(entries) if about.by_time else ())):
         doubts[Verdict.INVALID] = doubt.reason
         if not doubt.only_invalid:
             doubts[Verdict.VALID] = doubt.reason
@@ -114,7 +127,8 @@ def _conduct_of(entries: Iterable[Entry], *, monotonic: bool) -> Conduct:
 def _as_happened(entries: Iterable[Entry], happened: Mapping[int, Any]) -> Iterator[Op]:
     for position, op in enumerate(_ops(entries)):
         index = position if op.index < 0 else op.index
-        yield msgspec.structs.replace(op, index=index, value=happened.get(index, op.value))
+        value, error = happened.get(index, op.value), None if op.type is OpType.OK else op.error
+        yield msgspec.structs.replace(op, index=index, value=value, error=error)
 
 
 def _ops(entries: Iterable[Entry]) -> Iterator[Op]:

@@ -41,6 +41,8 @@ Fields: TypeAlias = dict[str, Any]
 Record: TypeAlias = tuple[Fields, Plan, int]
 """The fields of a record by their paths, the plan for them, and its line."""
 
+MIXED_KEYS: Final = "keys that are texts beside others"
+_OTHER_KEYS: Final = "keys that are no texts"
 _EMPTY: Final = (None, "", 0)
 """What Go has in a field that nothing was put in."""
 _WRITES: Final = frozenset({"write", "put", "set", "append", "enqueue", "push", "add"})
@@ -115,7 +117,7 @@ class Records:
             return None
         key = fields[plan.paths["key"]]
         if type(key) is not str:
-            self.guesses.add("keys that are no texts")
+            self.guesses.add(_OTHER_KEYS)
             return self._keys.name(key)
         if key not in self._names:
             self._names[key] = self._keys.name(key)
@@ -202,6 +204,8 @@ class Records:
                     raise on_line(_left_out(f, min(every - by), confirmed.values()), record[2])
             if is_confirmed and not every:
                 self.guesses.add(f"no outcome of {f}")
+        if self._names and _OTHER_KEYS in self.guesses:
+            self.guesses.add(MIXED_KEYS)
         self.guesses.update(
             f"outcome in {path}" for one in self._confirmed.values() for by in one for path in by
         )

@@ -11,7 +11,7 @@ alone becomes `_REFUSED`, which is not JSON in any place.
 
 import re
 from array import array
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
 import msgspec
@@ -49,6 +49,13 @@ def read_event_lines(text: bytes) -> Events | None:
         return None
 
 
+def _read_pieces(texts: Iterable[bytes]) -> Iterator[Events]:
+    """Yield the events of each piece of a text. Raises `ValueError` if it must be read whole."""
+    reader = _Reader()
+    for text in texts:
+        yield reader.read(text)
+
+
 class _Reader:
     def __init__(self) -> None:
         self._ops: list[Op] = []
@@ -61,6 +68,7 @@ class _Reader:
 
     def read(self, text: bytes) -> Events:
         """Raises `ValueError` for a text that must be read as a whole."""
+        self._ops, self._lines = [], array("Q")
         bracket = _BRACKET.match(text)
         start = bracket.end() if bracket else 0
         end = len(text.rstrip()) if bracket else len(text)

@@ -3,7 +3,7 @@
 import gzip
 import sys
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from copy import copy
 from itertools import chain
 from pathlib import Path
@@ -11,6 +11,7 @@ from typing import IO, Any, Final, cast
 
 import msgspec
 
+from labrys.checkers.formats._layout import USUAL, Layout
 from labrys.checkers.formats.json_events import is_cut_off, may_have_halves
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.formats.text_file import GZIP
@@ -38,8 +39,10 @@ class EventFile:
         keyed: bool | None = None,
         more: Callable[[], bool] | None = None,
         recorded_bytes: int | None = None,
+        layout: Layout = USUAL,
+        joined: Sequence[str] = (),
     ) -> None:
-        """See `read_any` for `form` and `keyed`.
+        """See `read_any` for `form`, `keyed`, `layout` and `joined`.
 
         At the end of a file that grows, `more` says whether to look for further lines. Of the
         history of a run, only the `recorded_bytes` count that it had at the first look.
@@ -49,6 +52,8 @@ class EventFile:
         """The path as it was given, for messages."""
         self.form = form
         self.keyed = keyed
+        self.layout = layout
+        self.joined = joined
         self.more = more
         self.recorded_bytes = recorded_bytes
         self.readings: dict[str, Any] = {}
@@ -59,7 +64,9 @@ class EventFile:
         """Return all of it in memory; with `keep`, the next call need not read it again."""
         history = self._kept
         if history is None:
-            history = read_any(self.name, self.form, keyed=self.keyed)
+            history = read_any(
+                self.name, self.form, keyed=self.keyed, layout=self.layout, joined=self.joined
+            )
         self._kept = history if keep else None
         self.readings = {"torn": history.torn, **history.readings}
         return history
@@ -93,6 +100,8 @@ class EventFile:
     def _assert_ours(self) -> None:
         if self.keyed:
             raise Unfit("its keys are in its values")
+        if self.layout or self.joined:
+            raise Unfit("its records are read with --field, --op, --outcome or --join")
         if self.form != "jsonl":
             raise Unfit(f"its format is {self.form}, not jsonl")
 

@@ -7,7 +7,7 @@ What `Input` and `Output` hold may also stand in the operation itself. One witho
 an error, may have happened or not.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final, TypeAlias
 
 import msgspec
@@ -17,10 +17,11 @@ from labrys.checkers.formats._layout import USUAL, Unclear, on_line
 from labrys.checkers.formats._names import UPDATES
 from labrys.checkers.formats._plan import Plans
 from labrys.checkers.formats._records import Record, Records, process_of
+from labrys.checkers.formats._store import IN_MEMORY, Entry, Ranked, Store
 from labrys.checkers.formats._times import is_never
 from labrys.checkers.formats.event import Events
 from labrys.checkers.formats.keyed import ASKING
-from labrys.checkers.formats.ties import by_time
+from labrys.checkers.formats.ties import _timed
 from labrys.checkers.op import Op, OpType
 
 _Pairs: TypeAlias = list[tuple[Op, Op | None, int]]
@@ -50,8 +51,9 @@ def _are_whole(records: Records) -> bool:
 
 def _operations_in(records: Records) -> Events:
     pairs, about = _pairs_in(records)
-    events = _ordered(pairs)
-    return about._replace(ops=events.ops, lines=events.lines, by_time=events.by_time)
+    entries, by_time = _in_order(list(_entries_of(pairs)), IN_MEMORY)
+    ops, lines = [op for op, _ in entries], [line for _, line in entries]
+    return about._replace(ops=ops, lines=lines, by_time=by_time)
 
 
 def _pairs_in(records: Records) -> tuple[_Pairs, Events]:
@@ -70,30 +72,47 @@ def _pairs_in(records: Records) -> tuple[_Pairs, Events]:
     return pairs, records.finished(Events([], []))
 
 
-def _ordered(pairs: _Pairs) -> Events:
-    """Return the events of operations in the order of their times."""
-    pairs.sort(key=lambda pair: pair[0].time)
-    free_at: dict[int | str, int] = {}
-    spare = 1 + max((op.process for op, _, _ in pairs if isinstance(op.process, int)), default=-1)
-    events: list[tuple[int, bool, Op, int]] = []
+def _entries_of(pairs: _Pairs) -> Iterator[Entry]:
+    """Yield each invocation, and after it its completion if it has one."""
+    return ((op, line) for *ops, line in pairs for op in ops if op is not None)
+
+
+def _in_order(entries: Iterable[Entry], store: Store) -> tuple[Iterable[Entry], bool]:
+    """Return such events in the order of their times, and whether ties can make it uncertain."""
     # Only who holds a lock can release it: there, clients go on in the moment in which they end.
-    has_holders = any(invoke.f == "release" for invoke, _, _ in pairs)
-    for invoke, completion, line in pairs:
-        process = invoke.process
-        if free_at.get(process, -1) >= invoke.time + has_holders:  # it does several things at once
-            process, spare = spare, spare + 1
-        free_at[process] = _NEVER if completion is None else completion.time
-        events += [
-            (op.time, op is completion, msgspec.structs.replace(op, process=process), line)
-            for op in (invoke, completion)
-            if op is not None
-        ]
+    has_holders = any(op.f == "release" for op, _ in entries)
+    spare = 1 + max((op.process for op, _ in entries if isinstance(op.process, int)), default=-1)
+    by_call = store.sort(_ranked_by_call(entries))
+    events = _one_at_a_time(by_call, spare, leeway_ns=int(has_holders))
     if has_holders:
-        entries = by_time([(op, line) for _, _, op, line in events])
-        return Events([op for op, _ in entries], [line for _, line in entries], by_time=True)
+        return store.sort(_timed(events)), True
     # What ends at the moment at which another begins is taken to overlap with it.
-    events.sort(key=lambda event: event[:2])
-    return Events([op for _, _, op, _ in events], [line for *_, line in events])
+    ranked = (((op.time, int(op.type is not OpType.INVOKE)), (op, line)) for op, line in events)
+    return store.sort(ranked), False
+
+
+def _ranked_by_call(entries: Iterable[Entry]) -> Iterator[Ranked]:
+    rank = 0, 0
+    for entry in entries:
+        if entry[0].type is OpType.INVOKE:
+            rank = entry[0].time, 0
+        yield rank, entry
+
+
+def _one_at_a_time(entries: Iterable[Entry], spare: int, *, leeway_ns: int) -> Iterator[Entry]:
+    """Give a `spare` process to each operation of a client that is still busy with another."""
+    free_at: dict[int | str, int] = {}
+    process: int | str = spare
+    for op, line in entries:
+        if op.type is OpType.INVOKE:
+            process = op.process
+            if free_at.get(process, -1) >= op.time + leeway_ns:
+                process, spare = spare, spare + 1
+        if process != op.process:
+            op = msgspec.structs.replace(op, process=process)
+        else:
+            free_at[process] = _NEVER if op.type is OpType.INVOKE else op.time
+        yield op, line
 
 
 def _pair(records: Records, record: Record, *, has_returns: bool) -> tuple[Op, Op | None]:

@@ -10,7 +10,7 @@ csv, tsv      a table with an event or a whole operation in each row (_table.py)
 """
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -29,7 +29,7 @@ from labrys.checkers.formats.order import Arranged, arrange
 from labrys.checkers.formats.sessions import format_of, read_dbcop, read_polysi
 from labrys.checkers.formats.text_file import LineError, read_head, read_unpacked
 from labrys.checkers.history import Doubt, History, HistoryError, unreadable
-from labrys.checkers.op import OpType
+from labrys.checkers.op import Op, OpType
 
 if TYPE_CHECKING:
     from labrys.checkers.formats.intervals import _Pairs
@@ -49,6 +49,8 @@ FORMATS: Final = (
 INITIAL: Final = {"porcupine-kv": ""}
 """What an object of the format reads as before anything was written, where that is no null."""
 _PORCUPINE: Final = re.compile(r'\{(?=[^}]*:f :(?:get|put|append)\b)(?=[^}]*:key ")')
+_EMPTY_READ: Final = 'a read returned "", which may mean that it found nothing'
+_PAIRS: Final = "every value is a pair, which may be [key, value]"
 _FILE_LINES: Final = 1 << 40
 """The lines of joined files are numbered as if each file had so many."""
 _RETRIED_BYTES_MAX: Final = 1 << 20
@@ -271,7 +273,7 @@ def _about_functions(history: History, message: str) -> str:
 
 def _about_keys(events: Events) -> Doubt:
     return Doubt(
-        "every value is a pair, which may be [key, value]",
+        _PAIRS,
         "--keyed says that they are, --no-keyed that each is one value",
         lambda: arrange(by_value(events)).history,
         only_invalid=True,
@@ -280,10 +282,7 @@ def _about_keys(events: Events) -> Doubt:
 
 def _about_empty(events: Events, layout: Layout) -> tuple[Doubt, ...]:
     """Say that "" may stand for no value, as in Go, where no read has another way to say so."""
-    if not events.is_foreign or layout.meaning("get", '""'):
-        return ()
-    reads = [op for op in events.ops if op.type is OpType.OK and op.f in ("get", "read")]
-    if all(op.value != "" for op in reads) or any(op.value is None for op in reads):
+    if not events.is_foreign or not _may_be_absent(events.ops, layout):
         return ()
 
     def without_empty() -> History:
@@ -291,8 +290,12 @@ def _about_empty(events: Events, layout: Layout) -> tuple[Doubt, ...]:
         return arrange(events._replace(ops=ops)).history
 
     hint = """add --outcome '""=absent' if it does, or --outcome '""=ok' if it is a value"""
-    reason = 'a read returned "", which may mean that it found nothing'
-    return (Doubt(reason, hint, without_empty, only_invalid=True),)
+    return (Doubt(_EMPTY_READ, hint, without_empty, only_invalid=True),)
+
+
+def _may_be_absent(ops: Iterable[Op], layout: Layout) -> bool:
+    reads = (op.value for op in ops if op.type is OpType.OK and op.f in ("get", "read"))
+    return not layout.meaning("get", '""') and {one for one in reads if one in (None, "")} == {""}
 
 
 def _emptied(value: object) -> object:

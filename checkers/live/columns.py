@@ -149,6 +149,8 @@ class Columns:
                 open_[event.process] = None
                 if number >= 0:
                     steps.append((begun.index, FOREVER, number))
+            elif event.error is not None and kind is OpType.OK:
+                raise Unfit("an operation is ok and has an error")
             elif number >= 0:
                 steps.append((begun.index, index, number))
         if index >= FOREVER:
@@ -254,6 +256,7 @@ def _as_event(op: Op) -> _Event:
         f=op.f,
         key=op.key,
         value=value,
+        error=op.error,
     )
 
 

@@ -160,8 +160,7 @@ class _Growing(msgspec.Struct, frozen=True):
         file = events._growing(more)
         for batch in file._plain_batches():
             conduct.see(batch)
-            if conduct.happened:
-                raise Unfit("what was done differs from what was asked for")
+            conduct.assert_normal()
             violation = violation or _first_violation(stream, batch)
         events.readings = {**file.readings, "in_pieces": True}
         return _without_violation(stream) if violation is None else explained(violation)

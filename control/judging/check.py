@@ -1,10 +1,9 @@
 """`labrys check`: check stored runs and history files again, offline."""
 
-import math
 import os
 import re
-from collections.abc import Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -12,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 import msgspec
 
+from labrys.checkers.budget import _Overdue
 from labrys.checkers.checker import Limits
 from labrys.checkers.history import HistoryError
 from labrys.checkers.live.register import Unfit
@@ -20,6 +20,7 @@ from labrys.checkers.verdict import CheckResult, Verdict, combine
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.given_file import given_file, rereadable
 from labrys.control.judging import judge, memory
+from labrys.control.judging._deadline import deadline, out_of_time
 from labrys.control.judging._flags import flags_for_files
 from labrys.control.judging._flags import parse_reading as parse_reading
 from labrys.control.judging.check_file import Checked, Reading, check_file, check_in_pieces
@@ -97,15 +98,18 @@ def check_paths(
 def _check_within(
     path: str, runs_dir: Path, reading: Reading, joined: Sequence[str] = ()
 ) -> Checked:
-    """Check a path, or all that are `joined`, within the memory limit."""
+    """Check a path, or all that are `joined`, within the limits of memory and time."""
     try:
         with judge.no_collection():
-            if joined:
-                return _check_given(joined, reading)
-            return _check(path, runs_dir, reading)
+            if joined or given_file(path) is not None:
+                return _check_given(joined or [path], reading)
+            with deadline(reading.seconds):
+                return _check_folder(path, runs_dir, reading)
     except memory.OutOfMemory as error:
-        exhausted = CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint)
-    return Checked(path, exhausted.verdict, {}, {"memory": exhausted})
+        name, result = "memory", CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint)
+    except _Overdue:
+        name, result = "time", out_of_time(reading.seconds)
+    return Checked(path, result.verdict, {}, {name: result})
 
 
 def _follow(path: str, runs_dir: Path, reading: Reading) -> tuple[Checked, bool]:
@@ -118,20 +122,25 @@ def _follow(path: str, runs_dir: Path, reading: Reading) -> tuple[Checked, bool]
     with _WithGrace().installed() as interruption:
         more = while_written(Path(path), interruption)
         try:
-            endless = msgspec.structs.replace(reading, seconds=math.inf)
-            checked = check_in_pieces(path, endless, more)
-        except Unfit as error:
+            if reading.all_keys:
+                raise Unfit("--all-keys asks for more than the first violation")
+            checked = check_in_pieces(path, reading, more)
+        except (Unfit, memory.OutOfMemory) as error:
             click.echo(f"{path} is judged at its end: {error}", err=True)
-            while more():
-                pass
+            _wait_for_end(more)
             checked = None
         # Only now is the memory free that the error kept.
         return checked or _check_within(path, runs_dir, reading), interruption.count > 0
 
 
-def _check(path: str, runs_dir: Path, reading: Reading) -> Checked:
-    if given_file(path) is not None:
-        return _check_given([path], reading)
+def _wait_for_end(more: Callable[[], bool]) -> None:
+    while True:
+        with suppress(Unfit):  # what becomes of the file until then does not matter
+            if not more():
+                return
+
+
+def _check_folder(path: str, runs_dir: Path, reading: Reading) -> Checked:
     is_name = re.fullmatch(r"-?\d+|latest", path) or (runs_dir / path / "latest").exists()
     if not Path(path).exists() and not is_name:
         raise UsageError(
@@ -170,8 +179,7 @@ def _check_report(path: str, reading: Reading) -> Checked:
             f"one way; leave out {', '.join(flags)}"
         )
     try:
-        budget = judge.limits(reading.seconds, reading.memory_mib, reading.moves)
-        result = check_report(Path(path), budget)
+        result = check_report(Path(path), reading._limits())
     except HistoryError as error:
         raise UsageError(str(error)) from error
     except OSError as error:
@@ -182,10 +190,10 @@ def _check_report(path: str, reading: Reading) -> Checked:
 def _check_given(names: Sequence[str], reading: Reading) -> Checked:
     """Check files or pipes as one history, and call them as the user does."""
     with ExitStack() as stack:
-        with memory.limited(reading.memory_mib):
-            paths = [_readable(name, stack) for name in names]
+        paths = [_readable(name, stack) for name in names]  # a pipe takes the time of its writer
         try:
-            checked = check_file(paths[0], reading, paths[1:])
+            with deadline(reading.seconds):
+                checked = check_file(paths[0], reading, paths[1:])
         except UsageError as error:
             message = str(error)
             for path, name in zip(paths, names, strict=True):
@@ -262,7 +270,7 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
             f"--level: this test has a model of its own: labrys check {run.history} "
             f"--model {results.model} --level {reading.level}"
         )
-    budget = judge.limits(reading.seconds, reading.memory_mib, reading.moves)
+    budget = reading._limits()
     try:
         with memory.limited(reading.memory_mib):
             checkers = _judged_again(run, spec, results, budget)

@@ -1,5 +1,6 @@
 """Checks a history file without a run, and says how it was read."""
 
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
@@ -60,12 +61,18 @@ class Reading(msgspec.Struct, frozen=True):
     starts_with_null: bool = False
     """Whether `--initial null` was given, which `initial` cannot tell from no flag."""
 
+    def _limits(self) -> Limits:
+        """Return the limits of a check that begins now."""
+        limits = judge.limits(self.seconds, self.memory_mib, self.moves)
+        return msgspec.structs.replace(limits, started_at=time.monotonic())
+
 
 def check_file(path: str, reading: Reading, joined: Sequence[str] = ()) -> Checked:
     """Check a file, and those `joined` with it.
 
     Raises UsageError if it is no history of this kind, and OutOfMemory.
     """
+    limits = reading._limits()
     with _refusing(path):
         is_auto = reading.file_format == AUTO
         file_format = _detect_all((path, *joined)) if is_auto else reading.file_format
@@ -83,19 +90,23 @@ def check_file(path: str, reading: Reading, joined: Sequence[str] = ()) -> Check
                 memory.assert_fits(events.path)
                 if not _reads_null(events.whole(keep=True)):
                     reading = msgspec.structs.replace(reading, initial=INITIAL[file_format])
-        return _check(events, reading)
+        return _check(events, reading, limits)
 
 
 def check_in_pieces(
     path: str, reading: Reading, more: Callable[[], bool] = lambda: False
 ) -> Checked:
-    """Check a file event by event. Raises Unfit if that is impossible."""
+    """Check a file event by event; the time limit is for an explanation.
+
+    Raises Unfit if that is impossible, and OutOfMemory.
+    """
     if reading.model is None:
         raise Unfit("its model is not known")
     with _refusing(path):
         form = "jsonl" if reading.file_format == AUTO else reading.file_format
         events = EventFile(path, form, keyed=reading.keyed, more=more, layout=reading.layout)
-        return _check(events, reading)
+        limits = judge.limits(reading.seconds, reading.memory_mib, reading.moves)
+        return _check(events, reading, limits)
 
 
 @contextmanager
@@ -109,7 +120,7 @@ def _refusing(path: str) -> Iterator[None]:
         raise UsageError(f"{error.filename or path}: cannot be read: {error.strerror}") from error
 
 
-def _check(events: EventFile, reading: Reading) -> Checked:
+def _check(events: EventFile, reading: Reading, limits: Limits) -> Checked:
     assert reading.model is not None, "the caller has looked"
     how = msgspec.structs.replace(
         reading,
@@ -118,7 +129,6 @@ def _check(events: EventFile, reading: Reading) -> Checked:
         failed_cas=reading.failed_cas or default_failed_cas(reading.model),
     )
     main = _checker(how)
-    limits = judge.limits(how.seconds, how.memory_mib, how.moves)
     with judge.no_collection():
         result = judge_events(main, events, Evidence(limits=limits, spread=spread))
     return _checked(events.name, how, events.readings, {main.name: result})

@@ -55,7 +55,7 @@ def strategies(
 ) -> Sequence[Strategy]:
     """Return the ways to judge a file, in the order in which to try them. Raises OSError."""
     if events.more is not None:
-        return [_Growing(checker)]
+        return [_Limited(_Growing(checker))]
     if events.recorded_bytes is not None:  # a long run, whose process has to stay small
         return [
             _OfRunByKey(checker),

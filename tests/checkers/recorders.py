@@ -1,5 +1,7 @@
 """Random histories of registers with their right verdicts, as recorders with habits write them."""
 
+import csv
+import io
 import json
 import random
 from itertools import count
@@ -14,6 +16,7 @@ HABITS = (
     "named clients", "times", "indices", "indices that begin anew", "logged when done",
     "value in the ok", "other value in the ok", "OK as the answer", "extra fields",
     "continues after info", "no info", "keys in values", "remarks", "failures", "torn",
+    "EDN", "table", "whole operations",
 )  # fmt: skip
 Event = dict[str, Any]
 
@@ -24,17 +27,23 @@ class Recorded(NamedTuple):
     verdict: Verdict
 
     def lines(self) -> list[bytes]:
+        if "EDN" in self.habits:
+            return [_as_edn(event).encode() for event in self.events]
+        if "table" in self.habits:
+            return _as_table(self.events)
         lines = [json.dumps(event).encode() + b"\n" for event in self.events]
         return [*lines, b'{"type": "inv'] if "torn" in self.habits else lines
 
 
 def recorded(rng: random.Random) -> Recorded:
     """Return up to 9 operations on each of up to 3 keys; more than half of them are invalid."""
-    habits = {habit for habit in HABITS if rng.random() < 0.17}
+    habits = {habit for habit in HABITS if rng.random() < 0.16}
     if "logged when done" in habits and ("indices that begin anew" in habits or rng.random() < 0.8):
         habits.add("times")
     elif "logged when done" in habits:  # something has to tell the order
         habits.add("indices")
+    if "whole operations" in habits:
+        habits &= {"whole operations", "named clients", "continues after info", "failures", "table"}
     if "keys in values" in habits:
         habits -= {"value in the ok", "other value in the ok"}
     values = rng.choice([None, None, 3])
@@ -103,6 +112,8 @@ def _written_down(rng: random.Random, events: list[Event], habits: set[str]) -> 
     if "remarks" in habits:
         remark = {"type": "info", "process": "nemesis", "f": "cut", "value": {"n1": ["n2"]}}
         events.insert(rng.randrange(len(events)), remark | {"act": -1})
+    if "whole operations" in habits:
+        events = _as_whole(events)
     named = {n: f"c{n}" for n in range(9) if "named clients" in habits and rng.random() < 0.6}
     for place, event in enumerate(events):
         event["process"] = named.get(event["process"], event["process"])
@@ -124,3 +135,32 @@ def _written_down(rng: random.Random, events: list[Event], habits: set[str]) -> 
         if "indices that begin anew" in habits:
             event["index"] = place % anew
     return events
+
+
+def _as_whole(events: list[Event]) -> list[Event]:
+    calls, records = {}, []
+    for place, event in enumerate(events):
+        if event["type"] == "invoke":
+            calls[event["act"]] = place
+            continue
+        status = {"ok": "ok", "fail": "aborted", "info": "timeout"}[event.pop("type")]
+        records.append(event | {"call": calls[event["act"]], "return": place, "status": status})
+    return records
+
+
+def _as_edn(event: Event) -> str:
+    words = {"type", "f"}
+    fields = (
+        f":{name} {f':{value}' if name in words else json.dumps(value)}"
+        for name, value in event.items()
+    )
+    return f"{{{', '.join(fields)}}}\n".replace("null", "nil").replace('": ', '" ')
+
+
+def _as_table(events: list[Event]) -> list[bytes]:
+    text = io.StringIO()
+    table = csv.DictWriter(text, list(dict.fromkeys(name for event in events for name in event)))
+    table.writeheader()
+    for event in events:
+        table.writerow(event | {"value": json.dumps(event["value"])})
+    return text.getvalue().encode().splitlines(keepends=True)

@@ -54,7 +54,7 @@ WAYS: dict[str, list[tuple[Any, str, Any]]] = {
 
 @pytest.fixture(autouse=True)
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(event_lines, "_PIECE_BYTES", 700)
+    monkeypatch.setattr(event_lines, "_PIECE_BYTES", 200)
     monkeypatch.setattr(_spool, "_SORTED_AT_ONCE", 11)
     monkeypatch.setattr(_portions, "_BUFFERED_EVENTS", 13)
 
@@ -74,7 +74,10 @@ def verdicts(history: Recorded, path: Path) -> Iterator[tuple[str, Verdict]]:
         reader, writer = os.pipe()
         os.write(writer, gzip.compress(text))
         os.close(writer)
-        yield "packed, from a pipe", check._check(f"/proc/self/fd/{reader}", path, HOW).verdict
+        yield (
+            "packed, from a pipe",
+            check._check_within(f"/proc/self/fd/{reader}", path, HOW).verdict,
+        )
         os.close(reader)
     with path.open("wb", buffering=0) as file, suppress(Unfit):
         lines = iter(history.lines())

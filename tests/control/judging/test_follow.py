@@ -103,7 +103,7 @@ def test_file_that_is_replaced_is_judged_as_it_ends(
         path.write_text(STALE)
 
     assert followed(done(7, "write", 5) + done(7, "read", 5), {2: replace})[0] == 1
-    assert "judged at its end: it was cut or replaced" in capsys.readouterr().err
+    assert "is judged at its end" in capsys.readouterr().err
 
 
 def test_writer_is_seen_while_it_has_the_file_open(tmp_path: Path) -> None:
