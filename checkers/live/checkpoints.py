@@ -125,8 +125,8 @@ def _keys(op: Op, *, only_read: bool = False) -> set[str]:
     """Return the keys of a transaction; with `only_read`, none if it also wrote."""
     micros: Any = op.value or ()
     try:
-        if only_read and any(f not in READS for f, _, _ in micros):
+        if only_read and any(f not in READS for f, *_ in micros):
             return set()
-        return {key for _, key, _ in micros}
+        return {key for _, key, *_ in micros}
     except (TypeError, ValueError):
         raise Unfit("not a transaction") from None

@@ -27,7 +27,7 @@ class Txn(Model):
     rw-register go by dependencies and have no such limit.
     """
 
-    functions: ClassVar[dict[str, str]] = {"txn": "txn"}
+    functions: ClassVar[dict[str, str]] = {"txn": "txn", "read": "txn", "write": "txn"}
     micros: ClassVar[dict[str, str]] = _REGISTERS | {"append": "append"}
     """What may stand in a transaction, and what each means."""
     pure = frozenset({"look"})
@@ -44,6 +44,8 @@ class Txn(Model):
     def action(self, operation: Operation) -> Action | None:
         known_function(operation, self.functions)
         value = operation.value
+        if value is None and operation.f == "read" and not operation.is_ok:
+            return None  # only its answer would have named the keys
         if not isinstance(value, list):
             raise wanted(operation, "a list of micro-operations", value)
         micros: list[tuple[str, str, str | None]] = []
