@@ -63,7 +63,9 @@ def has_start(model: Kind) -> bool:
     """Return whether a model can start with something: whether `initial` means anything."""
     if not isinstance(model, str):
         return False
-    return model in MODELS or (model in _BY_KEY and _by_key(model).has_start)
+    if model in _BY_KEY:
+        return _by_key(model).has_start
+    return model in MODELS or model == "rw-register"
 
 
 def checker_for(
@@ -83,7 +85,7 @@ def checker_for(
         return _own(model, initial, nil_read, failed_cas, level, all_keys)
     if model not in names():
         raise ValueError(f"no model {model!r}: choose from {', '.join(names())}")
-    if level is not None:
+    if level is not None and model not in _TRANSACTIONS:  # their levels have several names
         if not levels_of(model):
             with_levels = ", ".join(name for name in names() if levels_of(name))
             raise ValueError(f"{model} has one level: drop level; these have more: {with_levels}")
@@ -99,7 +101,7 @@ def checker_for(
     if model in _TRANSACTIONS:
         from labrys.checkers.transactions.checker import Transactions
 
-        return Transactions(model, level or STRONGEST)
+        return Transactions(model, STRONGEST if level is None else level, initial)
     if model in _EVENTUAL and level == "eventual":
         return _eventual(model, initial, nil_read)
     if model in _BY_KEY:

@@ -20,7 +20,8 @@ import msgspec
 from labrys.checkers.history import CHECKPOINT
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _BAD_COMPLETION
-from labrys.checkers.transactions.levels import LEVELS, STRONGEST
+from labrys.checkers.transactions._level_names import _level_named
+from labrys.checkers.transactions.levels import STRONGEST
 from labrys.workloads.client import IndefiniteError
 from labrys.workloads.generator import PENDING, Generator, Source, Step, mark, template
 from labrys.workloads.generator.checkpoints import Checkpoints
@@ -176,8 +177,7 @@ def _validate(options: TransactionOptions, concurrency: int) -> None:
         value = getattr(options, name)
         if not 1 <= value <= most:
             raise ValueError(f"{name} must be 1 to {most}, not {value}")
-    if options.level not in LEVELS:
-        raise ValueError(f"unknown level {options.level!r}: choose from {', '.join(LEVELS)}")
+    _level_named(options.level)
 
 
 def _main_ops(update_by: Update) -> Callable[[TransactionOptions, int], Source]:

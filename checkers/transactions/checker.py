@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import cache, partial
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -9,7 +10,7 @@ import msgspec
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import combined, of_key
 from labrys.checkers.checker import Evidence
-from labrys.checkers.history import FOREVER, History, HistoryError, Operation
+from labrys.checkers.history import FOREVER, ORDER, UNTIMED, History, HistoryError, Operation
 from labrys.checkers.linearizability.decide import decide
 from labrys.checkers.linearizability.explain import explained
 from labrys.checkers.linearizability.object_history import subjects
@@ -17,34 +18,44 @@ from labrys.checkers.linearizability.search import Stuck
 from labrys.checkers.models.transactional import Txn
 from labrys.checkers.together import those_that_count
 from labrys.checkers.transactions import list_append, rw_register
-from labrys.checkers.transactions.cycles import Cycle, find_cycles
-from labrys.checkers.transactions.dependencies import Direct, Edge, Graph, sort
-from labrys.checkers.transactions.describe import Reason, tell
-from labrys.checkers.transactions.isolation import Levels, settle
-from labrys.checkers.transactions.levels import LEVELS, REALTIME, STRONGEST, ruled_out, strongest
+from labrys.checkers.transactions._findings import _findings
+from labrys.checkers.transactions._inquiry import _Inquiry
+from labrys.checkers.transactions._level_names import _level_named
+from labrys.checkers.transactions._polling import _unlimited
+from labrys.checkers.transactions.dependencies import Graph
+from labrys.checkers.transactions.describe import Reason
+from labrys.checkers.transactions.levels import (
+    LEVELS,
+    REALTIME,
+    STRONGEST,
+    ruled_out,
+    strongest,
+    survivors,
+)
 from labrys.checkers.transactions.txn import READS
 from labrys.checkers.verdict import CheckResult, Finding, Verdict, vacuous
-from labrys.checkers.wording import ended, place
 
 _UNREAD: Final = "no transaction that succeeded read anything"
-_TOLD_PER_KIND: Final = 3
-_PLACED_MAX: Final = 4
-"""Transactions of which the first line of a finding says where they ran."""
-_SPECIAL: Final = ("fractured-read", "causal-violation")
-"""Kinds of cycles that are special cases of others."""
 _SEARCHED_MAX: Final = 300
 """Up to so many transactions, an inferred anomaly comes with the longest order that works."""
+_SEARCHED_AT_ONCE_MAX: Final = 20
+"""And only if so few ran at once: each move of that search tries them all."""
 _SEARCH_MOVES: Final = 10_000
+_WITH_START: Final = ("polysi", "dbcop")
+"""Formats that say themselves what a key begins with."""
+
+_Collected = tuple[Graph, Callable[[Budget], None]]
+"""A graph without its edges, and what adds them."""
 
 
 class _Data(NamedTuple):
-    infer: Callable[[Iterable[Operation]], Graph]
+    collect: Callable[[Iterable[Operation], Budget], _Collected]
     reason: Reason
 
 
 _DATA: Final = {
-    "list-append": _Data(list_append.dependencies, list_append.reason),
-    "rw-register": _Data(rw_register.dependencies, rw_register.reason),
+    "list-append": _Data(list_append._collected, list_append.reason),
+    "rw-register": _Data(rw_register._collected, rw_register.reason),
 }
 
 
@@ -57,18 +68,23 @@ class Transactions:
 
     name = "transactions"
 
-    def __init__(self, data: str, level: str = STRONGEST) -> None:
-        """Judge `list-append` or `rw-register` transactions by one of `LEVELS`.
+    def __init__(self, data: str, level: str = STRONGEST, initial: Any = None) -> None:
+        """Judge `list-append` or `rw-register` transactions by one of `LEVELS`, by any name.
 
-        Raises `ValueError` for unknown ones.
+        Registers begin with `initial`: one value for all, or a map by key. Raises `ValueError` for
+        what is unknown.
         """
         if data not in _DATA:
             raise ValueError(f"no transactions {data!r}: choose from {', '.join(_DATA)}")
-        if level not in LEVELS:
-            raise ValueError(f"no level {level!r}: choose from {', '.join(LEVELS)}")
         self._data = data
-        self.level = level
-        self._inferred: tuple[History, dict[str | None, Graph]] | None = None
+        self._collect = _DATA[data].collect
+        if initial is not None:
+            if data != "rw-register":
+                raise ValueError(f"{data} starts empty: drop initial")
+            self._collect = partial(rw_register._collected, initial=initial)
+        self._initial = initial
+        self.level = _level_named(level)
+        self._fitted: tuple[History, dict[str | None, _Collected]] | None = None
 
     @property
     def needs_real_time(self) -> bool:
@@ -82,14 +98,13 @@ class Transactions:
 
     def assert_fits(self, history: History) -> None:
         """Raise `HistoryError` naming the first operation that is no such transaction."""
-        for operation in history.operations:
-            if operation.invoke.f != "txn":
-                raise HistoryError(
-                    f"op {operation.call}: {operation.f!r} is not txn", op_index=operation.call
-                )
-        infer = _DATA[self._data].infer
+        self._fitted = (history, self._collected(history, _unlimited()))
+
+    def _collected(self, history: History, budget: Budget) -> dict[str | None, _Collected]:
+        if self._initial is not None and history.readings.get("format") in _WITH_START:
+            raise HistoryError("in this format every key begins with 0: drop --initial")
         keys = history.operations_by_key() or {None: []}
-        self._inferred = (history, {key: infer(operations) for key, operations in keys.items()})
+        return {key: self._collect(operations, budget) for key, operations in keys.items()}
 
     def is_final(self, finding: Finding) -> bool:
         """Whether a history with this finding stays invalid, whatever happens later."""
@@ -102,21 +117,32 @@ class Transactions:
 
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """Judge the transactions of `history`, those of each key by themselves."""
+        budget = Budget(evidence.limits)
+        fitted, self._fitted = self._fitted, None
         try:
-            if self._inferred is None or self._inferred[0] is not history:
-                self.assert_fits(history)
-            assert self._inferred is not None, "just inferred"
-            graphs = self._inferred[1]
-            self._inferred = None
+            keys = (
+                fitted[1] if fitted and fitted[0] is history else self._collected(history, budget)
+            )
         except HistoryError as error:
             return CheckResult(
                 Verdict.ERROR,
                 f"the history does not fit {self._data}: {error}",
                 hint="choose another model",
             )
-        budget = Budget(evidence.limits)
-        moves = evidence.limits.moves
-        results = {key: self._judge(graph, budget.part(moves)) for key, graph in graphs.items()}
+        except BudgetSpent as spent:
+            committed = sum(operation.is_ok for operation in history.operations)
+            return self._undecided(spent, committed)
+        is_timed = history.readings.get(ORDER) != UNTIMED
+        results: dict[str | None, CheckResult] = {}
+        try:
+            for key, (graph, connect) in keys.items():
+                part = budget.part(evidence.limits.moves)
+                results[key] = self._judge(graph, connect, part, is_timed=is_timed)
+                budget.poll()
+        except BudgetSpent as spent:
+            undecided = cache(partial(self._undecided, spent))
+            for key, (graph, _) in keys.items():
+                results.setdefault(key, undecided(_committed(graph)))
         return self._of_all(results)
 
     def _of_all(self, results: Mapping[str | None, CheckResult]) -> CheckResult:
@@ -136,39 +162,17 @@ class Transactions:
             summary += f": {self._kept(figures['anomalies'], committed)}"
         return msgspec.structs.replace(whole, summary=summary, data={**whole.data, **figures})
 
-    def _judge(self, graph: Graph, budget: Budget) -> CheckResult:
+    def _judge(
+        self, graph: Graph, connect: Callable[[Budget], None], budget: Budget, *, is_timed: bool
+    ) -> CheckResult:
         if not _is_observed(graph):
             return vacuous(_UNREAD)
-        ordered = sort(graph)
-        cycles: list[Cycle] = []
-        levels = Levels({direct.name for direct in graph.direct})
-        spent: BudgetSpent | None = None
-        is_inferred = False
-        try:
-            for cycle in find_cycles(
-                graph,
-                budget,
-                cyclic=bool(ordered.cyclic),
-                late=ordered.late,
-                undecided=levels.undecided,
-            ):
-                cycles.append(cycle)
-                levels.anomalies.add(cycle.name)
-            if graph.is_complete and not levels.anomalies:
-                levels.hold(STRONGEST)
-            else:
-                is_inferred = not levels.anomalies
-                cycles.extend(settle(graph, self.level, levels, budget))
-        except BudgetSpent as end:
-            spent = end
-        reason = _DATA[self._data].reason
-        findings = [*_direct(graph.direct), *_cycles(graph, cycles, reason)]
-        if findings:
-            txns = graph.txns
-            operations = {txn.call: txn for txn in (*txns.operations, *txns.failed)}
-            findings = [_placed(finding, operations) for finding in findings]
-        result = self._conclude(graph, levels, findings, spent)
-        if result.findings and is_inferred and self._data == "rw-register":
+        inquiry = _Inquiry(graph, self.level, budget, is_timed=is_timed)
+        inquiry.run(connect)
+        findings = _findings(graph, inquiry.cycles, _DATA[self._data].reason, budget)
+        result = self._conclude(graph, inquiry, findings)
+        has_prefix = self._data == "rw-register" and self._initial is None
+        if result.verdict is Verdict.INVALID and inquiry.is_inferred and has_prefix:
             data = result.findings[0].data
             data.update(_longest_prefix(graph, budget) | data)
         return result
@@ -176,7 +180,7 @@ class Transactions:
     def together(self, parts: Sequence[CheckResult], committed: int) -> CheckResult:
         """Return the answer for a history of so many transactions from those for its parts.
 
-        If one is invalid, this does not tell which weaker levels the whole history keeps.
+        Unless all are valid, this does not tell which weaker levels the whole history keeps.
         """
         counting = those_that_count(parts)
         if not all(part.data for part in counting):
@@ -187,12 +191,13 @@ class Transactions:
         forbidden = sorted(LEVELS[self.level].intersection(anomalies))
         strict = all(STRONGEST in part.data["survives"] for part in counting)
         kept = STRONGEST if strict else self.level
+        is_valid = counting[0].verdict is Verdict.VALID
         figures = {
             "level": self.level,
             "txns": committed,
             "anomalies": dict(sorted(anomalies.items())),
             "forbidden": forbidden,
-            "survives": [] if forbidden else [kept],
+            "survives": [kept] if is_valid else [],
             "rules_out": ruled_out(anomalies),
         }
         if notes := {note for part in parts for note in part.data.get("notes", ())}:
@@ -200,7 +205,7 @@ class Transactions:
         summary = counting[0].summary
         if forbidden:
             summary = f"not {self.level}: {', '.join(forbidden)}; {committed} transactions"
-        elif counting[0].verdict is Verdict.VALID:
+        elif is_valid:
             summary = self._kept(anomalies, committed)
         return msgspec.structs.replace(counting[0], summary=summary, data=figures)
 
@@ -208,20 +213,31 @@ class Transactions:
         other = f", though {', '.join(sorted(anomalies))}" if anomalies else ""
         return f"{self.level}{other}; {committed} transactions"
 
-    def _conclude(
-        self, graph: Graph, levels: Levels, findings: list[Finding], spent: BudgetSpent | None
-    ) -> CheckResult:
+    def _figures(self, committed: int) -> dict[str, Any]:
+        """Return the figures of a history of which nothing more is known."""
+        return {
+            "level": self.level,
+            "txns": committed,
+            "anomalies": {},
+            "forbidden": [],
+            "survives": [],
+            "rules_out": [],
+        }
+
+    def _undecided(self, spent: BudgetSpent, committed: int) -> CheckResult:
+        summary = f"undecided: reached {spent.limit}; {committed} transactions"
+        return CheckResult(Verdict.UNKNOWN, summary, hint=spent.hint, data=self._figures(committed))
+
+    def _conclude(self, graph: Graph, inquiry: _Inquiry, findings: list[Finding]) -> CheckResult:
+        levels = inquiry.levels
         anomalies = levels.anomalies
         forbidden = anomalies & LEVELS[self.level]
         # What the level forbids comes first: it is the reason for the verdict.
         findings.sort(key=lambda finding: finding.data["anomaly"] not in forbidden)
         best = strongest(name for name in LEVELS if name in levels.held)
         counts = Counter(finding.data["anomaly"] for finding in findings)
-        survived = " and ".join(best or ["no level"]) + (" survive" if best[1:] else " survives")
-        committed = sum(ret != FOREVER for ret in graph.txns.ret)
-        figures: dict[str, Any] = {
-            "level": self.level,
-            "txns": committed,
+        committed = _committed(graph)
+        figures = self._figures(committed) | {
             "anomalies": dict(sorted(counts.items())),
             "forbidden": sorted(forbidden),
             "survives": best,
@@ -230,28 +246,32 @@ class Transactions:
         if graph.notes:
             figures["notes"] = graph.notes
         if forbidden:
-            return CheckResult(
+            parts = [f"not {self.level}: {', '.join(sorted(forbidden))}"]
+            if best:
+                parts.append(" and ".join(best) + (" survive" if best[1:] else " survives"))
+            elif not survivors(anomalies):
+                parts.append("no level survives")
+            result = CheckResult(
                 Verdict.INVALID,
-                f"not {self.level}: {', '.join(sorted(forbidden))}; "
-                f"{survived}; {committed} transactions",
-                findings=tuple(findings),
-                data=figures,
+                "; ".join([*parts, f"{committed} transactions"]),
+                hint=self._about_start(forbidden),
             )
-        if self.level not in levels.held:
-            assert spent is not None, f"{self.level} was not decided"
-            return CheckResult(
-                Verdict.UNKNOWN,
-                f"undecided: reached {spent.limit}; {committed} transactions",
-                hint=spent.hint,
-                findings=tuple(findings),
-                data=figures,
-            )
-        return CheckResult(
-            Verdict.VALID,
-            self._kept(anomalies, committed),
-            findings=tuple(findings),
-            data=figures,
-        )
+        elif inquiry.holds:
+            result = CheckResult(Verdict.VALID, self._kept(anomalies, committed))
+        else:
+            assert inquiry.spent is not None, f"{self.level} was not decided"
+            result = self._undecided(inquiry.spent, committed)
+        return msgspec.structs.replace(result, findings=tuple(findings), data=figures)
+
+    def _about_start(self, anomalies: set[str]) -> str | None:
+        """Return a hint if a read found a value that may be from before the history."""
+        if self._data == "rw-register" and self._initial is None and "phantom-element" in anomalies:
+            return "if that value was there before the history began, set it with --initial JSON"
+        return None
+
+
+def _committed(graph: Graph) -> int:
+    return graph.size - graph.txns.ret.count(FOREVER)
 
 
 def _is_observed(graph: Graph) -> bool:
@@ -263,7 +283,11 @@ def _is_observed(graph: Graph) -> bool:
 
 def _longest_prefix(graph: Graph, budget: Budget) -> dict[str, Any]:
     """Return where a strictly serial order ends, as a finding of the model `txn` has it."""
-    if graph.size > _SEARCHED_MAX:
+    call, ret = graph.txns.call, graph.txns.ret
+    if graph.size > _SEARCHED_MAX or any(
+        sum(end > at for end in ret[:number]) >= _SEARCHED_AT_ONCE_MAX
+        for number, at in enumerate(call)
+    ):
         return {}
     (subject,) = subjects(Txn(), {None: graph.txns.operations})
     part = budget.part(_SEARCH_MOVES)
@@ -273,60 +297,3 @@ def _longest_prefix(graph: Graph, budget: Budget) -> dict[str, Any]:
     data = explained(subject, outcome, budget).data
     data.pop("short", None)  # the cycle is the headline
     return {**data, "model": {"name": "txn"}}
-
-
-def _direct(found: Iterable[Direct]) -> Iterable[Finding]:
-    told: Counter[str] = Counter()
-    for direct in sorted(found, key=lambda one: one.ops):
-        told[direct.name] += 1
-        if told[direct.name] <= _TOLD_PER_KIND:
-            yield Finding(
-                f"{direct.name}: {direct.message}",
-                ops=direct.ops,
-                data={
-                    "anomaly": direct.name,
-                    "core": list(direct.ops),
-                    "window": [min(direct.ops, default=0), max(direct.ops, default=0)],
-                    "proof": [{"op": op, "says": says} for op, says in direct.says],
-                },
-            )
-
-
-def _placed(finding: Finding, operations: Mapping[int, Operation]) -> Finding:
-    """Let the first line end with the node and the time of each transaction."""
-    txns = [operations[op] for op in sorted(set(finding.ops))]
-    head, newline, rest = finding.message.partition("\n")
-    where = ", ".join(f"op {txn.call}{place(txn)}" for txn in txns[:_PLACED_MAX])
-    more = f" and {len(txns) - _PLACED_MAX} more" if len(txns) > _PLACED_MAX else ""
-    return msgspec.structs.replace(
-        finding,
-        message=f"{head} ({where}{more}).{newline}{rest}",
-        moment=max(ended(txn).index for txn in txns),
-    )
-
-
-def _cycles(graph: Graph, cycles: Iterable[Cycle], reason: Reason) -> Iterable[Finding]:
-    """Tell every cycle once, even where it is an anomaly of several kinds."""
-    names: dict[tuple[Edge, ...], str] = {}
-    for cycle in sorted(cycles, key=lambda one: one.name.startswith(_SPECIAL)):
-        finding = _told(graph, cycle, reason)
-        if cycle.edges in names:
-            headline = finding.message.split("\n", 1)[0]
-            told = f"{headline}: the cycle of {names[cycle.edges]}"
-            finding = msgspec.structs.replace(finding, message=told)
-        names.setdefault(cycle.edges, cycle.name)
-        yield finding
-
-
-def _told(graph: Graph, cycle: Cycle, reason: Reason) -> Finding:
-    """Tell a cycle, but never let a fault of the telling hide it."""
-    try:
-        return tell(graph, cycle, reason)
-    except Exception as fault:
-        ops = tuple(sorted({graph.call[e.source] for e in cycle.edges if e.source < graph.size}))
-        return Finding(
-            f"{cycle.name}: a cycle of ops {', '.join(map(str, ops))} (no more can be said: "
-            f"{type(fault).__name__}: {fault}; this is a bug in labrys)",
-            ops=ops,
-            data={"anomaly": cycle.name, "core": list(ops), "window": [min(ops), max(ops)]},
-        )

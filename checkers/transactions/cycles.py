@@ -9,10 +9,12 @@ one has nothing to gain from it.
 """
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple, TypeAlias
 
 from labrys.checkers.budget import Budget, BudgetSpent
+from labrys.checkers.transactions._components import _components
+from labrys.checkers.transactions._polling import _polled
 from labrys.checkers.transactions.dependencies import (
     PROCESS,
     REALTIME,
@@ -138,20 +140,20 @@ def find_cycles(
         return  # what a process did one after the other is in order in real time too
     undecided = set() if undecided is None else undecided
     view = _View(
-        [graph.edges(node) for node in range(len(graph.successors))],
+        [graph.edges(node) for node in _polled(range(len(graph.successors)), budget)],
         graph.call,
         graph.ret,
         graph.size,
     )
-    later = _with_all_later(graph, view)
+    later = _with_all_later(graph, view, budget)
     found: set[str] = set()
     if cyclic:
         for cycle in _plain(view, later, budget, undecided, needs_process=False, skip=found):
             found.add(cycle.name)
             yield cycle
-    with_process = view._replace(edges=[list(edges) for edges in view.edges])
-    later_in_process = later._replace(edges=[list(edges) for edges in later.edges])
-    for source, target in graph.process_edges():
+    with_process = view._replace(edges=[list(edges) for edges in _polled(view.edges, budget)])
+    later_in_process = later._replace(edges=[list(edges) for edges in _polled(later.edges, budget)])
+    for source, target in _polled(graph.process_edges(), budget):
         with_process.edges[source].append((target, PROCESS))
         later_in_process.edges[source].append((target, PROCESS))
     for cycle in _plain(
@@ -165,15 +167,16 @@ def find_cycles(
                 yield Cycle(name + REALTIME_FORM, edges)
 
 
-def _with_all_later(graph: Graph, view: _View) -> _View:
+def _with_all_later(graph: Graph, view: _View, budget: Budget) -> _View:
     """Return what is visible to whom, and who missed what: all later versions, not just the next.
 
-    Other cycles come there by ww edges, which say nothing about what is visible.
+    Other cycles come there by ww edges, which say nothing about what is visible. Of a list,
+    all earlier versions are visible in the one that is read.
     """
-    edges = [[edge for edge in edges if edge[1] != WW] for edges in view.edges]
+    edges = [[edge for edge in edges if edge[1] != WW] for edges in _polled(view.edges, budget)]
     for key, order, others, readers in graph.see_versions():
         after = [(other, SAME) for other in others]
-        for writer in (*reversed(order), -1):
+        for writer in _polled((*reversed(order), -1), budget):
             if after:
                 node = graph.add_after(key)
                 edges.append(after)
@@ -181,6 +184,14 @@ def _with_all_later(graph: Graph, view: _View) -> _View:
                     edges[reader].append((node, RW))
                 after = [(node, SAME)]
             after.append((writer, SAME))
+        shown = -1  # the node that leads to all who read a later version
+        for writer in _polled(reversed(order), budget) if graph._is_cumulative else ():
+            if shown >= 0:
+                edges[writer].append((shown, WR))
+            if writer in readers:
+                seeing = readers[writer] if shown < 0 else [*readers[writer], shown]
+                edges.append([(node, SAME) for node in seeing])
+                shown = graph.add_after(key)
     return view._replace(edges=edges)
 
 
@@ -195,40 +206,63 @@ def _plain(
 ) -> Iterator[Cycle]:
     """Yield one short cycle of each kind, but of those in `skip`."""
     found: dict[str, tuple[Edge, ...]] = {}
+    spent = None
+    try:
+        _look(found, view, later, budget, undecided, needs_process=needs_process, skip=skip)
+    except BudgetSpent as end:
+        spent = end  # what was found by then stays found
+    yield from (Cycle(name, found[name]) for name in CYCLES if name in found)
+    if spent is not None:
+        raise spent
+
+
+def _look(
+    found: dict[str, tuple[Edge, ...]],
+    view: _View,
+    later: _View,
+    budget: Budget,
+    undecided: set[str],
+    *,
+    needs_process: bool,
+    skip: set[str],
+) -> None:
+    """Put a short cycle of each kind into `found`."""
     has_single = False
 
     def look(name: str, inside: list[int], view: _View = view) -> None:
-        if name in skip:
+        if name in skip or len(found.get(name, ())) == 2:
             return
-        edges, is_certain = _shortest(view, _KINDS[name], inside, budget, needs_process)
+        part = budget.part(min(_WORK_PER_KIND, budget.moves_left))
+        edges, is_certain = _shortest(view, _KINDS[name], inside, part, needs_process)
         if not is_certain:
             undecided.add(name + (PROCESS_FORM if needs_process else ""))
         if edges is not None and (name not in found or len(edges) < len(found[name])):
             found[name] = edges
+        budget.spend(part.moves)
+        budget.poll()
 
-    for component in _components(view, range(len(view.edges)), lambda kind: True):
+    for component in _components(view.edges, range(len(view.edges)), budget):
         before = set(found)
-        for inner in _components(view, component, lambda kind: kind in (WW, PROCESS, SAME)):
+        for inner in _components(view.edges, component, budget, without=(WR, RW)):
             look("G0", inner)
-        for inner in _components(view, component, lambda kind: kind != RW):
+        for inner in _components(view.edges, component, budget, without=(RW,)):
             look("G1c", inner)
-        single = _without_adjacent(view, component)
+        single = _without_adjacent(view, component, budget)
         if single:
             has_single = True
             for name in ("G-single", "G-nonadjacent"):
                 look(name, component)
             if before == set(found) and not needs_process:
                 # There is one, but it was not found in its budget: any of its kind will do.
-                edges = _walk(view, single)
+                edges = _walk(view, single, budget)
                 name = _name_of(edges)
                 if name not in skip:
                     found.setdefault(name, edges)
         look("G2-item", component)
     if has_single:
-        for component in _components(later, range(len(later.edges)), lambda kind: True):
+        for component in _components(later.edges, range(len(later.edges)), budget):
             for name in _OF_WHAT_IS_VISIBLE:
                 look(name, component, later)
-    yield from (Cycle(name, found[name]) for name in CYCLES if name in found)
 
 
 def _name_of(edges: tuple[Edge, ...]) -> str:
@@ -239,7 +273,7 @@ def _name_of(edges: tuple[Edge, ...]) -> str:
     return "G1c" if any(edge.kind == WR for edge in edges) else "G0"
 
 
-def _without_adjacent(view: _View, component: list[int]) -> list[tuple[int, int]]:
+def _without_adjacent(view: _View, component: list[int], budget: Budget) -> list[tuple[int, int]]:
     """Return nodes that are on a cycle without two adjacent rw edges, with their layer.
 
     Every node stands twice: where an rw edge led, no other one leaves. A cycle there is one that
@@ -247,7 +281,7 @@ def _without_adjacent(view: _View, component: list[int]) -> list[tuple[int, int]
     """
     place = {node: 2 * number for number, node in enumerate(component)}
     edges: list[list[tuple[int, int]]] = [[] for _ in range(2 * len(component))]
-    for node in component:
+    for node in _polled(component, budget):
         for target, kind in view.edges[node]:
             if target not in place:
                 continue
@@ -256,19 +290,17 @@ def _without_adjacent(view: _View, component: list[int]) -> list[tuple[int, int]
             else:
                 edges[place[node]].append((place[target], kind))
                 edges[place[node] + 1].append((place[target] + (kind == SAME), kind))
-    layered = _View(edges, [], [], 0)
-    cycles = _components(layered, range(len(edges)), lambda kind: True)
+    cycles = _components(edges, range(len(edges)), budget)
     return [(component[number // 2], number % 2) for number in cycles[0]] if cycles else []
 
 
-def _walk(view: _View, layered: list[tuple[int, int]]) -> tuple[Edge, ...]:
+def _walk(view: _View, layered: list[tuple[int, int]], budget: Budget) -> tuple[Edge, ...]:
     """Return a shortest way round from the first of these nodes, among them."""
     inside = set(layered)
     start = layered[0]
     came: dict[tuple[int, int], tuple[tuple[int, int], int]] = {}
-    queue = deque([start])
-    while queue:
-        node, layer = queue.popleft()
+    queue = [start]
+    for node, layer in _polled(queue, budget):
         for target, kind in view.edges[node]:
             after = (target, int(kind == RW or (kind == SAME and layer)))
             if (layer and kind == RW) or after not in inside or after in came:
@@ -292,25 +324,22 @@ def _shortest(
     wanted = PROCESS if needs_process else kind.through
     starts = [
         (len(view.edges[target]), node, edge, target)
-        for node in component
+        for node in _polled(component, budget)
         for target, edge in view.edges[node]
         if edge == wanted and target in inside
     ]
     starts.sort()
     best: tuple[Edge, ...] | None = None
-    part = budget.part(_WORK_PER_KIND)
     is_certain = True
     try:
         for _, source, edge, target in starts:
-            edges = _around(view, kind, Edge(source, edge, target), inside, part, best)
+            edges = _around(view, kind, Edge(source, edge, target), inside, budget, best)
             if edges is not None:
                 best = edges
                 if len(best) == 2:
                     break
     except BudgetSpent:
-        budget.poll()
         is_certain = best is not None
-    budget.spend(part.moves)
     return best, is_certain
 
 
@@ -334,10 +363,10 @@ def _around(
         node, state, length = queue.popleft()
         if best is not None and length + 1 >= len(best):
             return None
+        budget.spend(len(view.edges[node]))
         for after, by in view.edges[node]:
             if after not in inside:
                 continue
-            budget.spend()
             state_after = state if by == SAME else kind.step(state, by)
             if state_after is None:
                 continue
@@ -375,7 +404,12 @@ def _late(view: _View, kind: _Kind, budget: Budget) -> tuple[Edge, ...] | None:
         queue = deque([(source, kind.start, 2)])
         while queue:
             node, state, length = queue.popleft()
-            budget.spend(1 + len(view.edges[node]))
+            try:
+                budget.spend(1 + len(view.edges[node]))
+            except BudgetSpent:
+                if best is None:
+                    raise
+                return best
             if best is not None:
                 work_left -= 1
             for after, by in view.edges[node]:
@@ -394,51 +428,3 @@ def _late(view: _View, kind: _Kind, budget: Budget) -> tuple[Edge, ...] | None:
         if best is not None and (len(best) == 2 or work_left < 0):
             break
     return best
-
-
-def _components(
-    view: _View, nodes: Iterable[int], allowed: Callable[[int], bool]
-) -> list[list[int]]:
-    """Return the strongly connected components of more than one node (Tarjan 1972, by a loop)."""
-    among = set(nodes)
-    index: dict[int, int] = {}
-    low: dict[int, int] = {}
-    waiting: list[int] = []
-    is_waiting: set[int] = set()
-    found: list[list[int]] = []
-    for root in sorted(among):
-        if root in index:
-            continue
-        index[root] = low[root] = len(index)
-        waiting.append(root)
-        is_waiting.add(root)
-        stack = [(root, iter(view.edges[root]))]
-        while stack:
-            node, edges = stack[-1]
-            for target, kind in edges:
-                if target not in among or not allowed(kind):
-                    continue
-                if target not in index:
-                    index[target] = low[target] = len(index)
-                    waiting.append(target)
-                    is_waiting.add(target)
-                    stack.append((target, iter(view.edges[target])))
-                    break
-                if target in is_waiting:
-                    low[node] = min(low[node], index[target])
-            else:
-                stack.pop()
-                if stack:
-                    parent = stack[-1][0]
-                    low[parent] = min(low[parent], low[node])
-                if low[node] == index[node]:
-                    component = []
-                    while True:
-                        one = waiting.pop()
-                        is_waiting.discard(one)
-                        component.append(one)
-                        if one == node:
-                            break
-                    if len(component) > 1:
-                        found.append(sorted(component))
-    return found

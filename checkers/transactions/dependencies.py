@@ -4,10 +4,13 @@ Adya (1999): *ww*, one overwrote what the other wrote; *wr*, one read it; *rw*, 
 other then overwrote (an anti-dependency: the reader came first).
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final, NamedTuple
 
+from labrys.checkers.budget import Budget
 from labrys.checkers.history import FOREVER
+from labrys.checkers.transactions._polling import _polled, _unlimited
 from labrys.checkers.transactions.txn import Txns
 
 WW, WR, RW, PROCESS, REALTIME, SAME = range(6)
@@ -15,6 +18,11 @@ WW, WR, RW, PROCESS, REALTIME, SAME = range(6)
 there, for the version may have been the one of the target."""
 KINDS: Final = ("ww", "wr", "rw", "process", "realtime", "same")
 _SHIFT: Final = 3
+_DIRECT_MAX: Final = 30
+"""So many anomalies of one kind are put into words: a broken store has one in every read."""
+_UPDATERS_MAX: Final = 8
+"""Of those that read one version and then replaced it, so many get rw edges to and from all: the
+edges grow with their square, and two of them are a lost update already."""
 
 
 class Edge(NamedTuple):
@@ -82,6 +90,14 @@ class Graph:
         cycle."""
         self.notes: list[str] = []
         """What the dependencies leave open, in words."""
+        self._is_cumulative = False
+        """Whether who reads a version sees all earlier ones in it, as in a list."""
+        self._counts: Counter[str] = Counter()
+
+    def _has_room(self, name: str) -> bool:
+        """Count an anomaly for `direct`; return whether it is one of the first of its kind."""
+        self._counts[name] += 1
+        return self._counts[name] <= _DIRECT_MAX
 
     def add(self, source: int, kind: int, target: int) -> None:
         """Add an edge between different nodes."""
@@ -122,12 +138,18 @@ class Graph:
 
 def realtime_edges(call: Sequence[int], ret: Sequence[int]) -> list[tuple[int, int]]:
     """Return who had returned before who was called, without what follows from others."""
+    return _realtime_edges(call, ret, _unlimited())
+
+
+def _realtime_edges(
+    call: Sequence[int], ret: Sequence[int], budget: Budget
+) -> list[tuple[int, int]]:
     events = sorted(
         [(at, True, n) for n, at in enumerate(call)] + [(at, False, n) for n, at in enumerate(ret)]
     )
     edges: list[tuple[int, int]] = []
     last: list[int] = []
-    for _, is_call, number in events:
+    for _, is_call, number in _polled(events, budget):
         if is_call:
             edges += [(before, number) for before in last]
         else:
@@ -153,22 +175,25 @@ def sort(graph: Graph) -> Sorted:
     edges in a cycle one always suffices. So no edge for real time is needed; the rest is Kahn's
     algorithm (1962).
     """
+    cyclic, late = _disorder(graph, _unlimited())
+    return Sorted(cyclic, bool(late))
+
+
+def _disorder(graph: Graph, budget: Budget) -> tuple[list[int], list[int]]:
+    """Return the nodes on or behind cycles, and those that are late; see `sort`."""
     successors, ret = graph.successors, graph.ret
     count = len(successors)
     open_edges = [0] * count
-    for codes in successors:
+    for codes in _polled(successors, budget):
         for code in codes:
             open_edges[code >> _SHIFT] += 1
     latest = list(graph.call)
     ready = [node for node in range(count) if not open_edges[node]]
-    late = False
-    done = 0
-    while ready:
-        node = ready.pop()
-        done += 1
+    late = []
+    for node in _polled(ready, budget):
         call = latest[node]
         if call > ret[node]:
-            late = True
+            late.append(node)
         for code in successors[node]:
             target = code >> _SHIFT
             if call > latest[target]:
@@ -176,5 +201,5 @@ def sort(graph: Graph) -> Sorted:
             open_edges[target] -= 1
             if not open_edges[target]:
                 ready.append(target)
-    cyclic = [] if done == count else [node for node in range(count) if open_edges[node] > 0]
-    return Sorted(cyclic, late)
+    cyclic = [] if len(ready) == count else [node for node in range(count) if open_edges[node] > 0]
+    return cyclic, late

@@ -3,14 +3,17 @@
 A quick search for an order of all transactions proves that it does (`schedule`). A search for an
 order of versions decides it, with a proof that it does not (`version_order`). In a long history an
 order of transactions is looked for again when some versions have been put in order. One that is too
-long for that is looked at in parts.
+long for that is looked at in parts. The levels up to `causal` need no search (`_weak_levels`).
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property
 from itertools import pairwise
 from typing import Final
 
 from labrys.checkers.budget import Budget, BudgetSpent
+from labrys.checkers.transactions._polling import _polled
+from labrys.checkers.transactions._weak_levels import _WEAK, _form, _Precedence, _Visibility
 from labrys.checkers.transactions.cycles import Cycle
 from labrys.checkers.transactions.dependencies import (
     PROCESS,
@@ -19,7 +22,7 @@ from labrys.checkers.transactions.dependencies import (
     Edge,
     Graph,
     Versions,
-    realtime_edges,
+    _realtime_edges,
 )
 from labrys.checkers.transactions.levels import FORMS, LEVELS, PLAIN, STRONGEST
 from labrys.checkers.transactions.levels import PROCESS as PROCESS_FORM
@@ -48,7 +51,9 @@ _WEAKEST_FIRST: Final = sorted(
     ),
 )
 _SURVEY_MOVES: Final = 5_000_000
-"""For all levels that nobody asked for and that are not cheap."""
+"""For all levels that may prove the one that was asked for."""
+_IDLE_MOVES: Final = 1_000_000
+"""For all other levels that are not cheap, once that one is decided."""
 _NAMES: Final = {
     Rule.ATOMIC: ("G-single", "causal-violation", "fractured-read"),
     Rule.CAUSAL: ("G-single", "causal-violation"),
@@ -88,18 +93,21 @@ def settle(graph: Graph, wanted: str, levels: Levels, budget: Budget) -> Iterato
             isolation.is_ordered(level)
             and not levels.is_decided(level)
             and not LEVELS[level] & levels.undecided
+            # Not all edges of a lost update are in the graph.
+            and not (FORMS[level][0] in _RULES and "lost-update" in levels.anomalies)
         ):
             levels.hold(level)
     first = _provable_first(wanted) if isolation.is_long else []
-    survey = budget.part(_SURVEY_MOVES)
+    survey, idle = budget.part(_SURVEY_MOVES), budget.part(_IDLE_MOVES)
     for level in [*first, *_WEAKEST_FIRST]:
         if levels.is_decided(level):
             continue
-        cycles: list[Cycle] = []
+        allowed = idle if levels.is_decided(wanted) else survey
+        if level == wanted or isolation.is_cheap(level):
+            allowed = budget
         try:
-            if FORMS[level][0] in _RULES:
-                is_cheap = level == wanted or isolation.is_cheap(level)
-                cycles = isolation.refuted(level, budget if is_cheap else survey)
+            allowed.spend()
+            cycles = isolation.refuted(level, allowed)
         except BudgetSpent:
             if level == wanted:
                 raise
@@ -123,27 +131,38 @@ class Isolation:
 
     def __init__(self, graph: Graph) -> None:
         self._graph = graph
-        self._versions = graph.see_versions()
+        self.is_long = graph.size > SHORT_MAX
+
+    @cached_property
+    def _versions(self) -> list[Versions]:
+        return self._graph.see_versions()
+
+    @cached_property
+    def _members(self) -> list[int]:
+        """Crashed transactions that nobody saw are left out: they need not have happened."""
         involved: set[int] = set()
         for one in self._versions:
             involved.update(one.order, one.others, *one.readers.values())
-        self._members = sorted(involved)
-        """Crashed transactions that nobody saw are left out: they need not have happened."""
-        self.is_long = len(self._members) > SHORT_MAX
+        return sorted(involved)
 
     def is_ordered(self, level: str) -> bool:
         """Whether the order of all versions is known that the level heeds: cycles tell all then."""
-        is_snapshot = _RULES.get(FORMS[level][0]) is Rule.SNAPSHOT
-        return not any(
-            len(one.others) > 1
-            and (is_snapshot or any(writer in one.readers for writer in one.others))
-            for one in self._versions
-        )
+        rule = _RULES.get(FORMS[level][0])
+        if rule is None:
+            return True
+        return not (self._unordered if rule is Rule.SNAPSHOT else self._is_unordered_read)
+
+    @cached_property
+    def _unordered(self) -> list[Versions]:
+        return [one for one in self._versions if len(one.others) > 1]
+
+    @cached_property
+    def _is_unordered_read(self) -> bool:
+        return any(not one.readers.keys().isdisjoint(one.others) for one in self._unordered)
 
     def is_cheap(self, level: str) -> bool:
         """Whether a level is decided without assuming anything, and of the whole history."""
-        is_weak = _RULES[FORMS[level][0]] in (Rule.ATOMIC, Rule.CAUSAL)
-        return is_weak and len(self._members) <= WHOLE_MAX
+        return FORMS[level][0] in _WEAK
 
     def has_order(self, level: str, budget: Budget, inferred: Iterable[Edge] = ()) -> bool:
         """Whether a quick search found an order that proves the level. Raises `BudgetSpent`.
@@ -151,7 +170,8 @@ class Isolation:
         `inferred` says who has to commit before whom else.
         """
         base, form = FORMS[level]
-        versions, edges = self._part(self._members, form if form == PROCESS_FORM else PLAIN)
+        heeded = form if form == PROCESS_FORM else PLAIN
+        versions, edges = self._part(self._members, heeded, budget)
         schedule = Schedule(
             versions,
             *self._spans(self._members),
@@ -167,7 +187,11 @@ class Isolation:
         It comes once for each kind of anomaly that it is. None: the level holds. Raises
         `BudgetSpent`.
         """
-        if self.is_long and FORMS[level][1] == REALTIME_FORM and self.has_order(level, budget):
+        base, form = FORMS[level]
+        # Of a few registers the search tells the plainest of all cycles.
+        if base in _WEAK and (self.is_long or self._graph._is_cumulative or base not in _RULES):
+            return self._refuted_weak(level, budget)
+        if self.is_long and form == REALTIME_FORM and self.has_order(level, budget):
             return []
 
         if len(self._members) > WHOLE_MAX:
@@ -177,6 +201,18 @@ class Isolation:
             return self.is_long and self.has_order(level, budget, inferred)
 
         return self._refute(level, self._members, budget, has_order)
+
+    def _refuted_weak(self, level: str, budget: Budget) -> list[Cycle]:
+        known = _Precedence(self._graph, level, budget)
+        rule = _RULES.get(FORMS[level][0])
+        if (cycles := known.cycles()) or rule is None:
+            return cycles
+        steps = _Visibility(known, self._versions, causal=rule is Rule.CAUSAL).refuted()
+        if steps is None:
+            return []
+        # Where every writer was seen directly, the same proof holds for `read-atomic`.
+        is_direct = all(len(cycle) == 2 for cycle in _cycles(steps) if cycle[0].kind == RW)
+        return _named(steps, Rule.ATOMIC if is_direct else rule)
 
     def _refuted_in_part(self, level: str, budget: Budget) -> list[Cycle]:
         """Look at parts of a history: what follows there holds for the whole."""
@@ -205,7 +241,7 @@ class Isolation:
         has_order: Callable[[Iterable[Edge]], bool],
     ) -> list[Cycle]:
         base, form = FORMS[level]
-        versions, edges = self._part(members, form)
+        versions, edges = self._part(members, form, budget)
         rule, spans = _RULES[base], self._spans(members)
         steps = refute(versions, edges, members, spans, rule, budget, has_order)
         return [] if steps is None else _named(steps, rule)
@@ -215,7 +251,9 @@ class Isolation:
         call, ret = self._graph.call, self._graph.ret
         return [call[txn] for txn in members], [ret[txn] for txn in members]
 
-    def _part(self, members: Sequence[int], form: str) -> tuple[list[Versions], list[Edge]]:
+    def _part(
+        self, members: Sequence[int], form: str, budget: Budget
+    ) -> tuple[list[Versions], list[Edge]]:
         """Return versions and order of some transactions, which are numbered anew."""
         number = {txn: place for place, txn in enumerate(members)}
         number[-1] = -1
@@ -234,23 +272,22 @@ class Isolation:
                     if writer in number and (readers := known(who))
                 },
             )
-            for one in self._versions
+            for one in _polled(self._versions, budget)
         ]
         if form == REALTIME_FORM:
-            pairs, kind = realtime_edges(*self._spans(members)), REALTIME
+            pairs, kind = _realtime_edges(*self._spans(members), budget), REALTIME
         elif form == PROCESS_FORM:
             pairs, kind = self._graph.process_edges(members), PROCESS
         else:
             pairs, kind = [], PROCESS
-        return versions, [Edge(source, kind, target) for source, target in pairs]
+        return versions, [Edge(source, kind, target) for source, target in _polled(pairs, budget)]
 
 
 def _named(steps: tuple[Step, ...], rule: Rule) -> list[Cycle]:
     """Return a cycle under the names of all anomalies that it is."""
     edges, known = zip(*steps, strict=True)
     proof = _cycles(steps)
-    kinds = {edge.kind for cycle in proof for edge in cycle}
-    form = REALTIME_FORM if REALTIME in kinds else PROCESS_FORM if PROCESS in kinds else PLAIN
+    form = _form({edge.kind for cycle in proof for edge in cycle})
     if rule in _NAMES:
         names = _NAMES[rule]
     elif any(one.kind == other.kind == RW for c in proof for one, other in pairwise((*c, c[0]))):

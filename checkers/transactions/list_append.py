@@ -3,20 +3,38 @@
 Kingsbury and Alvaro (*Elle*, VLDB 2020). No element is appended twice to one key, so the longest
 read of a key is the order of its versions, and every other read must be a beginning of it. What was
 appended for certain and is not in the longest read comes somewhere after it.
+
+A transaction may see its own appends at the end of a list before they have their place in it, so
+there they are left out of a read. Anywhere else they have their place, and the read tells it.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final
 
+from labrys.checkers.budget import Budget
 from labrys.checkers.history import FOREVER, HistoryError, Operation
 from labrys.checkers.text import as_key, told
+from labrys.checkers.transactions._list_anomalies import (
+    _ending,
+    _Key,
+    _note_update,
+    _see_dirty,
+    _see_elements,
+    _see_incompatible,
+    _see_intermediate,
+    _see_internal,
+    _see_own,
+    _see_parts,
+    _see_twice,
+)
+from labrys.checkers.transactions._polling import _polled, _unlimited
 from labrys.checkers.transactions.dependencies import (
+    _UPDATERS_MAX,
     RW,
     SAME,
     WR,
     WW,
-    Direct,
     Edge,
     Graph,
     Versions,
@@ -26,28 +44,6 @@ from labrys.checkers.transactions.txn import Txns, aborted, collect
 
 _UPDATES: Final = frozenset({"append"})
 _INT: Final = {int}
-_LISTED_MAX: Final = 8
-"""Elements of a list that stand in a reason."""
-
-
-class _Key:
-    """What is known about one list."""
-
-    __slots__ = ("earlier", "inner", "longest", "odd", "reader", "reads", "writers")
-
-    def __init__(self) -> None:
-        self.writers: dict[Any, int] = {}
-        """By element: who appended it."""
-        self.inner: set[Any] = set()
-        """Elements after which the same transaction appended another one."""
-        self.earlier: dict[Any, Any] = {}
-        """By such another one: the element before it."""
-        self.longest: list[Any] = []
-        self.reader = -1
-        self.reads: list[tuple[int, list[Any]]] = []
-        """(transaction, what it read of others)"""
-        self.odd: list[tuple[int, list[Any]]] = []
-        """Whole reads that contradict the transaction's own operations."""
 
 
 def dependencies(operations: Iterable[Operation]) -> Graph:
@@ -55,57 +51,72 @@ def dependencies(operations: Iterable[Operation]) -> Graph:
 
     Raises `HistoryError` for values of another shape, or an element appended twice to a key.
     """
-    txns = collect(operations, _UPDATES)
-    graph = Graph(txns)
-    keys: dict[Any, _Key] = {}
-    _collect_appends(txns, keys)
-    for number, micros in enumerate(txns.micros):
-        if txns.ret[number] != FOREVER:
-            _collect_reads(graph, number, micros, keys)
-    failed = aborted(txns)
-    uncertain = _uncertain(txns, keys)
-    graph.see_versions = partial(_versions, keys, uncertain)
-    for key, known in keys.items():
-        _connect(graph, key, known, failed.get(key, {}), uncertain)
+    graph, connect = _collected(operations, _unlimited())
+    connect(_unlimited())
     return graph
 
 
-def _versions(keys: dict[Any, _Key], uncertain: set[int]) -> list[Versions]:
+def _collected(
+    operations: Iterable[Operation], budget: Budget
+) -> tuple[Graph, Callable[[Budget], None]]:
+    """Return the graph without its edges, and what adds them. Only this raises `HistoryError`."""
+    txns = collect(_polled(operations, budget), _UPDATES)
+    graph = Graph(txns)
+    graph._is_cumulative = True
+    keys: dict[Any, _Key] = {}
+    _collect_appends(txns, keys, budget)
+    for number, micros in enumerate(_polled(txns.micros, budget)):
+        if txns.ret[number] != FOREVER:
+            _collect_reads(graph, number, micros, keys)
+    return graph, partial(_connect_all, graph, keys)
+
+
+def _connect_all(graph: Graph, keys: dict[Any, _Key], budget: Budget) -> None:
+    failed = aborted(graph.txns)
+    uncertain = _uncertain(graph.txns, keys, budget)
+    graph.see_versions = partial(_versions, keys, uncertain, budget)
+    for key, known in _polled(keys.items(), budget):
+        _connect(graph, key, known, failed.get(key, {}), uncertain, budget)
+
+
+def _versions(keys: dict[Any, _Key], uncertain: set[int], budget: Budget) -> list[Versions]:
     """Return who appended to each key, in order as far as it was read, and who read that."""
     found = []
-    for key, known in keys.items():
-        order = [known.writers[element] for element in known.longest if element in known.writers]
-        seen = set(order)
+    for key, known in _polled(keys.items(), budget):
+        # Who appended by turns with others made the version that has all of it.
+        sizes = {known.writers.get(element): n for n, element in enumerate(known.longest, 1)}
+        made = {size: writer for writer, size in sizes.items() if writer is not None}
         readers: dict[int, list[int]] = {}
         for reader, read in known.reads:
-            writer = known.writers.get(read[-1], -1) if read else -1
-            if writer >= 0 or not read:
+            writer = made.get(len(read)) if read else -1
+            if writer is not None:
                 readers.setdefault(writer, []).append(reader)
         others = [
             writer
             for writer in dict.fromkeys(known.writers.values())
-            if writer not in seen and writer not in uncertain
+            if writer not in sizes and writer not in uncertain
         ]
-        # Who appended by turns with others made the version that has all of it.
-        last = list(dict.fromkeys(reversed(order)))[::-1]
-        found.append(Versions(key, last, others, readers))
+        found.append(Versions(key, [made[size] for size in sorted(made)], others, readers))
     return found
 
 
-def _uncertain(txns: Txns, keys: dict[Any, _Key]) -> set[int]:
+def _uncertain(txns: Txns, keys: dict[Any, _Key], budget: Budget) -> set[int]:
     """Return the crashed transactions of which nobody read anything.
 
     Of one that somebody saw a part of, all the rest has happened as well.
     """
     uncertain = {number for number, ret in enumerate(txns.ret) if ret == FOREVER}
-    if uncertain:
-        for known in keys.values():
-            uncertain.difference_update(map(known.writers.get, known.longest))
+    for known in _polled(keys.values(), budget) if uncertain else ():
+        uncertain.difference_update(map(known.writers.get, known.longest))
+        unread = {e for e, writer in known.writers.items() if writer in uncertain}
+        for _, read in _polled(known.reads, budget) if unread else ():
+            if known.longest[: len(read)] != read:
+                uncertain.difference_update(known.writers[e] for e in unread.intersection(read))
     return uncertain
 
 
-def _collect_appends(txns: Txns, keys: dict[Any, _Key]) -> None:
-    for number, micros in enumerate(txns.micros):
+def _collect_appends(txns: Txns, keys: dict[Any, _Key], budget: Budget) -> None:
+    for number, micros in enumerate(_polled(txns.micros, budget)):
         before: dict[Any, Any] = {}
         for f, key, element in micros:
             if type(key) is not int:
@@ -161,62 +172,58 @@ def _collect_reads(graph: Graph, number: int, micros: Any, keys: dict[Any, _Key]
         if value == before:
             continue
         if before is not None:
-            graph.direct.append(_internal(graph, number, key, before, value))
+            _see_internal(graph, number, key, before, value)
         expected[key] = value
         if key in own:
             tail = own[key]
-            if value[-len(tail) :] != tail:
-                if before is None:
-                    graph.direct.append(_internal(graph, number, key, tail, value))
-                known.odd.append((number, value))
-                continue
-            value = value[: -len(tail)]
+            if before is None and value[-len(tail) :] != tail:
+                _see_internal(graph, number, key, tail, value)
+            whole, value = value, _without_own(value, tail)
+            if len(value) < len(whole) and not set(tail).isdisjoint(value):
+                _see_twice(graph, key, number, whole)
         if len(value) > len(known.longest):
             known.longest, known.reader = value, number
         known.reads.append((number, value))
 
 
-def _internal(graph: Graph, number: int, key: Any, expected: Any, value: Any) -> Direct:
-    return Direct(
-        "internal",
-        f"op {graph.call[number]} contradicts itself: it read {_ending(value)} of key {told(key)} "
-        f"where its own operations before that leave {_ending(expected)} at the end",
-        ((graph.call[number], f"read {_ending(value)} after it had left {_ending(expected)}"),),
-    )
-
-
-def _listed(elements: list[Any]) -> str:
-    return f"[{','.join(told(element) for element in elements)}]"
+def _without_own(read: list[Any], own: list[Any]) -> list[Any]:
+    """Return a read without the first of the reader's appends, or all, where it ends in them."""
+    count = own.index(read[-1]) + 1 if read and read[-1] in own else 0
+    return read[:-count] if count and read[-count:] == own[:count] else read
 
 
 def _connect(
-    graph: Graph, key: Any, known: _Key, aborted: dict[Any, int], uncertain: set[int]
+    graph: Graph,
+    key: Any,
+    known: _Key,
+    aborted: dict[Any, int],
+    uncertain: set[int],
+    budget: Budget,
 ) -> None:
-    """Add the edges of one key."""
+    """Add the edges of one key, and keep of its reads those that agree with the longest."""
     order, writers = known.longest, known.writers
     graph.orders[key] = order
     add = graph.add
-    direct = graph.direct
-    call = graph.call
-    for number, read in known.odd:
-        _see_elements(graph, key, known, number, read, aborted)
     if order and not _see_elements(graph, key, known, known.reader, order, aborted):
+        known.longest, known.reads = [], []
         return  # with an element in two places there is no order of versions
     before = -1
     for place, element in enumerate(order):
         writer = writers.get(element, -1)
-        if writer >= 0 and before >= 0:
+        if writer < 0:
+            continue
+        if before >= 0:
             add(before, WW, writer)
-        elif writer >= 0 and place:
+        if aborted and place:
             _see_dirty(graph, key, order[place - 1], writer, aborted)
         before = writer
     if known.earlier:
         _see_parts(graph, key, known)
     # Whatever was appended for certain and is not in the longest read came after all of it.
-    unread = []
+    unread: dict[int, None] = {}
     if len(writers) > len(order) or not writers.keys() <= set(order):
         seen = set(order)
-        unread = [w for e, w in writers.items() if e not in seen and w not in uncertain]
+        unread = {w: None for e, w in writers.items() if e not in seen and w not in uncertain}
     end = -1
     if unread:
         end = graph.add_after(key)
@@ -230,43 +237,28 @@ def _connect(
     length = len(order)
     appenders = set(writers.values())
     updated: dict[int, int] = {}
-    for reader, read in known.reads:
+    updaters: set[int] = set()
+    agreeing = []
+    for one in _polled(known.reads, budget):
+        reader, read = one
         size = len(read)
         if order[:size] != read:
             _see_elements(graph, key, known, reader, read, aborted)
-            direct.append(_incompatible(graph, key, known, reader, read))
+            _see_incompatible(graph, key, known, reader, read)
             continue
+        agreeing.append(one)
         if size:
             last = read[-1]
             writer = writers.get(last, -1)
             if writer == reader:
-                direct.append(
-                    Direct(
-                        "future-read",
-                        f"op {call[reader]} read {told(last)} of key {told(key)} "
-                        "before it appended that itself",
-                        ((call[reader], f"read {told(last)}, and appended it only then"),),
-                    )
-                )
+                _see_own(graph, key, reader, last)
             elif writer >= 0:
                 add(writer, WR, reader)
                 if last in known.inner:
-                    direct.append(
-                        Direct(
-                            "G1b",
-                            f"op {call[reader]} read key {told(key)} up to {told(last)}, in the "
-                            f"middle of what op {call[writer]} appended",
-                            (
-                                (call[writer], f"appended {told(last)}, and more after that"),
-                                (call[reader], f"read up to {told(last)} and no further"),
-                            ),
-                        )
-                    )
+                    _see_intermediate(graph, key, reader, writer, last)
         if size < length:
             following = writers.get(order[size], -1)
-            if following == reader:
-                _note_update(graph, key, size, reader, updated)
-            elif following >= 0:
+            if following >= 0:
                 add(reader, RW, following)
                 if reader in appenders:
                     _note_update(graph, key, size, reader, updated)
@@ -275,106 +267,11 @@ def _connect(
                 add(reader, RW, end)
                 continue
             _note_update(graph, key, size, reader, updated)
-            for writer in unread:
-                add(reader, RW, writer)
-
-
-def _see_parts(graph: Graph, key: Any, known: _Key) -> None:
-    """Report elements that were read without those that the same transaction appended before."""
-    places = {element: place for place, element in enumerate(known.longest)}
-    reader = graph.call[known.reader]
-    for element, earlier in known.earlier.items():
-        if element in places and not places.get(earlier, len(places)) < places[element]:
-            writer = graph.call[known.writers[element]]
-            message = (
-                f"op {reader} read {told(element)} of key {told(key)}, but not before it "
-                f"{told(earlier)}, which op {writer} had appended first"
-            )
-            says = (
-                (writer, f"appended {told(earlier)}, and then {told(element)}"),
-                (reader, f"read {told(element)} without {told(earlier)} before it"),
-            )
-            graph.direct.append(Direct("G1b", message, says))
-
-
-def _see_elements(
-    graph: Graph, key: Any, known: _Key, number: int, read: list[Any], aborted: dict[Any, int]
-) -> bool:
-    """Report elements of a read that stand there twice or should not; whether each stands once."""
-    call = graph.call[number]
-    for element in read:
-        if element in known.writers:
-            continue
-        if element in aborted:
-            failed = aborted[element]
-            name, what = "G1a", f"which op {failed} appended and that failed"
-            says = [(failed, f"appended {told(element)} and failed")]
-        else:
-            name, what, says = "phantom-element", "which was never appended", []
-        message = f"op {call} read {told(element)} of key {told(key)}, {what}"
-        says.append((call, f"read {told(element)} all the same"))
-        graph.direct.append(Direct(name, message, tuple(says)))
-    if len(set(read)) == len(read):
-        return True
-    twice = next(element for place, element in enumerate(read) if element in read[:place])
-    graph.direct.append(
-        Direct(
-            "duplicate-elements",
-            f"op {call} read {told(twice)} {read.count(twice)} times in key {told(key)}",
-            ((call, f"read {told(twice)} {read.count(twice)} times"),),
-        )
-    )
-    return False
-
-
-def _see_dirty(graph: Graph, key: Any, element: Any, writer: int, aborted: dict[Any, int]) -> None:
-    if element in aborted:
-        failed, after = aborted[element], graph.call[writer]
-        graph.direct.append(
-            Direct(
-                "dirty-update",
-                f"op {after} appended to key {told(key)} after {told(element)}, "
-                f"which op {failed} appended and that failed",
-                (
-                    (failed, f"appended {told(element)} and failed"),
-                    (after, f"appended right after {told(element)}"),
-                ),
-            )
-        )
-
-
-def _note_update(graph: Graph, key: Any, size: int, number: int, updated: dict[int, int]) -> None:
-    """Two transactions that both read a version and then both appended: one update got lost."""
-    other = updated.setdefault(size, number)
-    if other != number:
-        one, two = sorted((graph.call[other], graph.call[number]))
-        graph.direct.append(
-            Direct(
-                "lost-update",
-                f"op {one} and op {two} both read the same version of key {told(key)} "
-                f"({size} elements) and both appended to it",
-                tuple((op, f"read {size} elements and appended to them") for op in (one, two)),
-            )
-        )
-
-
-def _incompatible(graph: Graph, key: Any, known: _Key, reader: int, read: list[Any]) -> Direct:
-    place = next(
-        (i for i, (a, b) in enumerate(zip(read, known.longest, strict=False)) if a != b),
-        len(known.longest),
-    )
-    return Direct(
-        "incompatible-order",
-        f"op {graph.call[reader]} and op {graph.call[known.reader]} read key {told(key)} in "
-        f"different orders: {_ending(read[: place + 1])} against "
-        f"{_ending(known.longest[: place + 1])} at element {place + 1}",
-        tuple(
-            sorted(
-                (graph.call[number], f"read {_ending(elements[: place + 1])}")
-                for number, elements in ((reader, read), (known.reader, known.longest))
-            )
-        ),
-    )
+            if reader not in updaters and len(updaters) < _UPDATERS_MAX:
+                updaters.add(reader)
+                for writer in unread:
+                    add(reader, RW, writer)
+    known.reads = agreeing
 
 
 def reason(graph: Graph, edge: Edge, one: str, other: str) -> Why:
@@ -387,8 +284,9 @@ def reason(graph: Graph, edge: Edge, one: str, other: str) -> Why:
         source = _of(micros[edge.source], key, appended=True)
         target = _of(micros[edge.target], key, appended=True)
         if edge.kind == WW:
-            first = [(order.index(e), place) for place, e in source if e in order]
-            later = [(order.index(e), place) for place, e in target if e in order]
+            places = {element: place for place, element in enumerate(order)}
+            first = [(places[e], place) for place, e in source if e in places]
+            later = [(places[e], place) for place, e in target if e in places]
             # Of two that append by turns, the ones that stand closest show it best.
             pairs = [(j[0] - i[0], i, j) for i in first for j in later if i[0] < j[0]]
             if pairs:
@@ -399,12 +297,14 @@ def reason(graph: Graph, edge: Edge, one: str, other: str) -> Why:
                     source_place,
                     target_place,
                 )
-            if source and target and first and not later:
+            unread = [(place, e) for place, e in target if e not in places]
+            if first and unread:
+                before, source_place = max(first)
                 return Why(
-                    f"{one} appended {told(source[-1][1])} to key {told(key)}, which was read "
-                    f"before {other}'s {told(target[0][1])} was there",
-                    source[-1][0],
-                    target[0][0],
+                    f"{one} appended {told(order[before])} to key {told(key)}, which was read "
+                    f"before {other}'s {told(unread[0][1])} was there",
+                    source_place,
+                    unread[0][0],
                 )
         if edge.kind == WR:
             for target_place, read in _of(micros[edge.target], key, appended=False):
@@ -429,13 +329,6 @@ def reason(graph: Graph, edge: Edge, one: str, other: str) -> Why:
                         place,
                     )
     return Why(f"the version that {one} knew came first")
-
-
-def _ending(elements: list[Any]) -> str:
-    """Return a list as text; of a long one only the end."""
-    if len(elements) <= _LISTED_MAX:
-        return _listed(elements)
-    return f"[..,{_listed(elements[-_LISTED_MAX:])[1:]}"
 
 
 def _of(micros: Any, key: Any, *, appended: bool) -> list[tuple[int, Any]]:

@@ -5,13 +5,16 @@ write it saw. The initial value comes first, and what a transaction read of a ke
 came before what it wrote. Where that is not enough, `isolation` infers the order of versions.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final
 
+from labrys.checkers.budget import Budget
 from labrys.checkers.history import FOREVER, HistoryError, Operation
 from labrys.checkers.text import as_key, told
+from labrys.checkers.transactions._polling import _polled, _unlimited
 from labrys.checkers.transactions.dependencies import (
+    _UPDATERS_MAX,
     RW,
     SAME,
     WR,
@@ -24,16 +27,17 @@ from labrys.checkers.transactions.dependencies import (
 from labrys.checkers.transactions.txn import READS, Micro, Txns, aborted, collect
 
 _UPDATES: Final = frozenset({"w", "write"})
-_NIL: Final = as_key(None)
 _NOTHING: Final = object()
 
 
 class _Key:
     """What is known about one register."""
 
-    __slots__ = ("final", "inner", "next_of", "reads", "writers")
+    __slots__ = ("final", "inner", "next_of", "reads", "start", "writers")
 
-    def __init__(self) -> None:
+    def __init__(self, start: Any) -> None:
+        self.start = start
+        """What it holds before it is written."""
         self.writers: dict[Any, int] = {}
         self.inner: set[Any] = set()
         """Values that the same transaction overwrote."""
@@ -48,46 +52,82 @@ class _Key:
 def dependencies(operations: Iterable[Operation], initial: Any = None) -> Graph:
     """Return the dependency graph of rw-register transactions, with what is wrong without a cycle.
 
-    Raises `HistoryError` for values of another shape, or a value written twice to a key.
+    Every key begins with `initial`; if that is a map, with its value there, or else with null.
+    Raises `HistoryError` for values of another shape, or a value that a key is given twice.
     """
-    txns = collect(operations, _UPDATES)
+    graph, connect = _collected(operations, _unlimited(), initial)
+    connect(_unlimited())
+    return graph
+
+
+def _collected(
+    operations: Iterable[Operation], budget: Budget, initial: Any = None
+) -> tuple[Graph, Callable[[Budget], None]]:
+    """Return the graph without its edges, and what adds them. Only this raises `HistoryError`."""
+    txns = collect(_polled(operations, budget), _UPDATES)
     graph = Graph(txns)
     keys: dict[Any, _Key] = {}
-    start = as_key(initial)
-    _collect_writes(txns, keys)
-    for number, micros in enumerate(txns.micros):
+    _collect_writes(txns, keys, initial, budget)
+    for number, micros in enumerate(_polled(txns.micros, budget)):
         if txns.ret[number] != FOREVER:
             _collect_reads(graph, number, micros, keys)
-    failed = aborted(txns)
-    uncertain = {number for number, ret in enumerate(txns.ret) if ret == FOREVER}
+    for key, known in keys.items():
+        if known.start in known.writers:
+            _assert_start_unread(txns, key, known)
+    return graph, partial(_connect_all, graph, keys)
+
+
+def _start(initial: Any, key: Any) -> Any:
+    """Return what a key begins with. In a JSON object the key 1 can only be written as "1"."""
+    if not isinstance(initial, dict):
+        return as_key(initial)
+    return as_key(initial.get(key, initial.get(told(key))))
+
+
+def _assert_start_unread(txns: Txns, key: Any, known: _Key) -> None:
+    """Raise `HistoryError` if a read may be of the initial value, or of a write of the same."""
+    reader = next((reader for reader, value in known.reads if value == known.start), None)
+    if reader is not None:
+        writer = txns.call[known.writers[known.start]]
+        raise HistoryError(
+            f"op {writer}: {told(known.start)} is written to key {told(key)}, which also begins "
+            f"with that, so it is not known which of the two op {txns.call[reader]} read. If the "
+            "history sets its keys up itself, give --initial a value that is never written; "
+            "--model txn takes values that repeat",
+            op_index=writer,
+        )
+
+
+def _connect_all(graph: Graph, keys: dict[Any, _Key], budget: Budget) -> None:
+    failed = aborted(graph.txns)
+    uncertain = {number for number, ret in enumerate(graph.txns.ret) if ret == FOREVER}
     if uncertain:
         # Of a crashed one that somebody saw a part of, all the rest has happened as well.
-        for known in keys.values():
+        for known in _polled(keys.values(), budget):
             uncertain.difference_update(known.writers.get(value) for _, value in known.reads)
-    graph.see_versions = partial(_versions, keys, start, uncertain)
+    graph.see_versions = partial(_versions, keys, uncertain, budget)
     unordered = 0
-    for key, known in keys.items():
-        unordered += _connect(graph, key, known, failed.get(key, {}), start, uncertain)
+    for key, known in _polled(keys.items(), budget):
+        unordered += _connect(graph, key, known, failed.get(key, {}), uncertain, budget)
     graph.is_complete = not unordered
     if unordered:
         graph.notes.append(
             "keys were written without being read first: the reads show the order of their "
             "versions only in part"
         )
-    return graph
 
 
-def _versions(keys: dict[Any, _Key], start: Any, uncertain: set[int]) -> list[Versions]:
+def _versions(keys: dict[Any, _Key], uncertain: set[int], budget: Budget) -> list[Versions]:
     """Return who wrote and who read what. The order is known if each one read the one before."""
     found = []
-    for key, known in keys.items():
+    for key, known in _polled(keys.items(), budget):
         readers: dict[int, list[int]] = {}
         for reader, value in known.reads:
             writer = known.writers.get(value, -1)
-            if writer >= 0 or value == start:
+            if writer >= 0 or value == known.start:
                 readers.setdefault(writer, []).append(reader)
         writers = [writer for writer in known.final if writer not in uncertain]
-        order = _chain(known, start)
+        order = _chain(known)
         if len(order) == len(writers):
             found.append(Versions(key, order, [], readers))
         else:
@@ -95,23 +135,23 @@ def _versions(keys: dict[Any, _Key], start: Any, uncertain: set[int]) -> list[Ve
     return found
 
 
-def _chain(known: _Key, start: Any) -> list[int]:
+def _chain(known: _Key) -> list[int]:
     """Return who read the initial value and replaced it, who read and replaced that, and so on."""
     chain: dict[int, None] = {}
-    value = start
+    value = known.start
     while len(following := known.next_of.get(value, [])) == 1 and following[0] not in chain:
         chain[following[0]] = None
         value = known.final[following[0]]
     return list(chain)
 
 
-def _collect_writes(txns: Txns, keys: dict[Any, _Key]) -> None:
-    for number, micros in enumerate(txns.micros):
+def _collect_writes(txns: Txns, keys: dict[Any, _Key], initial: Any, budget: Budget) -> None:
+    for number, micros in enumerate(_polled(txns.micros, budget)):
         for f, key, value in micros:
             key = as_key(key)
             known = keys.get(key)
             if known is None:
-                known = keys[key] = _Key()
+                known = keys[key] = _Key(_start(initial, key))
             if f in READS:
                 continue
             value = as_key(value)
@@ -147,6 +187,8 @@ def _collect_reads(graph: Graph, number: int, micros: Any, keys: dict[Any, _Key]
         elif expected[key] != value:
             if value not in written.get(key, ()):
                 keys[key].reads.append((number, value))
+            if not graph._has_room("internal"):
+                continue
             graph.direct.append(
                 Direct(
                     "internal",
@@ -168,20 +210,20 @@ def _connect(
     key: Any,
     known: _Key,
     aborted: dict[Any, int],
-    start: Any,
     uncertain: set[int],
+    budget: Budget,
 ) -> int:
     """Add the edges of one key; return 1 if some of its versions have no known place."""
-    writers, call, add = known.writers, graph.call, graph.add
+    writers, start, call, add = known.writers, known.start, graph.call, graph.add
     first = -1
-    if any(value == start for _, value in known.reads) and start not in writers:
+    if any(value == start for _, value in known.reads):
         # The initial value came before whatever was written for certain.
         first = graph.add_after(key)
         for writer in known.final:
             if writer not in uncertain:
                 add(first, SAME, writer)
-    starters = set(known.next_of.get(start, ()))
-    for reader, value in known.reads:
+    starters: set[int] = set()
+    for reader, value in _polled(known.reads, budget):
         writer = writers.get(value, -1)
         if writer < 0 and value != start:
             _unwritten(graph, key, value, reader, aborted)
@@ -198,7 +240,7 @@ def _connect(
             continue
         if writer >= 0:
             add(writer, WR, reader)
-            if value in known.inner:
+            if value in known.inner and graph._has_room("G1b"):
                 graph.direct.append(
                     Direct(
                         "G1b",
@@ -210,17 +252,18 @@ def _connect(
                         ),
                     )
                 )
-        elif first >= 0:
-            if reader in known.final:
-                for other in known.final:
-                    if other not in uncertain:
-                        add(reader, RW, other)
-            else:
-                add(reader, RW, first)
-        for following in known.next_of.get(value, ()):
+        elif reader not in known.final:
+            add(reader, RW, first)
+        elif reader not in starters:
+            starters.add(reader)
+            # `first` would lead back to the reader. Many of these are a lost update, or internal.
+            for other in known.final if len(starters) <= _UPDATERS_MAX else ():
+                if other not in uncertain:
+                    add(reader, RW, other)
+        for following in known.next_of.get(value, ())[:_UPDATERS_MAX]:
             add(reader, RW, following)
     for value, followers in known.next_of.items():
-        if len(followers) > 1:
+        if len(followers) > 1 and graph._has_room("lost-update"):
             one, two = sorted(call[number] for number in followers[:2])
             graph.direct.append(
                 Direct(
@@ -232,13 +275,15 @@ def _connect(
             )
     # Who read a value and wrote another one came after its writer: the wr edge says so already. As
     # a ww edge it would count for `read-uncommitted`, where the writes of two can be mixed.
-    _see_order(graph, key, known)
-    placed = {number for followers in known.next_of.values() for number in followers} | starters
+    _see_order(graph, key, known, budget)
+    placed = {number for followers in known.next_of.values() for number in followers}
     return int(any(number not in placed for number in known.final))
 
 
 def _unwritten(graph: Graph, key: Any, value: Any, reader: int, aborted: dict[Any, int]) -> None:
     call = graph.call
+    if not graph._has_room("G1a" if value in aborted else "phantom-element"):
+        return
     if value in aborted:
         graph.direct.append(
             Direct(
@@ -252,7 +297,7 @@ def _unwritten(graph: Graph, key: Any, value: Any, reader: int, aborted: dict[An
             )
         )
     else:
-        what = "before anything was written" if value == _NIL else "which was never written"
+        what = "which was never written"
         graph.direct.append(
             Direct(
                 "phantom-element",
@@ -262,14 +307,17 @@ def _unwritten(graph: Graph, key: Any, value: Any, reader: int, aborted: dict[An
         )
 
 
-def _see_order(graph: Graph, key: Any, known: _Key) -> None:
+def _see_order(graph: Graph, key: Any, known: _Key, budget: Budget) -> None:
     """Report versions of a key that each came before the next one, round in a circle."""
+    wrote: dict[int, list[Any]] = {}
+    for value, number in known.writers.items() if known.next_of else ():
+        wrote.setdefault(number, []).append(value)
     after = {
-        value: [known.final[number] for number in followers]
+        value: [later for number in followers for later in wrote[number]]
         for value, followers in known.next_of.items()
     }
     colour: dict[Any, int] = {}
-    for root in after:
+    for root in _polled(after, budget):
         if root in colour:
             continue
         path: list[Any] = []

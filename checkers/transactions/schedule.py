@@ -17,6 +17,7 @@ from itertools import pairwise
 from typing import Final, NamedTuple
 
 from labrys.checkers.budget import Budget
+from labrys.checkers.transactions._polling import _polled
 from labrys.checkers.transactions.dependencies import Edge, Versions
 
 _MOVES_PER_TXN: Final = 4
@@ -55,9 +56,13 @@ class Schedule:
 
         `edges` say who has to commit before whom else.
         """
-        size = len(call)
+        self._versions, self._edges = versions, list(edges)
         self._call, self._ret = call, ret
         self._in_time, self._snapshots = in_time, snapshots
+
+    def _begin(self, budget: Budget) -> None:
+        """Set up who waits for whom, before anything has happened."""
+        versions, ret, in_time, size = self._versions, self._ret, self._in_time, len(self._call)
         self._reads: list[list[tuple[int, int]]] = [[] for _ in range(size)]
         """By transaction: key and writer."""
         self._writes: list[list[int]] = [[] for _ in range(size)]
@@ -70,14 +75,14 @@ class Schedule:
         self._holder = [-1] * len(versions)
         self._opens = [False] * size
         """Whether it writes what it did not read, and somebody reads that."""
-        for key, one in enumerate(versions):
-            self._add_key(key, one)
-        for source, _, target in edges:
+        for key, one in enumerate(_polled(versions, budget)):
+            self._add_key(key, one, budget)
+        for source, _, target in _polled(self._edges, budget):
             self._wait(source, target)
         if in_time:
             for one in versions:
-                self._hurry(one)
-        self._deadline = self._deadlines()
+                self._hurry(one, budget)
+        self._deadline = self._deadlines(budget)
         """When a transaction had happened for certain: somebody who saw it returned."""
         self._by_ret = sorted(range(size), key=ret.__getitem__)
         self._first = 0
@@ -98,15 +103,15 @@ class Schedule:
         self._events = 0
         """What was done so far, in one number."""
 
-    def _add_key(self, key: int, versions: Versions) -> None:
+    def _add_key(self, key: int, versions: Versions, budget: Budget) -> None:
         _, order, others, readers = versions
         self._left.append({writer: len(who) for writer, who in readers.items()})
-        for writer, who in readers.items():
+        for writer, who in _polled(readers.items(), budget):
             for reader in who:
                 self._reads[reader].append((key, writer))
                 if writer >= 0:
                     self._wait(writer, reader)
-        for writer in (*order, *others):
+        for writer in _polled((*order, *others), budget):
             self._writes[writer].append(key)
             is_blind = all(key != read for read, _ in self._reads[writer])
             if is_blind and (self._snapshots or writer in readers):
@@ -121,26 +126,26 @@ class Schedule:
             self._followers[first].append(second)
             self._missing[second] += 1
 
-    def _hurry(self, versions: Versions) -> None:
+    def _hurry(self, versions: Versions, budget: Budget) -> None:
         """Put a writer before another one if it had returned when that one's version was read."""
         others = sorted(versions.others, key=self._ret.__getitem__)
         returns = [self._ret[other] for other in others]
-        for writer in others:
+        for writer in _polled(others, budget):
             last = max((self._call[r] for r in versions.readers.get(writer, ())), default=-1)
             begin = bisect_left(returns, self._call[writer])
             for other in others[begin : min(bisect_left(returns, last), begin + _HURRIES)]:
                 self._wait(other, writer)
 
-    def _deadlines(self) -> list[int]:
+    def _deadlines(self, budget: Budget) -> list[int]:
         deadline = list(self._ret)
         missing = list(self._missing)
         done = [one for one, count in enumerate(missing) if not count]
-        for one in done:
+        for one in _polled(done, budget):
             for follower in self._followers[one]:
                 missing[follower] -= 1
                 if not missing[follower]:
                     done.append(follower)
-        for one in reversed(done):
+        for one in _polled(reversed(done), budget):
             for follower in self._followers[one]:
                 if deadline[follower] < deadline[one]:
                     deadline[one] = deadline[follower]
@@ -148,6 +153,7 @@ class Schedule:
 
     def exists(self, budget: Budget) -> bool:
         """Whether an order was found. Raises `BudgetSpent` at the limits of the whole check."""
+        self._begin(budget)
         size = len(self._call)
         moves = max(_MOVES_MIN, _MOVES_PER_TXN * size)
         choices: list[_Choice] = []
@@ -157,6 +163,8 @@ class Schedule:
             if moves < 0:
                 return False
             budget.spend()
+            if len(self._ready) > _AHEAD:  # a move looks at them all
+                budget.poll()
             options = self._options() if self._events not in failed else []
             if not options:
                 failed.add(self._events)

@@ -27,7 +27,8 @@ class Txns(NamedTuple):
 def collect(operations: Iterable[Operation], updates: frozenset[str]) -> Txns:
     """Return the transactions of `operations`, whose micro-operations read or are `updates`.
 
-    Raises `HistoryError` for anything else.
+    As in Elle, the `f` of an operation does not matter, and `["r", key]` is a read of null. Raises
+    `HistoryError` for anything else.
     """
     txns = Txns([], [], [], [], [])
     known = READS | updates
@@ -35,20 +36,22 @@ def collect(operations: Iterable[Operation], updates: frozenset[str]) -> Txns:
         completion = operation.completion
         value = operation.invoke.value
         ret = FOREVER
-        if completion is not None and completion.type == "fail":
-            txns.failed.append(operation)
-        elif completion is not None and completion.type == "ok":
+        if completion is not None and completion.type == "ok":
             value, ret = completion.value, completion.index
+        elif value is None and operation.f in READS:
+            continue  # only its answer would have named the keys
         if type(value) is not list:
-            raise _wrong(operation, value)
+            raise _wrong(operation, value, updates)
         for micro in value:
             try:
                 is_known = type(micro) is list and len(micro) == 3 and micro[0] in known
             except TypeError:  # a list or a map in place of a name cannot be looked up
                 is_known = False
             if not is_known:
-                raise _wrong(operation, micro, updates)
+                value = [_completed(operation, micro, updates) for micro in value]
+                break
         if completion is not None and completion.type == "fail":
+            txns.failed.append(operation)
             continue
         txns.operations.append(operation)
         txns.micros.append(value)
@@ -57,13 +60,22 @@ def collect(operations: Iterable[Operation], updates: frozenset[str]) -> Txns:
     return txns
 
 
-def _wrong(
-    operation: Operation, value: Any, updates: Iterable[str] = ("append", "w")
-) -> HistoryError:
+def _completed(operation: Operation, micro: Any, updates: frozenset[str]) -> Micro:
+    """Return a micro-operation with all three parts. Raises `HistoryError` if it is none."""
+    if type(micro) is list and micro and isinstance(micro[0], str):
+        if len(micro) == 2 and micro[0] in READS:
+            return [*micro, None]
+        if len(micro) == 3 and micro[0] in READS | updates:
+            return micro
+    raise _wrong(operation, micro, updates)
+
+
+def _wrong(operation: Operation, value: Any, updates: Iterable[str]) -> HistoryError:
     functions = "|".join(f'"{f}"' for f in ("r", *sorted(updates)))
+    named = "" if operation.f == "txn" else f" (the value of a {operation.f!r})"
     return HistoryError(
         f"op {operation.call}: a transaction is a list of [{functions}, key, value], "
-        f"not {json_text(value)[:80]}",
+        f"not {json_text(value)[:80]}{named}",
         op_index=operation.call,
     )
 
@@ -72,7 +84,7 @@ def aborted(txns: Txns) -> dict[Any, dict[Any, int]]:
     """Return who tried to put what in and failed: the call by key and value."""
     calls: dict[Any, dict[Any, int]] = {}
     for operation in txns.failed:
-        for f, key, value in operation.invoke.value:
-            if f not in READS:
-                calls.setdefault(as_key(key), {})[as_key(value)] = operation.call
+        for micro in operation.invoke.value:
+            if micro[0] not in READS:
+                calls.setdefault(as_key(micro[1]), {})[as_key(micro[2])] = operation.call
     return calls

@@ -24,7 +24,8 @@ from enum import Enum
 from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
-from labrys.checkers.budget import Budget
+from labrys.checkers.budget import Budget, BudgetSpent
+from labrys.checkers.transactions._polling import _polled
 from labrys.checkers.transactions.dependencies import (
     PROCESS,
     REALTIME,
@@ -60,6 +61,15 @@ class Step(NamedTuple):
 
     edge: Edge
     known: Inferred | None = None
+
+
+class _Unexplained(BudgetSpent):
+    """No order of versions is allowed, and a limit was reached before the proof was whole."""
+
+    def __init__(self, spent: BudgetSpent, txn: int) -> None:
+        super().__init__(spent.limit, spent.hint)
+        self.txn = txn
+        """It is on a cycle, or behind one."""
 
 
 class _Pair(NamedTuple):
@@ -129,7 +139,13 @@ def refute(
     an order of the transactions that heeds what was inferred, before any order is assumed. Raises
     `BudgetSpent`.
     """
-    return _Search(versions, edges, members, spans, rule, budget).run(has_order)
+    search = _Search(versions, edges, members, spans, rule, budget)
+    try:
+        return search.run(has_order)
+    except BudgetSpent as spent:
+        if search.stuck is None:
+            raise
+        raise _Unexplained(spent, search.stuck) from None
 
 
 class _Search:
@@ -170,6 +186,8 @@ class _Search:
         self._choices: list[_Choice] = []
         self._conflict: list[_Link] = []
         """A cycle that is not allowed."""
+        self.stuck: int | None = None
+        """A transaction on or behind such a cycle, if that rests on no assumption."""
         self._seen: list[int] = []
         """For the weaker levels, by transaction: what it certainly saw."""
         self._writers = [(*one.order, *one.others) for one in versions]
@@ -219,7 +237,7 @@ class _Search:
 
     def _begin(self) -> bool:
         """Add what is known; whether that closes no cycle."""
-        for edge in self._edges:
+        for edge in _polled(self._edges, self._budget):
             self._add(edge)
         if self._edges:
             if not self._close():
@@ -291,7 +309,7 @@ class _Search:
         missing = [len(sources) for sources in self._sources]
         ready = [node for node, count in enumerate(missing) if not count]
         before = list(self._itself)
-        for node in ready:
+        for node in _polled(ready, self._budget):
             own = before[node]
             for target in self._targets[node]:
                 before[target] |= own
@@ -299,10 +317,13 @@ class _Search:
                 if not missing[target]:
                     ready.append(target)
         if len(ready) < len(missing):
-            self._conflict = self._plainest([node for node, count in enumerate(missing) if count])
+            nodes = [node for node, count in enumerate(missing) if count]
+            if not self._choices:
+                self.stuck = self._members[nodes[0] % len(self._members)]
+            self._conflict = self._plainest(nodes)
             return False
         after = list(self._itself)
-        for node in reversed(ready):
+        for node in _polled(reversed(ready), self._budget):
             own = after[node]
             for source in self._sources[node]:
                 after[source] |= own
@@ -330,6 +351,7 @@ class _Search:
         added.sort(key=lambda link: not self._past[link.source] >> link.target & 1)
         found: list[list[_Link]] = []
         for link in added:
+            self._budget.poll()
             if path := self._path(leaving, link.target, link.source):
                 found.append([link, *path])
                 if len(found) == tries:
@@ -346,6 +368,7 @@ class _Search:
         """Add what follows for one key; whether nobody missed what it saw."""
         readers = self._versions[place].readers
         for first in (-1, *self._writers[place]):
+            self._budget.poll()
             if not self._is_weak:
                 self._put_later(place, first)
             for reader in readers.get(first, ()):
@@ -420,7 +443,7 @@ class _Search:
             in_time = sorted(writers, key=times.__getitem__)
             read = self._read[place]
             rest = self._all[place]
-            for number, first in enumerate(in_time):
+            for number, first in enumerate(_polled(in_time, self._budget)):
                 rest &= ~(1 << first)
                 known = self._later(first) | self._before[first]
                 known |= self._before[first + self._arrived]
@@ -457,6 +480,7 @@ class _Search:
         needed = {link.cause for link in self._conflict if link.cause >= 0}
         waiting = sorted(needed)
         while waiting:
+            self._budget.poll()
             cause = waiting.pop()
             _, closing, links, _, rests_on = self._causes[cause]
             more = set(rests_on)

@@ -6,7 +6,13 @@ from typing import Any
 
 import pytest
 from tests.checkers.recorded import judge_text
-from tests.checkers.transaction_histories import as_txn_history, compared, long_txns, random_txns
+from tests.checkers.transaction_histories import (
+    as_txn_history,
+    compared,
+    long_txns,
+    random_txns,
+    scrambled_txns,
+)
 from tests.checkers.transaction_oracle import Txn
 
 from labrys.checkers.checker import Evidence
@@ -354,7 +360,7 @@ def judged(data: str, seeds: range) -> Counter[str]:
     outcomes: Counter[str] = Counter()
     for seed in seeds:
         rng = random.Random(f"{data} {seed}")
-        txns = random_txns(rng, data)
+        txns = (scrambled_txns if seed % 2 else random_txns)(rng, data)
         level = rng.choice([*LEVELS])
         _, outcome = compared(data, level, txns)
         assert outcome not in ("missed", "false alarm"), f"{outcome}: {level}, seed {seed}: {txns}"

@@ -96,6 +96,36 @@ def _random_txns(rng: random.Random, update: str, count_max: int) -> list[Txn]:
     return txns
 
 
+def scrambled_txns(rng: random.Random, data: str) -> list[Txn]:
+    """A few transactions whose reads may show any moment, also a later one than their own.
+
+    Each key has one order of all updates, in which those of several transactions can be mixed.
+    """
+    txns = random_txns(rng, data, 5)
+    mixing, wild = rng.choice([0, 0, 0.3]), rng.choice([0.15, 0.4, 1])
+    shuffled = rng.sample(txns, len(txns)) if rng.random() < 0.5 else txns
+    orders: dict[str, list[Any]] = {}
+    for txn in shuffled:
+        for f, key, value in txn.micros:
+            order = orders.setdefault(key, [])
+            if f != "r" and (not txn.failed or rng.random() < 0.2):
+                is_mixed = rng.random() < mixing
+                order.insert(rng.randint(0, len(order)) if is_mixed else len(order), value)
+
+    def scrambled(f: str, key: str, value: Any) -> tuple[str, str, Any]:
+        if f != "r" or rng.random() > wild:
+            return f, key, value
+        past = tuple(orders[key][: rng.randint(0, len(orders[key]))])
+        return f, key, (past or None) if data == "list-append" else (None, *past)[-1]
+
+    return [
+        txn
+        if txn.ret is None or txn.failed
+        else txn._replace(micros=tuple(scrambled(*micro) for micro in txn.micros))
+        for txn in txns
+    ]
+
+
 def long_txns(rng: random.Random, count: int, clients: int) -> list[Txn]:
     """Return transactions that each happened at one moment; most write what they did not read."""
     state: dict[str, Any] = {}

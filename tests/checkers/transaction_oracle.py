@@ -143,6 +143,8 @@ class _Read(NamedTuple):
     key: str
     writer: Txn | None
     """None: it read the initial value."""
+    earlier: tuple[Txn, ...] = ()
+    """Of a list: who appended what it read before that."""
 
 
 def _commits(base: str, txns: list[Txn], comes_first: First) -> bool:
@@ -167,7 +169,7 @@ def _commits(base: str, txns: list[Txn], comes_first: First) -> bool:
     seen = set(before)
     for read in reads:
         if read.writer is not None:
-            seen.add((read.writer.number, read.reader.number))
+            seen |= {(one.number, read.reader.number) for one in (*read.earlier, read.writer)}
     before |= seen
     before |= ordered
     if base == "causal":
@@ -177,7 +179,7 @@ def _commits(base: str, txns: list[Txn], comes_first: First) -> bool:
                     if {(one.number, middle.number), (middle.number, other.number)} <= seen:
                         seen.add((one.number, other.number))
     never_between: list[tuple[int | None, int, int]] = []
-    for reader, key, writer in reads:
+    for reader, key, writer, _ in reads:
         for other in txns:
             if key not in other.writes or other in (reader, writer):
                 continue
@@ -242,36 +244,36 @@ def _is_seen(txn: Txn, others: list[Txn]) -> bool:
 def _external_reads(txn: Txn) -> Iterable[tuple[str, tuple[Any, ...]]]:
     """Yield key and list as others left it.
 
-    What contradicts the appends of the reader itself is no version.
+    At its end the reader may see its own appends, or the first of them, before they have a place.
     """
     own: dict[str, tuple[Any, ...]] = {}
     for f, key, value in txn.micros if txn.ret is not None else ():
         read, mine = tuple(value or ()) if f == "r" else (), own.get(key, ())
         if f == "append":
             own[key] = (*mine, value)
-        elif not mine or read[-len(mine) :] == mine:
-            yield key, read[: len(read) - len(mine)]
+        else:
+            shown = max(n for n in range(len(mine) + 1) if not n or read[-n:] == mine[:n])
+            yield key, read[: len(read) - shown]
 
 
 def _order_of_longest(txns: list[Txn]) -> set[tuple[int, int]] | None:
     """Return whose elements came before whose, by the longest read of each list.
 
-    None: an element stands there twice.
+    None: an element stands twice in a read.
     """
+    answers = [value or () for txn in txns for f, _, value in txn.micros if f == "r"]
+    if any(len(set(read)) < len(read) for read in answers):
+        return None
     writer = {(key, e): txn.number for txn in txns for f, key, e in txn.micros if f == "append"}
     before = set()
     for key in {key for key, _ in writer}:
         in_time = sorted(txns, key=lambda txn: txn.call)
         reads = [read for txn in in_time for other, read in _external_reads(txn) if other == key]
         longest = max(reads, key=len, default=())
-        if len(set(longest)) < len(longest):
-            return None
-        unread = {number for (other, e), number in writer.items() if other == key} - {
-            writer.get((key, e)) for e in longest
-        }
+        unread = {n for (other, e), n in writer.items() if other == key and e not in longest}
         placed = [writer[key, e] for e in longest if (key, e) in writer]
         before |= {(one, other) for one, other in pairwise(placed) if one != other}
-        before |= {(placed[-1], other) for other in unread if placed}
+        before |= {(placed[-1], other) for other in unread if placed and other != placed[-1]}
     return before
 
 
@@ -298,7 +300,7 @@ def _list_reads(txns: list[Txn], before: set[tuple[int, int]] | None) -> list[_R
             for other in txns:
                 if authors and key in other.writes and other not in authors:
                     before.add((authors[-1].number, other.number))
-            found.append(_Read(txn, key, authors[-1] if authors else None))
+            found.append(_Read(txn, key, authors[-1] if authors else None, (*authors[:-1],)))
     return found
 
 
@@ -327,14 +329,10 @@ def _in_circles(txns: Iterable[Txn]) -> bool:
     writer = {(key, value): txn for txn in txns for f, key, value in txn.micros if f == "w"}
     before: dict[str, TopologicalSorter[int]] = {}
     for txn in txns:
-        read: dict[str, Any] = {}
-        for f, key, value in txn.micros:
-            if f == "r" and txn.ret is not None:
-                read.setdefault(key, value)
-            elif f == "w" and key in read:
-                one = writer.get((key, read.pop(key)))
-                if one is not None and one is not txn:
-                    before.setdefault(key, TopologicalSorter()).add(txn.number, one.number)
+        for key in txn.writes if txn.ret is not None else ():
+            f, _, value = next(micro for micro in txn.micros if micro[1] == key)
+            if f == "r" and (one := writer.get((key, value), txn)) is not txn:
+                before.setdefault(key, TopologicalSorter()).add(txn.number, one.number)
     try:
         for order in before.values():
             order.prepare()

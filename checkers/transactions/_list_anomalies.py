@@ -1,0 +1,168 @@
+"""What the reads of one list show to be wrong, without any cycle."""
+
+from collections import Counter
+from typing import Any, Final
+
+from labrys.checkers.text import as_key, told
+from labrys.checkers.transactions.dependencies import Direct, Graph
+
+_LISTED_MAX: Final = 8
+"""Elements of a list that stand in a reason."""
+
+
+class _Key:
+    """What is known about one list."""
+
+    __slots__ = ("earlier", "inner", "longest", "reader", "reads", "writers")
+
+    def __init__(self) -> None:
+        self.writers: dict[Any, int] = {}
+        """By element: who appended it."""
+        self.inner: set[Any] = set()
+        """Elements after which the same transaction appended another one."""
+        self.earlier: dict[Any, Any] = {}
+        """By such another one: the element before it."""
+        self.longest: list[Any] = []
+        self.reader = -1
+        self.reads: list[tuple[int, list[Any]]] = []
+        """(transaction, what it read of others)"""
+
+
+def _see_internal(graph: Graph, number: int, key: Any, expected: Any, value: Any) -> None:
+    if graph._has_room("internal"):
+        call, read, left = graph.call[number], _ending(value), _ending(expected)
+        message = (
+            f"op {call} contradicts itself: it read {read} of key {told(key)} "
+            f"where its own operations before that leave {left} at the end"
+        )
+        says = ((call, f"read {read} after it had left {left}"),)
+        graph.direct.append(Direct("internal", message, says))
+
+
+def _see_own(graph: Graph, key: Any, reader: int, element: Any) -> None:
+    """Report a read that ends in an element which the reader appended only later."""
+    for f, other, value in graph.txns.micros[reader]:
+        if as_key(other) != key:
+            continue
+        if f == "append" and as_key(value) == element:
+            return  # out of order then, or twice, which has a name of its own
+        if f != "append" and element in map(as_key, value or ()):
+            break
+    if graph._has_room("future-read"):
+        call = graph.call[reader]
+        message = (
+            f"op {call} read {told(element)} of key {told(key)} before it appended that itself"
+        )
+        says = ((call, f"read {told(element)}, and appended it only then"),)
+        graph.direct.append(Direct("future-read", message, says))
+
+
+def _see_intermediate(graph: Graph, key: Any, reader: int, writer: int, last: Any) -> None:
+    if graph._has_room("G1b"):
+        call = graph.call
+        message = (
+            f"op {call[reader]} read key {told(key)} up to {told(last)}, in the "
+            f"middle of what op {call[writer]} appended"
+        )
+        says = (
+            (call[writer], f"appended {told(last)}, and more after that"),
+            (call[reader], f"read up to {told(last)} and no further"),
+        )
+        graph.direct.append(Direct("G1b", message, says))
+
+
+def _see_parts(graph: Graph, key: Any, known: _Key) -> None:
+    """Report elements that were read without those that the same transaction appended before."""
+    places = {element: place for place, element in enumerate(known.longest)}
+    reader = graph.call[known.reader]
+    for element, earlier in known.earlier.items():
+        is_alone = element in places and places.get(earlier, len(places)) > places[element]
+        if is_alone and graph._has_room("G1b"):
+            writer = graph.call[known.writers[element]]
+            message = (
+                f"op {reader} read {told(element)} of key {told(key)}, but not before it "
+                f"{told(earlier)}, which op {writer} had appended first"
+            )
+            says = (
+                (writer, f"appended {told(earlier)}, and then {told(element)}"),
+                (reader, f"read {told(element)} without {told(earlier)} before it"),
+            )
+            graph.direct.append(Direct("G1b", message, says))
+
+
+def _see_elements(
+    graph: Graph, key: Any, known: _Key, number: int, read: list[Any], aborted: dict[Any, int]
+) -> bool:
+    """Report elements of a read that stand there twice or should not; whether each stands once."""
+    call = graph.call[number]
+    elements = set(read)
+    for element in () if elements <= known.writers.keys() else read:
+        name = "G1a" if element in aborted else "phantom-element"
+        if element in known.writers or not graph._has_room(name):
+            continue
+        what, says = "which was never appended", []
+        if element in aborted:
+            what = f"which op {aborted[element]} appended and that failed"
+            says = [(aborted[element], f"appended {told(element)} and failed")]
+        message = f"op {call} read {told(element)} of key {told(key)}, {what}"
+        says.append((call, f"read {told(element)} all the same"))
+        graph.direct.append(Direct(name, message, tuple(says)))
+    if len(elements) < len(read):
+        _see_twice(graph, key, number, read)
+    return len(elements) == len(read)
+
+
+def _see_twice(graph: Graph, key: Any, number: int, read: list[Any]) -> None:
+    """Report the element that a read has most often, if that is more than once."""
+    ((element, count),) = Counter(read).most_common(1)
+    if count > 1 and graph._has_room("duplicate-elements"):
+        call, what = graph.call[number], f"read {told(element)} {count} times"
+        message = f"op {call} {what} in key {told(key)}"
+        graph.direct.append(Direct("duplicate-elements", message, ((call, what),)))
+
+
+def _see_dirty(graph: Graph, key: Any, element: Any, writer: int, aborted: dict[Any, int]) -> None:
+    if element in aborted and graph._has_room("dirty-update"):
+        failed, after = aborted[element], graph.call[writer]
+        message = (
+            f"op {after} appended to key {told(key)} after {told(element)}, "
+            f"which op {failed} appended and that failed"
+        )
+        says = (
+            (failed, f"appended {told(element)} and failed"),
+            (after, f"appended right after {told(element)}"),
+        )
+        graph.direct.append(Direct("dirty-update", message, says))
+
+
+def _note_update(graph: Graph, key: Any, size: int, number: int, updated: dict[int, int]) -> None:
+    """Two transactions that both read a version and then both appended: one update got lost."""
+    other = updated.setdefault(size, number)
+    if other != number and graph._has_room("lost-update"):
+        one, two = sorted((graph.call[other], graph.call[number]))
+        message = (
+            f"op {one} and op {two} both read the same version of key {told(key)} "
+            f"({size} elements) and both appended to it"
+        )
+        says = tuple((op, f"read {size} elements and appended to them") for op in (one, two))
+        graph.direct.append(Direct("lost-update", message, says))
+
+
+def _see_incompatible(graph: Graph, key: Any, known: _Key, reader: int, read: list[Any]) -> None:
+    if not graph._has_room("incompatible-order"):
+        return
+    place = next(i for i, (a, b) in enumerate(zip(read, known.longest, strict=False)) if a != b)
+    one, other = graph.call[reader], graph.call[known.reader]
+    mine, longest = _ending(read[: place + 1]), _ending(known.longest[: place + 1])
+    message = (
+        f"op {one} and op {other} read key {told(key)} in different orders: "
+        f"{mine} against {longest} at element {place + 1}"
+    )
+    says = tuple(sorted([(one, f"read {mine}"), (other, f"read {longest}")]))
+    graph.direct.append(Direct("incompatible-order", message, says))
+
+
+def _ending(elements: list[Any]) -> str:
+    """Return a list as text; of a long one only the end."""
+    listed = ",".join(told(element) for element in elements[-_LISTED_MAX:])
+    return f"[{listed}]" if len(elements) <= _LISTED_MAX else f"[..,{listed}]"
