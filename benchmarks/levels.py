@@ -12,9 +12,9 @@ import random
 import sys
 from collections import Counter
 
-from tests.checkers.transaction_histories import compared, random_txns
+from tests.checkers.transaction_histories import compared, random_txns, scrambled_txns
 
-from labrys.checkers.transactions import isolation
+from labrys.checkers.transactions import _inquiry, _weak_levels, isolation
 from labrys.checkers.transactions.levels import LEVELS
 
 _COLUMNS = ("histories", "violations", "found", "unknown", "missed", "false alarm")
@@ -30,11 +30,12 @@ def main(args: list[str]) -> int:
     parser.add_argument("--as-long", action="store_true", help="judge them as long ones are judged")
     asked = parser.parse_args(args)
     if asked.as_long:
-        isolation.SHORT_MAX = 0
+        isolation.SHORT_MAX, _inquiry._SURVEYED_MAX, _weak_levels._BLOCK = 0, 1, 2
     levels = asked.levels or list(LEVELS)
     counts: Counter[tuple[str, str]] = Counter()
     for seed in range(asked.first_seed, asked.first_seed + asked.count):
-        txns = random_txns(random.Random(f"{asked.data} {seed}"), asked.data)
+        make = scrambled_txns if seed % 2 else random_txns
+        txns = make(random.Random(f"{asked.data} {seed}"), asked.data)
         for level in levels:
             is_sound, outcome = compared(asked.data, level, txns)
             counts[level, "histories"] += 1
