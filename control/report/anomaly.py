@@ -111,7 +111,7 @@ class Levels(msgspec.Struct, frozen=True):
     rules_out: list[str]
     """The weakest levels that forbid it."""
     survives: list[str]
-    """The strongest levels that allow it."""
+    """The strongest levels that were shown to allow it, and the rest of its history."""
 
 
 class Anomaly(msgspec.Struct, frozen=True):

@@ -66,7 +66,7 @@ def story(data: ReportData, anomaly: Anomaly, *, width: int = 100) -> list[str]:
         lines += _cycle(data, anomaly.cycle)
     if anomaly.levels is not None:
         out, rest = anomaly.levels.rules_out, anomaly.levels.survives
-        allow = ", ".join(rest) or "none"
+        allow = ", ".join(rest) or "none of those decided"
         lines.append(f"rules out: {', '.join(out)}; the strongest that allow it: {allow}")
     lines += [_fact(data, fact) for fact in anomaly.facts]
     if anomaly.alone:

@@ -121,7 +121,7 @@ function levelsLine(anomaly) {
   if (!anomaly.levels) return null;
   const { rules_out: out, survives } = anomaly.levels;
   return el("p", { class: "levels" }, "Rules out ", el("b", {}, out.join(", ")), " and all that is stronger. The strongest that allows it: ",
-    el("b", {}, survives.length ? survives.join(", ") : "none"), ".");
+    el("b", {}, survives.length ? survives.join(", ") : "none of those decided"), ".");
 }
 
 /** An operation that can be clicked: it is shown on the timeline. It says what it is, or `words`. */

@@ -185,7 +185,7 @@ def _anomaly(
         ways_cut=ways_cut(data) if found else None,
         origin=origin(data, timeline),
         cycle=of_txns,
-        levels=levels(kind),
+        levels=levels(kind, run.results.checkers[checker].data.get("survives", [])),
         facts=[] if of_txns else told,
         core=core,
         alone=alone,

@@ -31,11 +31,16 @@ def cycle(data: Mapping[str, Any], timeline: Timeline) -> Cycle | None:
         return None
 
 
-def levels(kind: str) -> Levels | None:
-    """Return what an anomaly of this name rules out; None if no level is about it."""
+def levels(kind: str, survives: list[str] | None = None) -> Levels | None:
+    """Return what an anomaly of this name rules out; None if no level is about it.
+
+    The name alone does not tell what allows it, since one cycle can be several anomalies:
+    `survives` are the levels that the checker has shown the history to keep.
+    """
     if kind not in _KNOWN:
         return None
-    return Levels(rules_out=ruled_out([kind]), survives=survivors([kind]))
+    kept = survivors([kind]) if survives is None else survives
+    return Levels(rules_out=ruled_out([kind]), survives=kept)
 
 
 def _txn(told: Mapping[str, Any], timeline: Timeline) -> Txn:

@@ -6,6 +6,7 @@ from typing import Any
 
 import msgspec
 import pytest
+from tests.checkers.test_transactions import PLANTED
 from tests.control.report.anomaly_runs import (
     MS,
     Recorder,
@@ -339,6 +340,17 @@ def test_broken_invariants_of_raft_name_nodes_lines_and_moments(tmp_path: Path) 
     lines = stories(data)
     assert any("1.500 s  n1 log line 2: led in term 3" in line for line in lines)
     assert any("had applied up to index 9: its state is bb" in line for line in lines)
+
+
+@pytest.mark.parametrize("planted", ["fractured-read", "internal", "lost-update"])
+def test_level_that_is_said_to_allow_an_anomaly_passes_its_history(
+    planted: str, tmp_path: Path
+) -> None:
+    recorder = PLANTED[planted]
+    said = [one.levels for one in judged(recorder.ops, tmp_path, "list-append").anomalies]
+    allowing = {level for levels in said if levels for level in levels.survives}
+    assert allowing
+    assert all(recorder.check(level=level).verdict is Verdict.VALID for level in allowing)
 
 
 def test_cycle_has_its_records_a_reason_for_every_edge_and_what_it_rules_out(
