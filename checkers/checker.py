@@ -7,7 +7,7 @@ from typing import Any, Protocol, TypeVar, runtime_checkable
 import msgspec
 
 from labrys.checkers.fault import FaultEvent
-from labrys.checkers.history import ORDER, UNTIMED, History
+from labrys.checkers.history import ORDER, UNTIMED, Doubt, History
 from labrys.checkers.models.model import Model
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
@@ -86,7 +86,11 @@ def judged(checker: Checker, history: History, evidence: Evidence) -> CheckResul
     result = checker.check(history, evidence)
     if result.verdict not in (Verdict.VALID, Verdict.INVALID):
         return result
-    for doubt in history.doubts:
+    is_untimed = history.readings.get(ORDER) == UNTIMED
+    doubts = history.doubts
+    if is_untimed and not hasattr(checker, "needs_real_time"):  # it may go by the made-up order
+        doubts += (_about_real_time(history),)
+    for doubt in doubts:
         if doubt.only_invalid and result.verdict is Verdict.VALID:
             continue
         try:
@@ -102,13 +106,27 @@ def judged(checker: Checker, history: History, evidence: Evidence) -> CheckResul
                 findings=(*result.findings, *other.findings),
             )
     needs_time = getattr(checker, "needs_real_time", True)
-    if result.verdict is Verdict.VALID and history.readings.get(ORDER) == UNTIMED and needs_time:
+    if result.verdict is Verdict.VALID and is_untimed and needs_time:
         return CheckResult(
             Verdict.UNKNOWN,
             f"{result.summary}; but there are no invocations, so nothing is known of real time",
             hint="ask for a level without real time, such as strong-session-serializable",
         )
     return result
+
+
+def _about_real_time(history: History) -> Doubt:
+    def at_once() -> History:
+        events = [
+            msgspec.structs.replace(op, process=number, index=-1)
+            for is_end in (False, True)
+            for number, operation in enumerate(history.operations)
+            if (op := operation.completion if is_end else operation.invoke) is not None
+        ]
+        return History(events, monotonic=False)
+
+    reason = "there are no invocations, so nothing is known of real time"
+    return Doubt(reason, "record them, or use list-append or rw-register", at_once, True)
 
 
 def run_checker(checker: Checker, history: History, evidence: Evidence) -> CheckResult:

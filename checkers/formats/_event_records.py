@@ -10,7 +10,7 @@ from labrys.checkers.formats._names import UPDATES
 from labrys.checkers.formats._outcome import is_alarming
 from labrys.checkers.formats._plan import Plans
 from labrys.checkers.formats._records import Record, Records, process_of
-from labrys.checkers.formats.event import Events
+from labrys.checkers.formats.event import Events, _is_transaction
 from labrys.checkers.formats.keyed import ASKING
 from labrys.checkers.op import NEMESIS, Op, OpType
 
@@ -123,7 +123,10 @@ class _Reader:
 
     def _function(self, record: Record) -> str:
         fields, plan, _ = record
-        if self._lacks_function and type(plan.get(fields, "value")) is list:
+        value = plan.get(fields, "value")
+        if (self._lacks_function and type(value) is list) or (
+            "f" not in plan.paths and _is_transaction(value)
+        ):
             return "txn"
         return self._records.function(record)
 

@@ -13,6 +13,7 @@ from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.text import json_text
 
 SECOND_NS: Final = 1_000_000_000
+_STEPS: Final = (["r"], ["read"], ["w"], ["write"], ["append"])
 _FIELDS: Final = frozenset(Op.__struct_fields__)
 
 
@@ -97,6 +98,12 @@ def op_of(fields: Mapping[str, Any], *, in_seconds: bool = False) -> Op:
 def key_text(key: Any) -> str:
     """Return how an object is called: its name, or the JSON text of what is no string."""
     return key if isinstance(key, str) else json_text(key)
+
+
+def _is_transaction(value: Any) -> bool:
+    """Whether a value is a list of reads, writes and appends, such as [["r", k, v]]."""
+    is_list = isinstance(value, list) and bool(value)
+    return is_list and all(isinstance(one, list) and one[:1] in _STEPS for one in value)
 
 
 def _assert_ok_without_error(events: Events, *, are_remarks: bool = False) -> None:

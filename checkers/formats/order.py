@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from labrys.checkers.formats._store import IN_MEMORY, Entry, Ranked, Store, clients_of
-from labrys.checkers.formats.event import Events
+from labrys.checkers.formats.event import Events, _is_transaction
 from labrys.checkers.formats.text_file import LineError
 from labrys.checkers.formats.ties import _timed, are_tied, loosened
 from labrys.checkers.history import FOREVER, ORDER, UNTIMED, Doubt, History, HistoryError
@@ -186,7 +186,10 @@ def _unnumbered(entries: Iterable[Entry]) -> Iterator[Entry]:
 
 def _lack_invocations(entries: Iterable[Entry]) -> bool:
     """Whether there are only the ends of transactions."""
-    are_ends = all(op.f == "txn" and op.type is not OpType.INVOKE for op in clients_of(entries))
+    are_ends = all(
+        op.type is not OpType.INVOKE and (op.f == "txn" or _is_transaction(op.value))
+        for op in clients_of(entries)
+    )
     return are_ends and next(clients_of(entries), None) is not None
 
 

@@ -53,7 +53,7 @@ def _divided(
     for batch in in_batches(ops, _BUFFERED_EVENTS):
         buffers: list[list[Op]] = [[] for _ in range(count)]
         for op in batch:
-            if not op.is_client:
+            if not isinstance(op.process, int):
                 if op.f == PHASE or op.value == ANNOUNCEMENT:
                     for buffer in buffers:
                         buffer.append(op)

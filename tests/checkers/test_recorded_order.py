@@ -169,3 +169,24 @@ def test_events_without_an_index_stand_where_they_are() -> None:
     mixed = [*numbered[3:], *numbered[:3]]
     with pytest.raises(HistoryError, match="index"):
         judge_text("\n".join(mixed), "register")
+
+
+def ended(process: int, *steps: list[object], f: str | None = "txn") -> str:
+    event = {"type": "ok", "process": process, "value": steps}
+    return json.dumps(event if f is None else {**event, "f": f}) + "\n"
+
+
+def test_lines_of_ends_alone_convict_nobody_by_real_time() -> None:
+    written = ended(0, ["w", "x", 1]) + ended(1, ["r", "y", None])
+    result = judge_text(written + ended(1, ["r", "x", None]), "txn")
+    assert (result.verdict, "no invocations" in result.summary) == (Verdict.UNKNOWN, True)
+    assert judge_text(written + ended(1, ["r", "x", 2]), "txn").verdict is Verdict.INVALID
+
+
+@pytest.mark.parametrize("f", ["read", None])
+@pytest.mark.parametrize(("found", "verdict"), [(1, Verdict.VALID), (2, Verdict.INVALID)])
+def test_ends_of_transactions_are_known_by_their_values(
+    f: str | None, found: int, verdict: Verdict
+) -> None:
+    text = ended(0, ["w", "x", 1], f="write") + ended(1, ["r", "x", found], f=f)
+    assert judge_text(text, "rw-register", level="serializable").verdict is verdict
