@@ -8,7 +8,7 @@ Porcupine needs Go and its module, which are not part of labrys:
     PATH=/tmp/go/bin:$PATH python -m benchmarks.checkers --beside porcupine
 
 The module comes from where `go env GOPROXY` says. Where it cannot be had, that is said, and labrys
-is compared with itself. All figures are CPU seconds, the least of three: for reading a file, and
+is compared with itself. All figures are CPU seconds, the least of five: for reading a file, and
 from what that leaves in memory to the verdict. All are measured file by file, one after the other.
 """
 
@@ -24,16 +24,17 @@ from typing import NamedTuple
 
 from benchmarks.checkers import CORPUS, keyed_history, register_history
 
-from labrys.checkers.budget import Budget
-from labrys.checkers.checker import Limits
+from labrys.checkers.checker import Evidence
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.history import History, encode_op
 from labrys.checkers.linearizability import kernel
 from labrys.checkers.models import CasRegister
-from labrys.control.judging._in_columns import _read_columns
+from labrys.control.judging._in_columns import _doubtful, _read_columns
+from labrys.control.judging.judge import no_collection
 
 _MODULE = "github.com/anishathalye/porcupine"
+_TURNS = 5
 _PROGRAM = Path(__file__).with_name("porcupine.go")
 
 
@@ -101,36 +102,34 @@ def _measured(history: History, folder: Path, program: Path | None) -> Figures:
     path = folder / "history.jsonl"
     path.write_bytes(b"".join(encode_op(op) + b"\n" for op in history.ops))
     native = kernel.native
-    reading, compiled = _least(path)
-    their_reading = porcupine = None
-    if program is not None:
-        said = subprocess.run([program, path], capture_output=True, text=True, check=True)
-        took, verdict, read = said.stdout.split()
-        if verdict != "Unknown":
-            their_reading, porcupine = float(read), float(took)
+    ours, theirs = [], []
+    for _ in range(_TURNS):  # by turns, for the speed of a machine varies
+        ours.append(_once(path))
+        if program is not None and (theirs or len(ours) == 1):
+            said = subprocess.run([program, path], capture_output=True, text=True, check=True)
+            took, verdict, read = said.stdout.split()
+            if verdict != "Unknown":
+                theirs.append((float(read), float(took)))
+    reading, compiled = map(min, zip(*ours, strict=True))
+    their_reading, porcupine = map(min, zip(*theirs, strict=True)) if theirs else (None, None)
     try:
         kernel.native = None
-        return Figures(reading, compiled, _least(path)[1], their_reading, porcupine)
+        plain = min(_once(path)[1] for _ in range(_TURNS))
+        return Figures(reading, compiled, plain, their_reading, porcupine)
     finally:
         kernel.native = native
 
 
-def _least(path: Path) -> tuple[float, float]:
-    """Return the least CPU seconds of three readings and of three verdicts."""
-    reading, verdict = [], []
-    for _ in range(3):
-        gc.collect()
-        gc.disable()
+def _once(path: Path) -> tuple[float, float]:
+    """Return the CPU seconds of reading, and of the verdict with all that `valid` rests on."""
+    gc.collect()
+    with no_collection():
         started = time.process_time()
         columns = _read_columns(EventFile(path), CasRegister())
         read = time.process_time()
-        budget = Budget(Limits())
-        for key in columns.keys:
-            columns.is_proven(key, budget.part(Limits().moves))
-        reading.append(read - started)
-        verdict.append(time.process_time() - read)
-        gc.enable()
-    return min(reading), min(verdict)
+        columns.is_observed()
+        _doubtful(columns, Evidence())
+        return read - started, time.process_time() - read
 
 
 def _told(some: list[Figures]) -> str:

@@ -19,7 +19,7 @@ from labrys.checkers.formats.intervals import _entries_of, _in_order
 from labrys.checkers.formats.read import _FIXED, _read_pairs, _read_text
 from labrys.checkers.live.register import Unfit
 
-_PIECES_AT_ONCE: Final = 4
+_PIECES_AT_ONCE: Final = 8
 _WHOLE: Final = "whole operations"
 
 

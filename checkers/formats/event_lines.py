@@ -19,7 +19,7 @@ from labrys.checkers.history import History, HistoryError
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.op import Op, OpDecoder
 
-_PIECE_BYTES: Final = 1 << 16
+_PIECE_BYTES: Final = 1 << 15
 _LINE_BYTES_MAX: Final = 1 << 24
 _decode: Final = msgspec.json.Decoder(Op).decode_lines
 

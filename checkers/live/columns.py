@@ -10,9 +10,9 @@ dict can look up, and what can be decided once for each kind of operation is lef
 
 from array import array
 from collections import defaultdict
-from collections.abc import Iterable
-from itertools import chain
-from typing import Any, Final, TypeAlias
+from collections.abc import Iterable, MutableSequence
+from itertools import compress
+from typing import Any, Final, Literal, TypeAlias
 
 import msgspec
 
@@ -35,11 +35,13 @@ _STEPS_PER_CLASS: Final = 4
 _CLASSES_MAX: Final = 100_000
 _KEYS_MAX: Final = 200_000
 """With more of either, other ways need less memory."""
-_PACKED_EVERY: Final = 100_000
-"""After so many operations their numbers go into arrays, which are slower and much smaller."""
+_PACKED_EVERY: Final = 250_000
+"""After so many events their numbers go into arrays, which are slower and much smaller."""
+_SAYS_NOTHING: Final = -1
+"""The class of an operation that is no step."""
 
-_Step: TypeAlias = tuple[int, int, int]
-"""Its call, its return and its class."""
+_Numbers: TypeAlias = MutableSequence[int]
+"""Of the operations on one register, in order of call: the class, call and return of each."""
 
 
 class _Event(msgspec.Struct, kw_only=True, forbid_unknown_fields=True, gc=False):
@@ -49,7 +51,7 @@ class _Event(msgspec.Struct, kw_only=True, forbid_unknown_fields=True, gc=False)
     time: int = -1
     type: OpType
     process: int
-    f: str
+    f: Literal["read", "write", "cas", "get", "put", "delete"]
     key: str | None = None
     value: int | str | tuple[int | str | None, ...] | None = None
     error: Any = None
@@ -66,17 +68,15 @@ class Columns:
         """Begin without events. Raises Unfit if the model is no register."""
         if not model.is_register or model.by_process:
             raise Unfit("only registers can be judged in columns")
-        self.operations = 0
-        """How many there are, those without effect included."""
         self._reading = Reading(model)
-        self._steps: defaultdict[str | None, list[_Step]] = defaultdict(list)
-        """What was done to each register, in the order in which it ended."""
+        self._latest: defaultdict[str | None, list[int]] = defaultdict(list)
         self._packed: dict[str | None, array[int]] = {}
-        """The same of earlier steps, three numbers for each."""
+        """The `_Numbers` of each register are these, and then its latest."""
         self._known: dict[tuple[OpType, str, Any, Any], int] = {}
         """The class of what was done, by outcome, function, argument and answer."""
-        self._open: dict[int, _Event | None] = {}
-        """What each process is doing. None: it crashed."""
+        self._open: dict[int, tuple[_Event, _Numbers, int]] = {}
+        """What each process is doing, and where its numbers are."""
+        self._crashed: set[int] = set()
         self._looked_at = self._events = self._packed_at = 0
         self._index = self._time = -1
         self._takes_any_values = False
@@ -84,7 +84,12 @@ class Columns:
     @property
     def keys(self) -> list[str | None]:
         """The key of each register, in the order in which they were first used."""
-        return list(self._steps)
+        return list(self._latest)
+
+    @property
+    def operations(self) -> int:
+        """How many there are, those without effect included."""
+        return sum(map(len, (*self._latest.values(), *self._packed.values()))) // 3
 
     def add(self, ops: Iterable[Op]) -> None:
         """Take the next events. Raises Unfit if the history has to be looked at as a whole."""
@@ -103,11 +108,8 @@ class Columns:
 
     def end(self) -> None:
         """Take the end of the history. Raises Unfit."""
-        for begun in filter(None, self._open.values()):
-            steps, number = self._steps[begun.key], self._class_of(begun, None)
-            if number >= 0:
-                steps.append((begun.index, FOREVER, number))
-            self.operations += 1
+        for begun, numbers, place in self._open.values():
+            numbers[place] = self._class_of(begun, None)
         self._assert_plain()
 
     def _add(self, events: list[_Event]) -> None:
@@ -115,9 +117,9 @@ class Columns:
             for position, event in enumerate(events, self._events):
                 if event.index < 0:
                     event.index = position
-        open_, known, registers = self._open, self._known, self._steps
-        invoke, info = OpType.INVOKE, OpType.INFO
-        index, time, ended = self._index, self._time, 0
+        open_, crashed, known, latest = self._open, self._crashed, self._known, self._latest
+        invoke, ok, info = OpType.INVOKE, OpType.OK, OpType.INFO
+        index, time = self._index, self._time
         for event in events:
             if event.index <= index:
                 raise Unfit("its events are not in order")
@@ -126,40 +128,39 @@ class Columns:
                 time = event.time
             elif event.time >= 0:
                 raise Unfit("its events are not in order")
-            kind = event.type
+            kind, process = event.type, event.process
             if kind is invoke:
-                if event.process in open_:
-                    raise Unfit(f"process {event.process} does two things at a time")
-                open_[event.process] = event
+                if process in open_ or process in crashed:
+                    raise Unfit(f"process {process} does two things at a time")
+                numbers: _Numbers = latest[event.key]
+                open_[process] = event, numbers, len(numbers)
+                numbers += (_SAYS_NOTHING, index, FOREVER)
                 continue
-            begun = open_.pop(event.process, None)
-            if begun is None or event.f != begun.f or event.key != begun.key:
-                if event.process == _NOBODY:
-                    continue
-                if begun is None or event.f != begun.f or event.key is not None:
-                    raise Unfit(f"process {event.process} ends what it did not begin")
-            ended += 1
             try:
-                number = known[kind, event.f, begun.value, event.value]
+                begun, numbers, place = open_.pop(process)
             except KeyError:
-                number = self._class_of(begun, event)
-                known[kind, event.f, begun.value, event.value] = number
-            steps = registers[begun.key]
+                if process == _NOBODY:
+                    continue
+                raise Unfit(f"process {process} ends what it did not begin") from None
+            if event.f != begun.f or (event.key != begun.key and event.key is not None):
+                raise Unfit(f"process {process} ends what it did not begin")
+            what = kind, event.f, begun.value, event.value
+            try:
+                numbers[place] = known[what]
+            except KeyError:
+                numbers[place] = known[what] = self._class_of(begun, event)
             if kind is info:
-                open_[event.process] = None
-                if number >= 0:
-                    steps.append((begun.index, FOREVER, number))
-            elif event.error is not None and kind is OpType.OK:
+                crashed.add(process)
+            elif event.error is not None and kind is ok:
                 raise Unfit("an operation is ok and has an error")
-            elif number >= 0:
-                steps.append((begun.index, index, number))
+            else:
+                numbers[place + 2] = index
         if index >= FOREVER:
             raise Unfit("its indices are too large")
         self._index, self._time = index, time
         self._events += len(events)
-        self.operations += ended
         self._assert_plain()
-        if self.operations - self._packed_at > _PACKED_EVERY:
+        if self._events - self._packed_at > _PACKED_EVERY:
             self._pack()
 
     def _class_of(self, begun: _Event, end: _Event | None) -> int:
@@ -179,43 +180,48 @@ class Columns:
         if any(map(_has_list, actions[self._looked_at :])):
             raise Unfit("its values are lists, which may have keys or versions in them")
         self._looked_at = len(actions)
-        repeat = len(actions) <= max(_CLASSES_MIN, self.operations // _STEPS_PER_CLASS)
+        repeat = len(actions) <= max(_CLASSES_MIN, self._events // 2 // _STEPS_PER_CLASS)
         if not (repeat or self._takes_any_values) or len(actions) > _CLASSES_MAX:
             raise Unfit("most of its values are distinct")
-        if len(self._steps) > _KEYS_MAX:
+        if len(self._latest) > _KEYS_MAX:
             raise Unfit("it has too many keys")
         if len(self._known) > 2 * _CLASSES_MAX:  # each write is answered with a revision, say
             self._known.clear()
 
     def _pack(self) -> None:
-        self._packed_at = self.operations
-        for key, steps in self._steps.items():
-            if steps:
-                self._packed.setdefault(key, array("q")).extend(chain.from_iterable(steps))
-                steps.clear()
+        self._packed_at = self._events
+        for process, (begun, numbers, place) in self._open.items():
+            packed = self._packed.setdefault(begun.key, array("q"))
+            if numbers is not packed:
+                self._open[process] = begun, packed, len(packed) + place
+        for key, numbers in self._latest.items():
+            if numbers:
+                self._packed.setdefault(key, array("q")).extend(numbers)
+                numbers.clear()
 
     def is_observed(self) -> bool:
         """Whether anything was seen that a wrong register could have answered otherwise."""
         observes, actions = self._reading.model.observes, self._reading.compiler.classes.actions
         seen = {number for number, action in enumerate(actions) if observes(action)}
-        steps = chain(*self._steps.values(), *map(_unpacked, self._packed.values()))
-        return any(number in seen and ret != FOREVER for _, ret, number in steps)
+        return any(
+            numbers[place] in seen and numbers[place + 2] != FOREVER
+            for numbers in (*self._latest.values(), *self._packed.values())
+            for place in range(0, len(numbers), 3)
+        )
 
     def subject(self, key: str | None) -> Subject:
         """Return a register. Without its operations it can be judged, but not explained."""
-        subject = Subject(self._reading, (), key)
-        classes, steps = self._reading.compiler.classes, self._steps[key]
+        numbers: _Numbers = self._latest[key]
         if key in self._packed:
-            numbers = self._packed[key]
-            numbers.extend(chain.from_iterable(steps))
-            steps.clear()
-            places = sorted(range(0, len(numbers), 3), key=numbers.__getitem__)
-            view = memoryview(numbers)
-            call, ret, of_class = (array("q", map(view[n:].__getitem__, places)) for n in range(3))
-            subject.steps = Steps(classes, of_class, call, ret)
-        else:
-            calls, rets, of_classes = zip(*sorted(steps), strict=True) if steps else ((), (), ())
-            subject.steps = Steps(classes, list(of_classes), list(calls), list(rets))
+            numbers = self._packed[key] + array("q", numbers)
+        columns = [numbers[0::3], numbers[1::3], numbers[2::3]]
+        if _SAYS_NOTHING in columns[0]:
+            are_steps = bytes(map(_SAYS_NOTHING.__ne__, columns[0]))
+            for place, column in enumerate(columns):
+                columns[place] = column[:0]
+                columns[place].extend(compress(column, are_steps))
+        subject = Subject(self._reading, (), key)
+        subject.steps = Steps(self._reading.compiler.classes, *columns)
         return subject
 
     def is_proven(self, key: str | None, budget: Budget) -> bool:
@@ -228,12 +234,12 @@ class Columns:
             return False
 
     def _count(self, key: str | None) -> int:
-        """Return how many steps a register has."""
-        return len(self._steps[key]) + len(self._packed.get(key, ())) // 3
+        """Return how many operations a register has."""
+        return (len(self._latest[key]) + len(self._packed.get(key, ()))) // 3
 
     def _unended(self) -> set[int]:
         """Return the invocations that have no completion."""
-        return {begun.index for begun in filter(None, self._open.values())}
+        return {begun.index for begun, _, _ in self._open.values()}
 
 
 _NOBODY: Final[Any] = NEMESIS
@@ -241,10 +247,11 @@ _NOBODY: Final[Any] = NEMESIS
 
 
 def _as_event(op: Op) -> _Event:
+    f: Any = op.f
     if not isinstance(op.process, int):
         if op.process != NEMESIS and op.type is not OpType.INFO:
             raise Unfit("its clients have names")
-        return _Event(index=op.index, time=op.time, type=OpType.INFO, process=_NOBODY, f=op.f)
+        return _Event(index=op.index, time=op.time, type=OpType.INFO, process=_NOBODY, f=f)
     value: Any = op.value
     if not (value is None or type(value) is int or type(value) is str):
         value = msgspec.json.encode(value)  # as bytes it is equal to no plain one
@@ -253,7 +260,7 @@ def _as_event(op: Op) -> _Event:
         time=op.time,
         type=op.type,
         process=op.process,
-        f=op.f,
+        f=f,
         key=op.key,
         value=value,
         error=op.error,
@@ -267,11 +274,6 @@ def _as_op(event: _Event) -> Op:
     elif isinstance(value, tuple):
         value = list(value)
     return Op(event.type, event.process, event.f, event.index, key=event.key, value=value)
-
-
-def _unpacked(numbers: Iterable[int]) -> Iterable[_Step]:
-    each = iter(numbers)
-    return zip(each, each, each, strict=True)
 
 
 def _has_list(action: Action) -> bool:

@@ -54,7 +54,7 @@ WAYS: dict[str, list[tuple[Any, str, Any]]] = {
 
 @pytest.fixture(autouse=True)
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(event_lines, "_PIECE_BYTES", 200)
+    monkeypatch.setattr(event_lines, "_PIECE_BYTES", 100)
     monkeypatch.setattr(_spool, "_SORTED_AT_ONCE", 11)
     monkeypatch.setattr(_portions, "_BUFFERED_EVENTS", 13)
 
