@@ -8,7 +8,7 @@ Porcupine needs Go and its module, which are not part of labrys:
     PATH=/tmp/go/bin:$PATH python -m benchmarks.checkers --beside porcupine
 
 The module comes from where `go env GOPROXY` says. Where it cannot be had, that is said, and labrys
-is compared with itself. All figures are CPU seconds, the least of five: for reading a file, and
+is compared with itself. All figures are CPU seconds, the least of nine: for reading a file, and
 from what that leaves in memory to the verdict. All are measured file by file, one after the other.
 """
 
@@ -34,7 +34,7 @@ from labrys.control.judging._in_columns import _doubtful, _read_columns
 from labrys.control.judging.judge import no_collection
 
 _MODULE = "github.com/anishathalye/porcupine"
-_TURNS = 5
+_TURNS = 9
 _PROGRAM = Path(__file__).with_name("porcupine.go")
 
 

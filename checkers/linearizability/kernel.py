@@ -136,16 +136,14 @@ def is_order(order: Sequence[int], steps: Steps, table: Registers, initial: int)
     """
     of_class, call, ret = steps.of_class, steps.call, steps.ret
     needs, leaves = table.needs, table.leaves
-    if order and not 0 <= min(order) <= max(order) < len(steps):
-        return False
-    is_left_out = bytearray(b"\1") * len(steps)
-    value, latest = initial, -1
+    count, value, latest = len(steps), initial, -1
+    is_left_out = bytearray(b"\1") * count
     for number in order:
-        is_left_out[number] = 0
-        if number > latest:  # steps are numbered in order of call
+        if latest < number < count:  # steps are numbered in order of call
             latest = number
-        elif ret[number] < call[latest]:
+        elif not 0 <= number < count or ret[number] < call[latest]:
             return False
+        is_left_out[number] = 0
         action = of_class[number]
         needed, left = needs[action], leaves[action]
         if needed != value and needed >= 0:
@@ -153,7 +151,7 @@ def is_order(order: Sequence[int], steps: Steps, table: Registers, initial: int)
         if left >= 0:
             value = left
     left_out = list(compress(ret, is_left_out)) if 1 in is_left_out else []
-    return len(order) + len(left_out) == len(steps) and left_out.count(FOREVER) == len(left_out)
+    return len(order) + len(left_out) == count and left_out.count(FOREVER) == len(left_out)
 
 
 def is_order_of(model: Model, order: Sequence[int], steps: Steps) -> bool:

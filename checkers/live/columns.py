@@ -58,7 +58,12 @@ class _Event(msgspec.Struct, kw_only=True, forbid_unknown_fields=True, gc=False)
     node: str | None = None
 
 
+_Open: TypeAlias = tuple[_Event, _Numbers, int]
 _decode: Final = msgspec.json.Decoder(_Event).decode_lines
+_NOBODY: Final[Any] = NEMESIS
+"""The process of a remark, which only counts for the order of indices and times."""
+_IDLE: Final[_Open] = _Event(type=OpType.INFO, process=_NOBODY, f=_NOBODY), [], 0
+"""What a process is doing that has nothing to complete."""
 
 
 class Columns:
@@ -74,9 +79,11 @@ class Columns:
         """The `_Numbers` of each register are these, and then its latest."""
         self._known: dict[tuple[OpType, str, Any, Any], int] = {}
         """The class of what was done, by outcome, function, argument and answer."""
-        self._open: dict[int, tuple[_Event, _Numbers, int]] = {}
+        self._answers: defaultdict[str, dict[Any, int]] = defaultdict(dict)
+        self._echoes: defaultdict[str, dict[Any, int]] = defaultdict(dict)
+        """The same by function and answer alone, of oks without an argument or that repeat it."""
+        self._open: dict[int, _Open] = {}
         """What each process is doing, and where its numbers are."""
-        self._crashed: set[int] = set()
         self._looked_at = self._events = self._packed_at = 0
         self._index = self._time = -1
         self._takes_any_values = False
@@ -108,7 +115,7 @@ class Columns:
 
     def end(self) -> None:
         """Take the end of the history. Raises Unfit."""
-        for begun, numbers, place in self._open.values():
+        for begun, numbers, place in self._running().values():
             numbers[place] = self._class_of(begun, None)
         self._assert_plain()
 
@@ -117,44 +124,41 @@ class Columns:
             for position, event in enumerate(events, self._events):
                 if event.index < 0:
                     event.index = position
-        open_, crashed, known, latest = self._open, self._crashed, self._known, self._latest
-        invoke, ok, info = OpType.INVOKE, OpType.OK, OpType.INFO
-        index, time = self._index, self._time
+        open_, latest, answers, echoes = self._open, self._latest, self._answers, self._echoes
+        invoke, ok, index, time = OpType.INVOKE, OpType.OK, self._index, self._time
         for event in events:
-            if event.index <= index:
+            if index >= (index := event.index):
                 raise Unfit("its events are not in order")
-            index = event.index
             if event.time >= time:
                 time = event.time
             elif event.time >= 0:
                 raise Unfit("its events are not in order")
-            kind, process = event.type, event.process
-            if kind is invoke:
-                if process in open_ or process in crashed:
-                    raise Unfit(f"process {process} does two things at a time")
+            if event.type is invoke:
+                if event.process in open_:
+                    raise Unfit(f"process {event.process} does two things at a time")
                 numbers: _Numbers = latest[event.key]
-                open_[process] = event, numbers, len(numbers)
+                open_[event.process] = event, numbers, len(numbers)
                 numbers += (_SAYS_NOTHING, index, FOREVER)
                 continue
-            try:
-                begun, numbers, place = open_.pop(process)
-            except KeyError:
-                if process == _NOBODY:
-                    continue
-                raise Unfit(f"process {process} ends what it did not begin") from None
-            if event.f != begun.f or (event.key != begun.key and event.key is not None):
-                raise Unfit(f"process {process} ends what it did not begin")
-            what = kind, event.f, begun.value, event.value
-            try:
-                numbers[place] = known[what]
-            except KeyError:
-                numbers[place] = known[what] = self._class_of(begun, event)
-            if kind is info:
-                crashed.add(process)
-            elif event.error is not None and kind is ok:
-                raise Unfit("an operation is ok and has an error")
-            else:
-                numbers[place + 2] = index
+            begun, numbers, place = open_.pop(event.process, _IDLE)
+            if (
+                event.type is ok
+                and event.f == begun.f
+                and event.key == begun.key
+                and event.error is None
+            ):
+                try:
+                    if begun.value is None:
+                        numbers[place] = answers[event.f][event.value]
+                        numbers[place + 2] = index
+                        continue
+                    if begun.value == event.value:
+                        numbers[place] = echoes[event.f][event.value]
+                        numbers[place + 2] = index
+                        continue
+                except KeyError:
+                    pass  # it is the first of its kind
+            self._complete(begun, event, numbers, place)
         if index >= FOREVER:
             raise Unfit("its indices are too large")
         self._index, self._time = index, time
@@ -162,6 +166,25 @@ class Columns:
         self._assert_plain()
         if self._events - self._packed_at > _PACKED_EVERY:
             self._pack()
+
+    def _complete(self, begun: _Event, end: _Event, numbers: _Numbers, place: int) -> None:
+        """Take any completion; that of a usual kind is remembered for `_add`."""
+        if end.process == _NOBODY:
+            return
+        if begun is _IDLE[0] or end.f != begun.f or end.key not in (None, begun.key):
+            raise Unfit(f"process {end.process} ends what it did not begin")
+        if end.type is OpType.OK and end.error is not None:
+            raise Unfit("an operation is ok and has an error")
+        what = end.type, end.f, begun.value, end.value
+        if (number := self._known.get(what)) is None:
+            number = self._known[what] = self._class_of(begun, end)
+            if end.type is OpType.OK and begun.value in (None, end.value):
+                (self._answers if begun.value is None else self._echoes)[end.f][end.value] = number
+        numbers[place] = number
+        if end.type is OpType.INFO:
+            self._open[end.process] = _IDLE  # for ever: it must not begin anything else
+        else:
+            numbers[place + 2] = end.index
 
     def _class_of(self, begun: _Event, end: _Event | None) -> int:
         invoke, completion = _as_op(begun), None if end is None else _as_op(end)
@@ -190,7 +213,7 @@ class Columns:
 
     def _pack(self) -> None:
         self._packed_at = self._events
-        for process, (begun, numbers, place) in self._open.items():
+        for process, (begun, numbers, place) in self._running().items():
             packed = self._packed.setdefault(begun.key, array("q"))
             if numbers is not packed:
                 self._open[process] = begun, packed, len(packed) + place
@@ -237,13 +260,12 @@ class Columns:
         """Return how many operations a register has."""
         return (len(self._latest[key]) + len(self._packed.get(key, ()))) // 3
 
+    def _running(self) -> dict[int, _Open]:
+        return {process: one for process, one in self._open.items() if one is not _IDLE}
+
     def _unended(self) -> set[int]:
         """Return the invocations that have no completion."""
-        return {begun.index for begun, _, _ in self._open.values()}
-
-
-_NOBODY: Final[Any] = NEMESIS
-"""The process of a remark, which only counts for the order of indices and times."""
+        return {begun.index for begun, _, _ in self._running().values()}
 
 
 def _as_event(op: Op) -> _Event:
