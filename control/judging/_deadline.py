@@ -23,9 +23,11 @@ _AT_ONCE_S: Final = 0.001
 @contextmanager
 def deadline(seconds: float) -> Iterator[None]:
     """Raise `_Overdue` in this block shortly after so many seconds. Only in the main thread."""
+    if seconds <= -_GRACE_S:
+        raise _Overdue
     theirs_s, interval_s = signal.getitimer(signal.ITIMER_REAL)
     is_main = threading.current_thread() is threading.main_thread()
-    if not is_main or 0 < theirs_s < seconds or seconds > threading.TIMEOUT_MAX / 2:
+    if not is_main or 0 < theirs_s <= seconds + _GRACE_S or seconds > threading.TIMEOUT_MAX / 2:
         yield  # another alarm comes first, or this one never
         return
     has_rung = False

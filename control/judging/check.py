@@ -1,5 +1,6 @@
 """`labrys check`: check stored runs and history files again, offline."""
 
+import gc
 import os
 import re
 from collections.abc import Callable, Sequence
@@ -66,6 +67,8 @@ def check_paths(
     verdicts: list[Verdict] = []
     refused = is_interrupted = False
     for path in paths[:1] if join else paths:
+        if verdicts or refused:
+            gc.collect(0)  # what the one before has left
         try:
             if follow:
                 checked, is_interrupted = _follow(path, runs_dir, reading)

@@ -333,11 +333,13 @@ def _judge(
 
 
 def _run_in_time(checker: Checker, history: History, evidence: Evidence) -> CheckResult:
+    """Run a checker; at the time limit it is unknown, and what the others have found stands."""
     limits = evidence.limits
-    if limits.clock is None or limits.started_at is not None:  # the caller looks after the time
+    if limits.clock is None:
         return run_checker(checker, history, evidence)
+    used_s = 0.0 if limits.started_at is None else limits.clock() - limits.started_at
     try:
-        with deadline(limits.seconds):
+        with deadline(limits.seconds - used_s):
             return run_checker(checker, history, evidence)
     except _Overdue:
         return out_of_time(limits.seconds)

@@ -8,6 +8,9 @@ from tests.checkers.generate import as_history, simulated
 from tests.checkers.oracle import Act
 
 import labrys.checkers
+from labrys.checkers.checker import Evidence, Limits
+from labrys.checkers.linearizability import blind
+from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.live.stream import Stream
 from labrys.checkers.models.registers import CasRegister
@@ -78,6 +81,17 @@ def test_histories_that_show_something_stay_valid(
 ) -> None:
     acts = simulated(random.Random(1), count, 3, values=values, crash_rate=crash_rate)
     assert check(acts).verdict is Verdict.VALID
+
+
+def test_history_is_not_valid_if_the_time_ends_before_that_is_known(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    history = as_history(simulated(random.Random(1), 800, 3, values=VALUES, crash_rate=0.05))
+    now, usual = [0.0], blind._excuses
+    monkeypatch.setattr(blind, "_excuses", lambda *args: now.append(9.0) or usual(*args))
+    evidence = Evidence(limits=Limits(seconds=1, clock=lambda: now[-1]))
+    result = Linearizable("cas-register").check(history, evidence)
+    assert (result.verdict, result.hint) == (Verdict.UNKNOWN, "raise --check-timeout (seconds)")
 
 
 def test_judged_event_by_event_such_a_history_is_never_valid() -> None:

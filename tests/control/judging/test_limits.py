@@ -3,6 +3,7 @@
 import signal
 import tempfile
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -10,12 +11,14 @@ from tests.checkers.recorded import read_text
 from tests.control.judging.flags import reading
 
 from labrys.checkers.budget import _Overdue
-from labrys.checkers.checker import Evidence
+from labrys.checkers.checker import Evidence, Limits
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.linearizability import checker, explain
 from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live.long_history import LongHistory
-from labrys.checkers.verdict import Verdict
+from labrys.checkers.run.perf import Perf
+from labrys.checkers.run.stats import Stats
+from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.forking import apart
 from labrys.control.judging import _deadline, judge, memory
 from labrys.control.judging.check import check_paths
@@ -63,6 +66,18 @@ def test_checker_of_a_run_that_never_ends_is_undecided(monkeypatch: pytest.Monke
     evidence = Evidence(limits=judge.limits(0.01, 4096))
     (result,) = judge._judge([Linearizable("register")], read_text(STALE), evidence).values()
     assert (result.verdict, result.summary) == (Verdict.UNKNOWN, "reached 0.01 s of checking")
+
+
+def test_violation_of_a_stored_run_outlasts_a_checker_that_never_ends(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(_deadline, "_GRACE_S", 0.02)
+    monkeypatch.setattr(Stats, "check", endless)
+    now = iter([0.0, 0.999, 2.0])
+    limits = Limits(seconds=1, clock=lambda: next(now), started_at=0)
+    found = SimpleNamespace(name="found", check=lambda *_: CheckResult(Verdict.INVALID, "wrong"))
+    results = judge._judge([found, Stats(), Perf()], read_text(STALE), Evidence(limits=limits))
+    assert [one.verdict.value for one in results.values()] == ["invalid", "unknown", "unknown"]
 
 
 @pytest.mark.parametrize(("limit", "flag"), [(_Overdue, "timeout"), (MemoryError, "memory")])
