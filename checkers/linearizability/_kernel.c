@@ -394,6 +394,25 @@ static bool returned(Search *s) {
     return true;
 }
 
+/* Take call and return of the next step at once, if it overlaps no other and there is one
+   configuration, in which it fits. So it is for most steps where there are more keys than clients. */
+static bool passed_alone(Search *s) {
+    Now *now = &s->now;
+    if (now->opens || now->crashed_classes || s->frontier->count != 1) return false;
+    const int step = now->next, class = s->class_of[step];
+    if (s->ret[step] >= (step + 1 < s->steps ? s->call[step + 1] : FOREVER)) return false;
+    Config *only = &s->frontier->at[0];
+    const int to = after(s, class, only->state);
+    if (to == NONE || now->paths == s->paths_room) return false;
+    if (to != only->state) {
+        s->paths[now->paths] = (Path){only->path, step, step};
+        *only = (Config){to, now->paths++, only->bits};
+    }
+    now->next++;
+    now->events++;
+    return true;
+}
+
 typedef enum { DONE, STUCK, CAME_FAR, GAVE_UP } Outcome;
 
 /* Whether the search may go on: not if its moves are spent, or an exception was raised. */
@@ -412,6 +431,7 @@ static Outcome run(Search *s, int until) {
     for (; now->next < s->steps || now->opens; now->events++) {
         if (now->events >= until) return CAME_FAR;
         if (!may_go_on(s)) return GAVE_UP;
+        if (passed_alone(s)) continue;
         if (now->next < s->steps && (!now->opens || s->call[now->next] < s->ret[now->open[0].step])) {
             if (!called(s)) return GAVE_UP;
         } else if (!returned(s))
