@@ -52,6 +52,8 @@ class _InPieces(msgspec.Struct, frozen=True):
         stream._heeds_time = events.recorded_bytes is not None
         for batch in events._plain_batches():
             if (violation := _first_violation(stream, batch)) is not None:
+                if events.recorded_bytes is None and _wants_more(self.checker, stream):
+                    raise Unfit("--all-keys asks for more than the first violation")
                 return self.explained(violation, stream, events, evidence)
             try:
                 if self.has_deadline:
@@ -164,6 +166,10 @@ class _Growing(msgspec.Struct, frozen=True):
             violation = violation or _first_violation(stream, batch)
         events.readings = {**file.readings, "in_pieces": True}
         return _without_violation(stream) if violation is None else explained(violation)
+
+
+def _wants_more(checker: DataChecker, stream: Stream) -> bool:
+    return isinstance(checker, Linearizable) and checker._all_keys and stream.key is not None
 
 
 def _may_be_excused(violation: _Violation, conduct: Conduct) -> bool:

@@ -65,7 +65,7 @@ def strategies(
         ]
     held_mib = min(_HELD_MIB_MAX, memory_mib / 3)
     ways: list[Strategy] = [_Whole(checker), _Normalised(checker, held_mib)]
-    if memory._least_mib(events.path) > held_mib:
+    if events._kept is None and memory._least_mib(events.path) > held_mib:
         ways.reverse()
     return [_Limited(way) for way in (_InColumns(checker), *ways)]
 

@@ -79,6 +79,18 @@ def test_what_can_only_be_judged_as_a_whole_is_undecided(
     assert f"; it cannot be judged in pieces: {reason}" in out
 
 
+@pytest.mark.usefixtures("too_large")
+def test_all_long_keys_are_judged_if_that_is_asked_for(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    path = tmp_path / "history.jsonl"
+    wrong = WRITES + READ % 3
+    path.write_text(wrong + wrong.replace('"k"', '"l"'))
+    how = reading(model="register", all_keys=True, nil_read="any")
+    assert check_paths([str(path)], tmp_path, how, as_json=False) == 1
+    assert "2 of 2 keys not linearizable" in capsys.readouterr().out
+
+
 @pytest.mark.parametrize("damage", ["cut early", "cut late", "garbled"])
 def test_a_damaged_packed_file_is_refused_with_its_name(
     damage: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
