@@ -158,7 +158,7 @@ class Linearizable:
             except BudgetSpent as spent:
                 return _stopped(self.together(parts), spent)
             parts.append(self.check(portion, evidence))
-        return self.together(parts)
+        return self.together(parts) if parts else self.check(History(()), evidence)
 
     @staticmethod
     def together(parts: Sequence[CheckResult]) -> CheckResult:

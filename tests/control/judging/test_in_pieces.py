@@ -91,6 +91,14 @@ def test_all_long_keys_are_judged_if_that_is_asked_for(
     assert "2 of 2 keys not linearizable" in capsys.readouterr().out
 
 
+@pytest.mark.usefixtures("too_large")
+def test_remarks_alone_prove_nothing(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    path = tmp_path / "history.jsonl"
+    path.write_text('{"type":"info","process":"nemesis","f":"cut"}\n')
+    assert check_paths([str(path)], tmp_path, reading(model="register"), as_json=False) == 3
+    assert "vacuous: no operation at all" in capsys.readouterr().out
+
+
 @pytest.mark.parametrize("damage", ["cut early", "cut late", "garbled"])
 def test_a_damaged_packed_file_is_refused_with_its_name(
     damage: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
