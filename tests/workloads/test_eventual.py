@@ -11,7 +11,7 @@ import pytest
 
 from labrys.checkers.checker import Evidence, KeyChecker
 from labrys.checkers.history import FINAL, MAIN, PHASE, History, encode_op
-from labrys.checkers.live import long_history
+from labrys.checkers.live import _portions, long_history
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.workloads import generator as gen
@@ -158,7 +158,7 @@ class TestEvery:
         self, name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(long_history, "_PORTION_BYTES", 100_000)
-        monkeypatch.setattr(long_history, "gc", Mock())
+        monkeypatch.setattr(_portions, "gc", Mock())
         whole = run(Replicas(name, flaw="island"))
         for ops in (whole, whole[:250]):
             (tmp_path / "h").write_bytes(b"".join(encode_op(op) + b"\n" for op in ops))
