@@ -8,6 +8,7 @@ SEED   ?=
 
 # Two for each core, since many tests wait for processes and networks; see tests/conftest.py.
 PYTEST := $(BIN)/python -m pytest --numprocesses $(shell expr 2 \* $$(nproc)) --dist loadgroup --no-loadscope-reorder
+KERNEL := control/sim/native/kernel
 QUICK  := not (netns or docker or browser or slow or nightly)
 
 # The tests start thousands of processes, and each would compile labrys anew.
@@ -21,7 +22,7 @@ ANEW := --clear
 endif
 endif
 
-.PHONY: demo check test lint types layers quick thorough containers nightly chromium clean
+.PHONY: demo check test lint lint-kernel types layers quick thorough containers nightly chromium clean
 
 # Remade whenever the dependencies or the extension change; an interrupted installation leaves no stamp.
 $(VENV)/stamp: pyproject.toml setup.py checkers/linearizability/_kernel.c
@@ -48,11 +49,21 @@ check: lint types layers quick
 test: lint types layers chromium
 	$(PYTEST) -m "not nightly"
 
-lint: $(VENV)/stamp
+lint: $(VENV)/stamp lint-kernel
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(BIN)/check-jsonschema --quiet --builtin-schema vendor.github-workflows .github/workflows/*.yaml
 	$(BIN)/zizmor --quiet --offline .github/workflows
+
+# Each file alone, so that it includes what it uses, and optimized, since some warnings need that.
+# Users compile it without warnings: see _kernel.py beside it.
+lint-kernel: $(VENV)/stamp
+	$(BIN)/clang-format --dry-run --Werror $(KERNEL)/*.[ch] \
+		tests/control/sim/native/probe.c $(wildcard tests/control/sim/linux/c/*.[ch])
+ifeq ($(shell uname -sm),Linux x86_64)
+	ls $(KERNEL)/*.c | xargs -n 1 -P $$(nproc) \
+		$(CC) -Wall -Wextra -Werror -O1 -ffreestanding -fno-strict-aliasing -S -o /dev/null
+endif
 
 types: $(VENV)/stamp
 	$(BIN)/mypy

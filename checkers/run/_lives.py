@@ -6,7 +6,16 @@ from collections.abc import Collection, Iterable, Iterator
 from signal import SIGABRT
 from typing import Final
 
-from labrys.checkers.run._marks import ENDED, STARTED, UNFLUSHED, End, read_end, without_time
+from labrys.checkers.run._marks import (
+    ENDED,
+    OF_CLIENTS,
+    STARTED,
+    UNFLUSHED,
+    UNKNOWN_CALL,
+    End,
+    read_end,
+    without_time,
+)
 from labrys.checkers.run._traces import Entry, Trace, entries
 
 ASSERTION: Final = re.compile(
@@ -68,6 +77,8 @@ class Life:
         """The trace that it ended over."""
         self.survived = Survived()
         self.last_lines: deque[Entry] = deque(maxlen=_LAST_LINES)
+        self.unknown_call_line: int | None = None
+        """Where it first made a system call that the simulation does not have."""
         self.is_unflushed = False
         """Whether a file of assertions is not whole; these follow the last life."""
 
@@ -99,6 +110,9 @@ class LogReader:
                 life.number = life.end.life or life.number
             elif entry.text.startswith(UNFLUSHED):
                 life.is_unflushed = True
+            elif entry.text.startswith(UNKNOWN_CALL):
+                if not entry.text.rstrip().endswith(OF_CLIENTS):
+                    life.unknown_call_line = life.unknown_call_line or entry.line
             elif entry.text and not is_start:
                 if life.end is None:
                     life.last_lines.append(entry)

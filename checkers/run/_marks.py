@@ -18,6 +18,10 @@ import msgspec
 STARTED: Final = "labrys: starts the process"
 ENDED: Final = "labrys: the process had ended by itself"
 UNFLUSHED: Final = "labrys: a file of assertions is empty or cut off"
+UNKNOWN_CALL: Final = "labrys: unknown system call"
+INEXACT: Final = "labrys: not decided by the seed"
+OF_CLIENTS: Final = ", in the clients"
+"""Ends one of these two lines of the simulation if it is not about the node."""
 ASSERTIONS: Final = "properties-"
 """How the names of those files begin."""
 

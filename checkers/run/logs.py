@@ -32,6 +32,7 @@ _OF_UNCAUGHT_ERRORS: Final = (1, 2, 101)
 """With these codes Python and Java, Go, and Rust end after a stack trace."""
 _STOPS: Final = (SIGKILL, SIGTERM, SIGINT)
 _IN_SET_UP: Final = "the cluster had not been healthy yet"
+_AFTER_UNKNOWN_CALLS: Final = "crashed_after_unknown_calls"
 _LINE_CHARS_MAX: Final = 300
 _TOLD_PER_NODE_MAX: Final = 10
 
@@ -118,6 +119,7 @@ class _Tally:
         self._findings: dict[str, list[Finding]] = {}
         self._ends: list[dict[str, Any]] = []
         self._on_bad_disks: dict[str, None] = {}
+        self._after_unknown_calls: dict[str, None] = {}
         self._unflushed: list[str] = []
         self._survived = Survived()
         self._survivors: dict[object, dict[str, None]] = {}
@@ -137,6 +139,10 @@ class _Tally:
             self._on_bad_disks[node] = None
         if explained is None or not (on_bad_disk or _is_about_end(life)):
             found = [*_findings(node, life, is_crash=explained is None)]
+            since = life.unknown_call_line
+            if found and since is not None and all(one.data["line"] > since for one in found):
+                self._after_unknown_calls[node] = None
+                return
             self._counts[node] += len(found) + life.report_count - len(life.reports)
             told = self._findings.setdefault(node, [])
             told += found[: _TOLD_PER_NODE_MAX - len(told)]
@@ -157,8 +163,11 @@ class _Tally:
         data = {"nodes": self._counts, "ends": self._ends, "survived": survived}
         if self._on_bad_disks:
             data["crashed_on_bad_disks"] = [*self._on_bad_disks]
+        if self._after_unknown_calls:
+            data[_AFTER_UNKNOWN_CALLS] = [*self._after_unknown_calls]
+        otherwise = Verdict.UNKNOWN if self._after_unknown_calls else Verdict.VALID
         return CheckResult(
-            Verdict.INVALID if any(self._counts.values()) else Verdict.VALID,
+            Verdict.INVALID if any(self._counts.values()) else otherwise,
             self._summary(survived),
             hint=self._hint(),
             findings=tuple(one for told in self._findings.values() for one in told),
@@ -173,6 +182,10 @@ class _Tally:
             if total
             else f"no crash in {counted(len(self._counts), 'log')}"
         )
+        if self._after_unknown_calls:
+            nodes = ", ".join(self._after_unknown_calls)
+            crashed = f"{nodes} crashed after a system call that the simulation does not have"
+            summary = f"{summary}; {crashed}" if total else crashed
         if errors := sum(group["count"] for group in survived):
             summary += (
                 f", {'and' if total else 'but'} the program survived {counted(errors, 'error')}"
@@ -189,6 +202,8 @@ class _Tally:
         )
 
     def _hint(self) -> str | None:
+        if self._after_unknown_calls:
+            return "the simulation may have caused that crash; test it with --env netns"
         if not self._unflushed:
             return None
         return (

@@ -80,6 +80,8 @@ def hunt(
     if cluster is not None and jobs is not None:
         raise UsageError("--jobs: not with --cluster, whose workers run the seeds")
     fields = _with_defaults(spec_fields(runs_dir, **given), to_stderr=as_json)
+    if fields.get("env", "auto") == "auto":
+        fields["env"] = "sim"
     swarm = given["spec_file"] is None if swarm is None else swarm
     varied = partial(vary, asked_for=frozenset(fields)) if swarm else None
     left_out: list[str] = []

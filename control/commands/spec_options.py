@@ -163,6 +163,33 @@ _OPTIONS: Final = (
         help="With --operations of a run that failed: valid if all were sent and all faults "
         "applied, however few there are. labrys shrink sets it.",
     ),
+    click.option(
+        "--native",
+        is_flag=True,
+        default=None,
+        help="In the simulation: run Python programs and clients on the native kernel too. labrys "
+        "does so by itself when the Python guest refuses one.",
+    ),
+    click.option(
+        "--cores",
+        type=int,
+        metavar="N",
+        help="On the native kernel: the number of cores of a node.  [default: drawn by the seed]",
+    ),
+    click.option(
+        "--preempt-every",
+        type=int,
+        metavar="N",
+        help="On the native kernel: another thread may run before one in N system calls. 0: only "
+        "when a thread waits or its time slice ends.  [default: drawn by the seed]",
+    ),
+    click.option(
+        "--stall-every",
+        type=int,
+        metavar="N",
+        help="On the native kernel: before one in N system calls a thread loses its core for up "
+        "to 200 ms. 0: never.  [default: drawn by the seed]",
+    ),
 )
 
 

@@ -40,7 +40,7 @@ def examine(what: str | None, runs_dir: Path, *, quiet: bool, as_json: bool) -> 
     # These are printed, but decide nothing: a test without clock faults needs no compiler, raftkv
     # is simulated everywhere, compiled code only saves time, and whether the hosts of ssh answer
     # does not depend on this machine.
-    more = [] if quiet or what else [_clocks(), _programs(), _search(), _ssh()]
+    more = [] if quiet or what else [_clocks(), _programs(), _native(), _search(), _ssh()]
     if not quiet:
         for fact in (*facts, *more):
             if as_json:
@@ -122,6 +122,17 @@ def _programs() -> Fact:
     if reason is not None:
         found = f"your own programs cannot be simulated: {reason}"
     return Fact(name="programs", ok=reason is None, found=found)
+
+
+def _native() -> Fact:
+    from labrys.control.sim.native import _requirements
+    from labrys.control.sim.own import requirements
+
+    reason = _requirements.obstacle() or requirements.obstacle()
+    found = "programs in any language can be simulated"
+    if reason is not None:
+        found = f"the native kernel, which simulates compiled programs, cannot run: {reason}"
+    return Fact(name="native", ok=reason is None, found=found)
 
 
 def _search() -> Fact:

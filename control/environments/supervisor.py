@@ -32,6 +32,8 @@ class Launch(msgspec.Struct, frozen=True):
     """The folder whose disk may fail."""
     options: tuple[str, ...] = ()
     """For a container: the options of `docker run`."""
+    around: tuple[str, ...] = ()
+    """For the simulation: a command that prepares real mounts, and then runs the one after it."""
 
 
 class Origin(Enum):

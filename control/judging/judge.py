@@ -93,6 +93,7 @@ def judge_run(
     from labrys.checkers.run.damage import damage_hint
     from labrys.checkers.run.power import power_hint
     from labrys.control.judging._causes import with_cause_of_failures, with_proven_names
+    from labrys.control.judging._simulation import with_simulation
 
     evidence = Evidence(
         faults=faults,
@@ -116,6 +117,7 @@ def judge_run(
         history = with_named(results, history)
     if results[_liveness.NAME].verdict is Verdict.VALID and not results[_liveness.NAME].data:
         del results[_liveness.NAME]  # it has nothing to say
+    results = with_simulation(results, logs)
     if spec.regression:
         results = as_regression(results, spec)
     main = checkers[0].name
@@ -198,6 +200,7 @@ def judge_test(
     """
     from labrys.checkers.run import _evidence, _liveness
     from labrys.checkers.run.agreement import Agreement
+    from labrys.control.judging._simulation import with_simulation
     from labrys.control.systems.registry import find_system
 
     evidence = Evidence(
@@ -214,6 +217,7 @@ def judge_test(
     results = _judge(checkers, history, evidence)
     if not_recovered is not None:
         results[_liveness.NAME] = _liveness.judge_recovery(not_recovered, faults)
+    results = with_simulation(results, logs)
     results[_evidence.NAME] = _evidence.completed(results, _of_history(checkers))
     return _with_faults(results, history, faults, logs, started_at)
 

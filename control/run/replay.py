@@ -1,7 +1,8 @@
 """`labrys replay`: the same seed and the same faults again.
 
-A simulated run gives the same history, byte for byte. In a real environment faults and operations
-start at their recorded times, but the timing of threads and network differs, so results may too.
+A simulated run gives the same history, byte for byte, and native programs the same digests of their
+system calls. In a real environment faults and operations start at their recorded times, but the
+timing of threads and network differs, so results may too.
 A run that ended at its first violation ends so again.
 """
 
@@ -19,7 +20,8 @@ from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report.text import reason
 from labrys.control.run.command import run_and_print
 from labrys.control.run.versions import changes
-from labrys.control.spec.spec import ENVIRONMENTS, Spec, resolve
+from labrys.control.spec.spec import ENVIRONMENTS, Spec, _native_fields, resolve
+from labrys.control.store._digests import first_difference, read_digests
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of
 from labrys.control.store.run_directory import RunDirectory, find_run
 
@@ -29,7 +31,9 @@ def replay_and_print(reference: str, runs_dir: Path, env: str | None, *, as_json
     run = find_run(reference, runs_dir)
     spec = recorded_for(run, env)
     is_exact = spec.env == "sim" and run.spec().env == "sim"
-    if not is_exact:
+    if is_exact:
+        read_digests(run.path)  # a damaged file is refused before the run
+    else:
         click.echo(
             "replay     faults and operations start at their recorded times; the timing of threads "
             "and network will differ",
@@ -76,12 +80,14 @@ def after_invalid(run: RunDirectory, results: Mapping[str, Any], code: int) -> s
 
 def as_recorded(run: RunDirectory, env: str) -> Spec:
     """Return the test with the recorded faults and operations of a run, for `env`."""
-    recorded = {
+    recorded: dict[str, Any] = {
         "faults": [],
         "fault_plan": faults_in(run),
         "operations": operations_in(run),
         "time_limit": time_limit_of(run),
     }
+    if env != "sim":
+        recorded |= {field: getattr(Spec(), field) for field in _native_fields(run.spec())}
     return resolve({**msgspec.to_builtins(run.spec()), **msgspec.to_builtins(recorded), "env": env})
 
 
@@ -95,6 +101,15 @@ def compared(before: RunDirectory, after: RunDirectory) -> str:
 
 
 def _difference(before: RunDirectory, after: RunDirectory) -> str | None:
+    lines = _different_line(before, after)
+    old = read_digests(before.path)
+    calls = first_difference(old, read_digests(after.path)) if old else None
+    if calls is None:
+        return lines
+    return f"first the system calls of {calls}; {lines or 'history and faults are the same'}"
+
+
+def _different_line(before: RunDirectory, after: RunDirectory) -> str | None:
     for one, other in ((before.history, after.history), (before.ledger, after.ledger)):
         old, new = one.read_bytes().splitlines(), other.read_bytes().splitlines()
         for number, pair in enumerate(zip(old, new, strict=False), start=1):

@@ -11,6 +11,7 @@ from labrys.control.fingerprint import fingerprint
 from labrys.node.storage.version import RELEASE
 
 _NAMED_MAX: Final = 5
+_FEATURES: Final = "CPU features"
 
 
 @functools.cache
@@ -35,15 +36,21 @@ def changes(before: Mapping[str, Any], after: Mapping[str, Any]) -> str:
         return "Was it made by another version of labrys?"
     found = list(_changes(old, new))
     if not found:
+        if "native kernel" in old:
+            return "labrys, Python, packages, programs, libraries and the CPU are the same"
         return "labrys, Python, all packages and the program are the same"
     more = len(found) - _NAMED_MAX
     return "Changed since then: " + ", ".join(
-        [*found[:_NAMED_MAX], *([f"{more} more packages"] if more > 0 else [])]
+        [*found[:_NAMED_MAX], *([f"{more} more packages or files"] if more > 0 else [])]
     )
 
 
 def _changes(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
     for name in {**old, **new}:
         before, after = old.get(name, "none"), new.get(name, "none")
-        if before != after:
+        if before != after and name == _FEATURES and name in old and name in new:
+            had, has = {*before.split()}, {*after.split()}
+            words = (f"{'+' if one in has else '-'}{one}" for one in sorted(had ^ has))
+            yield f"{name} ({' '.join(words)})"
+        elif before != after:
             yield f"{name} ({before}, now {after})"

@@ -2,7 +2,8 @@
 
 The packages and all that they need are unpacked into a folder. Each process gets a mount namespace
 in which this folder lies over `/usr` and under `/etc`, so its programs find their files where they
-expect them. That needs no root, but nodes that share the files of this machine, so netns.
+expect them. That needs no root, but nodes that share the files of this machine, so netns or the
+simulation.
 """
 
 from collections.abc import Mapping, Sequence
@@ -22,11 +23,12 @@ _SOMEBODY: Final = 1000
 
 
 class AsInstalled(ProcessSystem):
-    """A cluster of programs from Debian packages; in netns only."""
+    """A cluster of programs from Debian packages; in netns and in the simulation."""
 
     packages: ClassVar[Sequence[str]]
     """The packages, without their dependencies."""
     only_env = SHARES_FILES
+    _is_simulated_too = True
     runs_as_root: ClassVar[bool] = True
     """Whether the program accepts to run as root. Otherwise the same user has another id for it."""
 
@@ -43,7 +45,14 @@ class AsInstalled(ProcessSystem):
 
     def as_installed(self, node: str, command: Sequence[str]) -> list[str]:
         """Return the command that runs `command` on `node` as if the packages were installed."""
-        user = [] if self.runs_as_root else ["unshare", "--user", f"--map-user={_SOMEBODY}"]
         home = ["env", f"HOME={self.home(node)}"]
-        over = ["unshare", "--mount", "/bin/sh", "-c", _LAY_OVER, str(self.fetched())]
-        return [*over, *user, *home, *command]
+        if self.env.name == "sim":  # the mounts are made around the kernel, on which nobody is root
+            return [*home, *command]
+        user = [] if self.runs_as_root else ["unshare", "--user", f"--map-user={_SOMEBODY}"]
+        return [*self._laid_over(), *user, *home, *command]
+
+    def _laid_over(self) -> tuple[str, ...]:
+        return ("unshare", "--mount", "/bin/sh", "-c", _LAY_OVER, str(self.fetched()))
+
+    def _around_simulation(self) -> tuple[str, ...]:
+        return self._laid_over() if self.env.name == "sim" else ()

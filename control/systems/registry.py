@@ -15,7 +15,7 @@ from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
 
 SIMULATED: Final = "raftkv"
-"""The only system here whose nodes can be simulated; so can Python programs in users' files."""
+"""The system that is simulated inside labrys, with its invariants; others run as programs."""
 
 
 class _Systems(Mapping[str, type[ProcessSystem]]):

@@ -11,6 +11,7 @@ from tests.containers.own_cluster import docker as docker_command
 from tests.containers.sshd import Hosts
 
 from labrys.control.environments.docker.environment import DockerEnvironment
+from labrys.control.sim.native import _requirements
 from labrys.control.sim.own import requirements
 
 HERE = Path(__file__).parent
@@ -35,6 +36,13 @@ def in_sim():
     if reason := requirements.obstacle():
         pytest.skip(reason)
     return {"env": "sim"}
+
+
+@pytest.fixture
+def in_native(in_sim):
+    if reason := _requirements.obstacle():
+        pytest.skip(reason)
+    return {**in_sim, "cores": 2}  # which puts the nodes on the native kernel
 
 
 @pytest.fixture

@@ -53,7 +53,8 @@ ROWS = {
     "unreadable key": Row("unreadable-key", LEADER, "unknown: keys"),
     "own checker": Row("internal-error", KILL, "invalid: own"),
 }
-PLACES = ("netns", "docker", "image", "compose", "ssh", "sim")
+SIMULATED = ("sim", "native")
+PLACES = ("netns", "docker", "image", "compose", "ssh", *SIMULATED)
 STARTS = ("test", "suite", "hunt", "mark", "fixture", "check")
 CELLS = tuple(product(ROWS, PLACES, STARTS))
 
@@ -65,6 +66,7 @@ SAMPLE = {
     ("stale read", "ssh", "test"),
     ("lost write", "docker", "suite"),
     ("no flush", "netns", "mark"),
+    ("no flush", "native", "test"),
     ("crash", "netns", "check"),
     ("false assertion", "sim", "hunt"),
     ("false assertion", "image", "fixture"),
@@ -87,7 +89,7 @@ SAMPLE = {
 
 def refusal(row, place, start):
     """Return words of the error with which a cell is refused before the start, or None."""
-    if start == "hunt" and place != "sim":
+    if start == "hunt" and place not in SIMULATED:
         return "a hunt runs only in the simulation"
     if ROWS[row].fault is not KILL and start == "fixture":
         return "unknown option 'fault_plan'"
@@ -110,7 +112,7 @@ def printed(outcomes):
 
 def marks_of(place):
     """Return the marks for a test in this place."""
-    if place in ("sim", "netns"):
+    if place in (*SIMULATED, "netns"):
         return [pytest.mark.slow, *([pytest.mark.netns] if place == "netns" else [])]
     # It may have to make the base image, and a run in containers begins with healing.
     return [pytest.mark.docker, pytest.mark.timeout(1800), pytest.mark.xdist_group("heal")]

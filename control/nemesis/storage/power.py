@@ -30,8 +30,8 @@ class PowerOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     `tear` or `holes`. Not even a correct database has to survive `holes`."""
     names: str | None = None
     """When the names of files are durable. `journal`: with any later flush, as on ext4 and XFS; the
-    default on real nodes. `posix`: only with a flush of their directory, which is stricter than all
-    common file systems; the default in the simulation."""
+    default. `posix`: only with a flush of their directory, which is stricter than all common file
+    systems; the default for raftkv in the simulation."""
     expire_s: float | None = None
     """After how long the kernel writes unflushed changes to the disk: 30 s by default. Simulated
     disks never do."""

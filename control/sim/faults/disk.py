@@ -1,6 +1,6 @@
 """Disk faults in the simulation; see `labrys.control.nemesis.storage.disk` and `power`."""
 
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 from labrys.control.disks import volume
 from labrys.control.disks.layer import Layer
@@ -10,6 +10,14 @@ from labrys.control.nemesis.storage.disk import Disk, DiskOptions
 from labrys.control.nemesis.storage.power import Power, PowerOptions
 from labrys.control.sim.base_environment import simulated
 from labrys.control.systems.base import DataSystem
+
+
+@runtime_checkable
+class _HasRealFiles(Protocol):
+    """A machine for programs that were not written for the simulation."""
+
+    def _flush_names(self) -> None:
+        """Make all names of files durable."""
 
 
 class SimLayer(Layer):
@@ -81,6 +89,10 @@ class SimPower(Power):
             )
         super().__init__(env, system, options)
         self._layer = SimLayer(env, system)
+        machines = simulated(env).machines.values()
+        self._as_real = [machine for machine in machines if isinstance(machine, _HasRealFiles)]
+        if self._as_real:  # as on real nodes: correct programs rely on a journal
+            self._names = options.names or volume.JOURNAL
 
     @classmethod
     def obstacle(cls, environment: str) -> str | None:
@@ -88,4 +100,9 @@ class SimPower(Power):
         return None
 
     def begin(self) -> None:
-        """Do nothing: a node must survive the loss of unflushed writes at any time."""
+        """Flush no data: a node must survive the loss of unflushed writes at any time.
+
+        Names from the set-up of a program are durable, as on real nodes.
+        """
+        for machine in self._as_real:
+            machine._flush_names()

@@ -1,17 +1,21 @@
 """The files of a simulated node, and what a power failure leaves of them.
 
-They are real files in memory, which the program reads and writes itself. At each flush the content
-is saved here. A power failure goes back to it as `labrys.control.disks.volume` does: unflushed
-writes are lost, kept, torn or full of holes.
+They are real files in memory, which the program reads and writes itself. Its guest reports each
+change, or lets labrys find the changes by comparing a file with what it was at the flush before.
+A power failure treats those that no flush has covered as `labrys.control.disks.volume` does: they
+are lost, kept, torn or full of holes.
 
-Kinder than a real disk: names of files survive without a flush of their folder.
+What was installed counts as flushed, and so does what a script changes while no program runs.
 """
 
 import random
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from labrys.control.disks import volume
+from labrys.control.sim.kernel._changes import Change, Changes
+from labrys.control.sim.kernel._names import Names
 
 
 class Files:
@@ -19,68 +23,162 @@ class Files:
 
     def __init__(self, home: Path) -> None:
         home.mkdir()
-        self._home = home
-        self._installed: frozenset[Path] | None = None
-        """What was there before the first start; it survives as it is."""
-        self._known: dict[int, volume.File] = {}
-        """By number of the inode: what a flush saved or lost."""
         self.ignores_flushes = False
+        self._home = home
+        self._kept = home.with_suffix(".kept")
+        self._last = 0
+        """The number of the last change."""
+        self._changes: defaultdict[int, Changes] = defaultdict(Changes)
+        """By inode."""
+        self._compared: dict[int, bytes] | None = None
+        """By inode: the content at the last comparison; None if the guest reports changes."""
+        self._left: dict[int, tuple[int, int]] | None = {}
+        """By inode: the fingerprints of changed files as a program left them; None: it runs."""
+        self._rule: str | None = None
+        """What makes names durable; None: no power failure is planned, so nobody looks."""
+        self._names: Names | None = None
 
     def upload(self, files: Mapping[str, bytes]) -> None:
-        """Write files, by path below the home."""
+        """Write files, by path below the home; they are durable."""
         for name, content in files.items():
             path = self._home / name
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(content)
+            inode = path.stat().st_ino
+            self._changes.pop(inode, None)
+            if self._compared is not None:
+                self._compared[inode] = content
 
     def begin(self) -> None:
-        """Note what is installed, before the first start."""
-        if self._installed is None:
-            self._installed = frozenset(self._all())
+        """Note what is there before the start of a program whose files are compared."""
+        self._begin_life(None, compares=True)
 
     def flush(self, inode: int, content: bytes, *, fails: bool = False) -> None:
         """Make the content of a file durable, or lose it: see `volume.File.fail_to_sync`."""
-        if self.ignores_flushes and not fails:
-            return
-        file = self._updated(inode, content)
-        if fails:
-            file.fail_to_sync()
-        else:
-            file.sync()
+        self._compare(inode, content)
+        self._end_flush(inode, self._last, fails=fails)
+
+    def flush_all(self) -> None:
+        """Make everything durable, but what a failed flush has lost."""
+        self._compare_all()
+        for changes in self._changes.values():
+            changes.flush(self._last, fails=False)
+        self._flush_names()
 
     def lose_unflushed(self, unsynced: str, seed: str) -> dict[str, int]:
         """Leave what survives a power failure; return what was lost. No process may run."""
+        self._end_life()
+        self._settle()
         rng = random.Random(seed)
         facts = {"lost_names": 0, "lost_bytes": 0, "torn_files": 0}
-        written = [path for path in self._all() if path not in (self._installed or ())]
-        if not written:
+        if not self._last:
             facts["never_written"] = 1
-        for path in written:
-            inode = path.stat().st_ino
-            file = self._updated(inode, path.read_bytes())
-            content, lost_bytes, is_torn = volume.surviving(file, unsynced, rng)
-            facts["lost_bytes"] += lost_bytes
-            facts["torn_files"] += is_torn
-            path.write_bytes(content)
-            self._known[inode] = fresh = volume.File(0, 0, 0, 0)
-            fresh.content = content
-            fresh.sync()
+        if self._names is not None:
+            facts |= self._names.lose(unsynced, rng)
+        for inode, path in _files(self._home):
+            if changes := self._changes.pop(inode, None):
+                lost_bytes, is_torn = changes.lose(path, unsynced, rng)
+                facts["lost_bytes"] += lost_bytes
+                facts["torn_files"] += is_torn
+        self._changes.clear()
         return facts
 
-    def _all(self) -> Iterator[Path]:
-        return (path for path in sorted(self._home.rglob("*")) if path.is_file())
+    # ---- for the machine and its process ------------------------------------------------------
 
-    def _updated(self, inode: int, now: bytes) -> volume.File:
-        """Return a file as `volume` describes it, with its content of now."""
-        file = self._known.setdefault(inode, volume.File(0, 0, 0, 0))
-        old = file.content
-        changed = [(len(old), len(now))]
+    def _keep_names(self, rule: str) -> None:
+        """Set what makes names durable, one of `volume.NAMES`; see `_watch`."""
+        self._rule = rule
+
+    def _watch(self, data: Path | None) -> None:
+        """Let the names below this folder be lost from now on, if a rule is set."""
+        if self._names is None and self._rule is not None and data is not None:
+            self._names = Names(data, self._kept, self._rule)
+
+    def _flush_names(self) -> None:
+        if self._names is not None:
+            self._names.flush_all()
+
+    def _begin_life(self, data: Path | None, *, compares: bool) -> None:
+        self._end_life()
+        self._settle()
+        self._watch(data)
+        self._left = None
+        if compares:
+            self._compared = {inode: path.read_bytes() for inode, path in self._all().items()}
+
+    def _end_life(self) -> None:
+        """Note how a program has left the files."""
+        if self._left is not None:
+            return
+        self._compare_all()
+        self._compared = None
+        if self._names is not None:
+            self._names.end_life()
+        self._left = self._fingerprints()
+
+    def _change(self, inode: int, size: int, at: int, written: int, old: bytes) -> None:
+        """Note a write or a change of the size; see `Change`."""
+        self._last += 1
+        self._changes[inode].add(Change(self._last, size, at, written, old))
+
+    def _compare(self, inode: int, now: bytes) -> None:
+        """Note the changes that have led to this content."""
+        assert self._compared is not None, "the guest reports its changes"
+        old, self._compared[inode] = self._compared.get(inode, b""), now
+        size = len(old)
         if not now.startswith(old):
-            starts = range(0, max(len(old), len(now)), volume.SECTOR_BYTES)
-            parts = ((low, low + volume.SECTOR_BYTES) for low in starts)
-            changed = [(low, high) for low, high in parts if old[low:high] != now[low:high]]
-        for low, high in changed:
-            file.rewrite(low, high)
-            file.save(low, min(high, file.synced_size))
-        file.content = bytearray(now)
-        return file
+            if len(now) < size:
+                self._change(inode, size, len(now), 0, old[len(now) :])
+                old, size = old[: len(now)], len(now)
+            for low in range(0, size, volume.SECTOR_BYTES):
+                sector = old[low : low + volume.SECTOR_BYTES]
+                if not now.startswith(sector, low):
+                    self._change(inode, size, low, len(sector), sector)
+        if len(now) > size:
+            self._change(inode, size, size, len(now) - size, b"")
+
+    def _end_flush(self, inode: int, last: int, *, fails: bool = False) -> None:
+        """End a flush of a file or folder that began after the change with this number."""
+        if inode in self._changes and (fails or not self.ignores_flushes):
+            self._changes[inode].flush(last, fails=fails)
+        if self._names is not None and not fails:
+            self._names.flush(inode)
+
+    def _is_dirty(self, inode: int) -> bool:
+        return inode in self._changes and self._changes[inode].is_dirty
+
+    def _has_failed(self) -> bool:
+        """Whether a failed flush has lost data that can still be read."""
+        return any(changes.has_failed for changes in self._changes.values())
+
+    # ---- helpers ------------------------------------------------------------------------------
+
+    def _all(self) -> dict[int, Path]:
+        """Return the files, with those that a power failure may bring back."""
+        return dict((*_files(self._kept), *_files(self._home)))
+
+    def _compare_all(self) -> None:
+        if self._compared is not None:
+            for inode, path in self._all().items():
+                self._compare(inode, path.read_bytes())
+
+    def _fingerprints(self) -> dict[int, tuple[int, int]]:
+        changed = {inode: changes for inode, changes in self._changes.items() if changes}
+        paths = self._all() if changed else {}
+        return {at: each.fingerprint(paths[at]) for at, each in changed.items() if at in paths}
+
+    def _settle(self) -> None:
+        """Count as flushed what somebody else has changed since the program ended."""
+        assert self._left is not None, "a program runs"
+        same = {inode for inode, _ in self._fingerprints().items() & self._left.items()}
+        for inode in self._changes.keys() - same:
+            del self._changes[inode]
+        if self._names is not None:
+            self._names.settle()
+
+
+def _files(folder: Path) -> Iterator[tuple[int, Path]]:
+    """Yield the regular files below a folder with their inodes, in the order of their paths."""
+    for path in sorted(folder.rglob("*")):
+        if path.is_file() and not path.is_symlink():
+            yield path.stat().st_ino, path

@@ -6,10 +6,13 @@ A guest names its sockets by odd numbers, here called links; those that it accep
 from errno import ECONNREFUSED, ETIMEDOUT
 from typing import Any, Final, Protocol
 
+from labrys.control.sim.kernel._bound import Bound, is_loopback
+from labrys.control.sim.kernel._timeouts import Timeouts
 from labrys.control.sim.kernel.tcp import SYN_TRIES_MAX, Connection, Host, OwnNetwork
 from labrys.control.sim.simulator import SECOND_NS
 
 _LOOPBACK: Final = "127.0.0.1"
+_EVERYWHERE: Final = "0.0.0.0"
 
 
 class Guest(Protocol):
@@ -19,7 +22,7 @@ class Guest(Protocol):
     is_alive: bool
 
     def add_event(self, *event: Any) -> None:
-        """Let it know of something: `connected`, `accepted`, `received`, `ended` or `broken`."""
+        """Tell it `connected`, `accepted`, `received`, `room`, `ended` or `broken`."""
 
 
 class Sockets:
@@ -30,10 +33,8 @@ class Sockets:
         self.add_event = guest.add_event
         self.connections: dict[int, Connection] = {}
         """Open TCP connections, by link."""
-        self.listeners: dict[int, int] = {}
-        """By port: the link that accepts connections."""
-        self.takers: dict[int, int] = {}
-        """By port: the link that takes datagrams."""
+        self._listeners = Bound()
+        self._takers = Bound()
         self._guest = guest
         self._machine = machine
         self._network = network
@@ -42,21 +43,41 @@ class Sockets:
         self._connecting: set[int] = set()
         """The links that wait for a handshake, and were not closed."""
 
-    def listen(self, link: int, port: int) -> None:
-        """Accept connections on a port."""
-        self.listeners[port] = link
+    @property
+    def listeners(self) -> dict[int, int]:
+        """By port: a link that accepts connections."""
+        return self._listeners.firsts()
 
-    def take(self, link: int, port: int) -> None:
-        """Take datagrams on a port."""
-        self.takers[port] = link
+    @property
+    def takers(self) -> dict[int, int]:
+        """By port: a link that takes datagrams."""
+        return self._takers.firsts()
 
-    def send_datagram(self, from_port: int, host: str, port: int, data: bytes) -> None:
-        """Send a datagram, which may get lost."""
+    def listen(self, link: int, port: int, host: str = _EVERYWHERE) -> None:
+        """Accept connections on a port of this address."""
+        self._listeners.add(link, port, host)
+
+    def take(self, link: int, port: int, host: str = _EVERYWHERE) -> None:
+        """Take datagrams on a port of this address."""
+        self._takers.add(link, port, host)
+
+    def send_datagram(
+        self, from_port: int, host: str, port: int, data: bytes, link: int | None = None
+    ) -> None:
+        """Send a datagram, which may get lost; `link` is told by `broken` if nobody takes it."""
         target = self._target(host)
-        if target is not None and self._passes(self.name, target.name):
-            due_ns = self._network.arrival_ns(self.name, target.name, len(data))
-            sender = self._address_for(host), from_port
-            self._world.call_at(due_ns, _take_datagram, target, port, data, sender)
+        if target is None or not self._passes(self.name, target.name):
+            return
+
+        def arrive() -> None:
+            is_taken = _take_datagram(
+                target, port, data, (self._address_for(host), from_port), host
+            )
+            if not is_taken and link is not None and self._passes(target.name, self.name):
+                due_ns = self._network.arrival_ns(target.name, self.name)
+                self._world.call_at(due_ns, self.add_event, "broken", link, ECONNREFUSED)
+
+        self._world.call_at(self._network.arrival_ns(self.name, target.name, len(data)), arrive)
 
     def connect(self, link: int, host: str, port: int, from_port: int, tries: int = 1) -> None:
         """Begin to connect; the event `connected` has the outcome."""
@@ -75,9 +96,22 @@ class Sockets:
             self.add_event("connected", link, ETIMEDOUT)
 
     def send(self, link: int, data: bytes) -> None:
-        """Send bytes on a connection."""
+        """Send bytes on a connection; more than a packet may arrive in parts."""
         if link in self.connections:
-            self.connections[link].send((self, link), "received", data)
+            self.connections[link]._send_data((self, link), data)
+
+    def consumed(self, link: int, size_bytes: int) -> None:
+        """Tell the other end, by the event `room`, that the program has read so many bytes."""
+        if link in self.connections:
+            self.connections[link]._consume((self, link), size_bytes)
+
+    def set_timeouts(
+        self, link: int, idle_ns: int, interval_ns: int, probes: int, user_timeout_ns: int
+    ) -> None:
+        """Set keep-alive and TCP_USER_TIMEOUT of an open connection; see `Timeouts`."""
+        if link in self.connections:
+            timeouts = Timeouts(idle_ns, interval_ns, probes, user_timeout_ns)
+            self.connections[link]._set_timeouts((self, link), timeouts)
 
     def end(self, link: int) -> None:
         """Tell the other end that no more bytes come."""
@@ -86,19 +120,21 @@ class Sockets:
 
     def close(self, link: int) -> None:
         """Close a socket of any kind."""
-        for ports in (self.listeners, self.takers):
-            for port in [port for port, number in ports.items() if number == link]:
-                del ports[port]
+        self._listeners.remove(link)
+        self._takers.remove(link)
         self._connecting.discard(link)
-        self.end(link)
-        self.connections.pop(link, None)
+        if link in self.connections:
+            self.connections[link]._leave((self, link), "ended")
+
+    def reset(self, link: int) -> None:
+        """Close a connection so that the other end gets ECONNRESET."""
+        if link in self.connections:
+            self.connections[link]._leave((self, link), "reset")
 
     def abandon(self, *, has_power: bool) -> None:
         """Drop the connections of a dead guest. Without power the other ends are not told."""
-        if has_power:
-            for link in self.connections:
-                self.end(link)
-        self.connections.clear()
+        for link, connection in list(self.connections.items()):
+            connection._leave((self, link), "ended" if has_power else None)
 
     def _passes(self, sender: str, target: str) -> bool:
         network = self._network
@@ -110,7 +146,8 @@ class Sockets:
     def _meet(self, target: Host, link: int, host: str, port: int, from_port: int) -> None:
         """Answer the first packet of a handshake."""
         due_ns, other = self._network.arrival_ns(target.name, self.name), target.sockets
-        listening = other if other is not None and port in other.listeners else None
+        is_open = other is not None and other._listeners.find(host, port, from_port) is not None
+        listening = other if is_open else None
         self._world.call_at(due_ns, self._complete, listening, link, host, port, from_port)
 
     def _complete(
@@ -120,7 +157,8 @@ class Sockets:
         if not self._is_connecting(link):
             return
         self._connecting.discard(link)
-        if other is None or not other._guest.is_alive or port not in other.listeners:
+        listener = None if other is None else other._listeners.find(host, port, from_port)
+        if other is None or not other._guest.is_alive or listener is None:
             self.add_event("connected", link, ECONNREFUSED)
             return
         other._accepted += 2
@@ -128,17 +166,24 @@ class Sockets:
         self.connections[link] = other.connections[other._accepted] = connection
         self.add_event("connected", link, 0)
         peer = self._address_for(host), from_port
-        other.add_event("accepted", other.listeners[port], other._accepted, host, peer)
+        other.add_event("accepted", listener, other._accepted, host, peer)
 
     def _target(self, host: str) -> Host | None:
-        return self._machine if host == _LOOPBACK else self._network.by_host.get(host)
+        return self._machine if is_loopback(host) else self._network.by_host.get(host)
 
     def _address_for(self, host: str) -> str:
         """Return its own address, as `host` sees it."""
-        return _LOOPBACK if host == _LOOPBACK else self._machine.host
+        if not is_loopback(host):
+            return self._machine.host
+        return host if ":" in host else _LOOPBACK
 
 
-def _take_datagram(machine: Host, port: int, data: bytes, sender: tuple[str, int]) -> None:
+def _take_datagram(
+    machine: Host, port: int, data: bytes, sender: tuple[str, int], host: str | None = None
+) -> bool:
+    """Return whether a socket takes it at this address of the machine."""
     sockets = machine.sockets
-    if sockets is not None and port in sockets.takers:
-        sockets.add_event("received", sockets.takers[port], (data, sender))
+    link = None if sockets is None else sockets._takers.find(host or machine.host, port, sender[1])
+    if sockets is not None and link is not None:
+        sockets.add_event("received", link, (data, sender))
+    return link is not None

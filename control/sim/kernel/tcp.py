@@ -7,9 +7,11 @@ as they are in other environments.
 from collections import deque
 from collections.abc import Callable, Mapping
 from errno import ECONNABORTED, ECONNRESET, ETIMEDOUT
-from functools import partial
+from functools import cached_property, partial
+from random import Random
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from labrys.control.sim.kernel._timeouts import Timeouts
 from labrys.control.sim.network import BaseNetwork
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, Timer
 from labrys.control.sim.slow_link import HEADERS_BYTES
@@ -30,6 +32,12 @@ TRIES_MAX: Final = 60
 """After so many transmissions a connection breaks."""
 _SEGMENT_BYTES: Final = 1448
 """How much data fits into a packet."""
+_BURST_BYTES: Final = 45 * _SEGMENT_BYTES
+"""How much arrives together at most; on one machine that is a single packet."""
+_BUFFER_BYTES: Final = 256 << 10
+"""How much a guest sends that the program at the other end has not read."""
+_UNTOLD_BYTES: Final = 64 << 10
+"""A guest tells what its program has read once it is so much."""
 
 
 class Host(Protocol):
@@ -48,6 +56,11 @@ class OwnNetwork(BaseNetwork):
     """The network between machines with programs of the user."""
 
     by_host: Mapping[str, Host]
+
+    @cached_property
+    def _cuts(self) -> Random:
+        """Decides in which parts data arrives."""
+        return self.world.stream("network/cuts")
 
     def drops(self, sender: str, target: str) -> bool:
         """See `BaseNetwork`."""
@@ -122,6 +135,10 @@ class Direction:
         """How many retransmissions in a row have failed."""
         self._timer: Timer | None = None
         """Of the next retransmission; None while everything is acknowledged."""
+        self._patience_ns = 0
+        """How long something may stay without an acknowledgement; 0: for `TRIES_MAX`."""
+        self._lost_ns = 0
+        """Since when it is."""
 
     def send(self, *what: Any) -> None:
         """Send something. Data that has to wait shares a packet with the data before it."""
@@ -141,7 +158,8 @@ class Direction:
                 world.call_at(world.now_ns + RESEND_NS[0], self._transmit)
                 return
             what = self._unsent.popleft()
-            due_ns = network.arrival_ns(*self._ends, sum(map(len, what[1:])))
+            size_bytes = len(what[1]) if what[0] == "received" else 0
+            due_ns = network.arrival_ns(*self._ends, size_bytes)
             self._last_ns = max(self._last_ns, due_ns)
             world.call_at(self._last_ns, self._come, what)
 
@@ -154,6 +172,7 @@ class Direction:
                 self._acknowledge()
                 return
         if self._timer is None:
+            self._lost_ns = self._network.world.now_ns
             self._try_later()
 
     def _acknowledge(self) -> None:
@@ -164,12 +183,15 @@ class Direction:
     def _try_later(self) -> None:
         world, (first_ns, most_ns) = self._network.world, RESEND_NS
         wait_ns = min(first_ns << self._tries, most_ns)
+        if self._patience_ns:
+            wait_ns = min(wait_ns, max(0, self._lost_ns + self._patience_ns - world.now_ns))
         self._timer = world.timer(world.now_ns + wait_ns, self._resend)
 
     def _resend(self) -> None:
         if self._network.is_lost(*self._ends) or self._network.is_lost(*self._back):
             self._tries += 1
-            if self._tries < TRIES_MAX:
+            waited_ns = self._network.world.now_ns - self._lost_ns
+            if waited_ns < self._patience_ns if self._patience_ns else self._tries < TRIES_MAX:
                 self._try_later()
             else:
                 self._give_up()
@@ -184,26 +206,41 @@ End = tuple["Sockets", int]
 """The sockets of a guest, and its socket id for the connection."""
 
 
+class _Side:
+    """What a connection knows of one of its ends."""
+
+    def __init__(self, peer: End, outward: Direction, now_ns: int) -> None:
+        self.peer = peer
+        self.outward = outward
+        self.timeouts = Timeouts()
+        self.heard_ns = now_ns
+        """When something last came from the peer."""
+        self.unread_bytes = 0
+        """What has come, less what its guest has told to be read."""
+        self.full_ns = 0
+        """When that last filled the buffer."""
+        self.probes = 0
+        """How many in a row had no answer."""
+        self.next_probe: Timer | None = None
+
+
 class Connection:
     """A TCP connection."""
 
     def __init__(self, network: OwnNetwork, near: End, far: End) -> None:
         self.ends = near, far
         self.is_broken = False
-        self._directions = {
-            sender: Direction(
-                network,
-                sender[0].name,
-                target[0].name,
-                partial(self._arrive, sender, target),
-                partial(self.break_off, ETIMEDOUT),
-            )
-            for sender, target in ((near, far), (far, near))
-        }
+        self._network = network
+        self._world = network.world
+        self._sides: dict[End, _Side] = {}
+        for sender, target in ((near, far), (far, near)):
+            arrive, give_up = partial(self._arrive, sender, target), partial(self._give_up, sender)
+            outward = Direction(network, sender[0].name, target[0].name, arrive, give_up)
+            self._sides[sender] = _Side(target, outward, self._world.now_ns)
 
     def send(self, sender: End, *what: Any) -> None:
-        """Send `("received", data)` or `("ended",)` to the other end."""
-        self._directions[sender].send(*what)
+        """Send `("received", data)`, `("room", size)`, `("ended",)` or `("reset",)`."""
+        self._sides[sender].outward.send(*what)
 
     def break_off(self, error: int, *, aborted_at: str | None = None) -> None:
         """Let both ends fail; a machine that aborted the connection itself is told so."""
@@ -211,12 +248,116 @@ class Connection:
         for sockets, link in self.ends:
             sockets.add_event("broken", link, ECONNABORTED if sockets.name == aborted_at else error)
 
-    def _arrive(self, sender: End, target: End, word: str, *data: bytes) -> None:
-        if self.is_broken:
+    # ---- for `Sockets` ------------------------------------------------------------------------
+
+    def _send_data(self, sender: End, data: bytes) -> None:
+        """Send bytes in parts, cut where packets end: a small write arrives whole, as on Linux."""
+        is_local = self.ends[0][0].name == self.ends[1][0].name
+        packet = _BURST_BYTES if is_local else _SEGMENT_BYTES
+        while len(data) > packet:
+            most = min(len(data) + packet - 1, _BURST_BYTES) // packet
+            size = packet * self._network._cuts.randint(1, most)
+            self.send(sender, "received", data[:size])
+            data = data[size:]
+        if data:
+            self.send(sender, "received", data)
+
+    def _consume(self, reader: End, size_bytes: int) -> None:
+        self._sides[reader].unread_bytes -= size_bytes
+        self.send(reader, "room", size_bytes)
+
+    def _leave(self, end: End, word: str | None) -> None:
+        """Drop an end, with this last word to its peer.
+
+        With much unread data it is a reset. The peer may wait for room, and would otherwise wait
+        for ever; on Linux it keeps asking, and gets a reset even from a machine that has restarted.
+        """
+        del end[0].connections[end[1]]
+        if self._sides[end].unread_bytes >= _UNTOLD_BYTES:
+            word = "reset"
+        if word is not None:
+            self.send(end, word)
+
+    def _set_timeouts(self, end: End, timeouts: Timeouts) -> None:
+        side = self._sides[end]
+        side.timeouts, side.outward._patience_ns = timeouts, timeouts.user_timeout_ns
+        self._plan_probe(end, timeouts.idle_ns)
+
+    # ---- what happens to it -------------------------------------------------------------------
+
+    def _is_open(self, end: End) -> bool:
+        return not self.is_broken and end[1] in end[0].connections
+
+    def _arrive(self, sender: End, target: End, word: str, *data: Any) -> None:
+        if not self._is_open(target):
+            if word == "received":
+                self._refuse(sender, target)
             return
-        sockets, link = target
-        if link in sockets.connections:
-            sockets.add_event(word, link, *data)
-        elif data:  # nobody is there any more
-            self.is_broken = True
-            sender[0].add_event("broken", sender[1], ECONNRESET)
+        if word == "reset":
+            self._fail(target, ECONNRESET)
+            return
+        side, now_ns = self._sides[target], self._world.now_ns
+        side.heard_ns, side.probes = now_ns, 0
+        target[0].add_event(word, target[1], *data)
+        if word == "received":
+            side.unread_bytes += len(data[0])
+            patience_ns = self._sides[sender].timeouts.user_timeout_ns
+            if patience_ns and side.unread_bytes >= _BUFFER_BYTES:
+                side.full_ns = now_ns
+                self._world.call_at(now_ns + patience_ns, self._look_for_room, sender, now_ns)
+
+    def _refuse(self, sender: End, target: End) -> None:
+        """Answer data for an end that is gone, after what that end has sent, unless it is stuck."""
+        if self._sides[target].outward._timer is None:
+            self.send(target, "reset")
+        else:
+            self._fail(sender, ECONNRESET)
+
+    def _look_for_room(self, sender: End, full_ns: int) -> None:
+        reader = self._sides[self._sides[sender].peer]
+        if reader.unread_bytes >= _BUFFER_BYTES and reader.full_ns == full_ns:
+            self._fail(sender, ETIMEDOUT)
+
+    def _fail(self, end: End, error: int) -> None:
+        """Let one end fail. As on Linux its peer learns of that only when it sends something."""
+        if self._is_open(end):
+            self._sides[end].outward._dropped.clear()
+            self._leave(end, None)
+            end[0].add_event("broken", end[1], error)
+
+    def _give_up(self, end: End) -> None:
+        side = self._sides[end]
+        has_room = any(word == "room" for word, *_ in side.outward._dropped)
+        if has_room or side.unread_bytes >= _UNTOLD_BYTES:
+            self._fail(side.peer, ETIMEDOUT)  # it may wait for room, and has asked in vain
+        self._fail(end, ETIMEDOUT)
+
+    def _plan_probe(self, end: End, after_ns: int) -> None:
+        side = self._sides[end]
+        if side.next_probe is not None:
+            side.next_probe.cancel()
+        if side.timeouts.idle_ns:
+            due_ns = self._world.now_ns + after_ns
+            side.next_probe = self._world.timer(due_ns, partial(self._probe, end))
+
+    def _probe(self, end: End) -> None:
+        """Ask whether a silent peer is still there."""
+        if not self._is_open(end):
+            return
+        side = self._sides[end]
+        timeouts, silent_ns = side.timeouts, self._world.now_ns - side.heard_ns
+        here, there = end[0].name, side.peer[0].name
+        if silent_ns < timeouts.idle_ns:
+            self._plan_probe(end, timeouts.idle_ns - silent_ns)
+        elif side.outward._timer is not None:  # retransmissions decide
+            self._plan_probe(end, timeouts.idle_ns)
+        elif timeouts.are_over(side.probes, silent_ns):
+            self._give_up(end)
+        elif self._network.is_lost(here, there) or self._network.is_lost(there, here):
+            side.probes += 1
+            self._plan_probe(end, timeouts.interval_ns)
+        elif self._is_open(side.peer):
+            side.heard_ns, side.probes = self._world.now_ns, 0
+            self._plan_probe(end, timeouts.idle_ns)
+        else:
+            self._fail(end, ECONNRESET)

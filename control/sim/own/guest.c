@@ -37,7 +37,9 @@ struct {
     int64_t kernel; /* the file by which the process talks to labrys; negative: there is none yet */
     int64_t asks;   /* whether the disk under the data is faulty */
     char data[256]; /* the folder of the data */
-} labrys_sim = {1000000000000LL, 946684800000000000LL, 88172645463325252ULL, -1, 0, ""};
+    int64_t tells;  /* whether a flush has failed, so that labrys has to know of each write */
+    int64_t (*operate)(char kind, int64_t file, int64_t more, int64_t at); /* in guest/_disk.py */
+} labrys_sim = {1000000000000LL, 946684800000000000LL, 88172645463325252ULL, -1, 0, "", 0, NULL};
 
 static int64_t read_clock(const int64_t *clock) {
     labrys_sim.mono_ns += READING_NS;
@@ -125,15 +127,9 @@ int fcntl64(int file, int what, ...) {
 
 /* Let labrys carry out an operation; return its answer, or -1 with an error. */
 static int64_t ask(char kind, int64_t file, int64_t more) {
-    struct __attribute__((packed)) { uint32_t size; char kind; int64_t file, more; } request = {
-        2 * sizeof(int64_t), kind, file, more};
-    struct { int64_t result, mono_ns, wall_ns; } answer;
-    if (syscall(SYS_write, labrys_sim.kernel, &request, sizeof request) != sizeof request) _exit(1);
-    if (syscall(SYS_read, labrys_sim.kernel, &answer, sizeof answer) != sizeof answer) _exit(1);
-    if (answer.mono_ns > labrys_sim.mono_ns) labrys_sim.mono_ns = answer.mono_ns;
-    labrys_sim.wall_ns = answer.wall_ns;
-    if (answer.result >= 0) return answer.result;
-    errno = -answer.result;
+    int64_t answer = labrys_sim.operate(kind, file, more, 0);
+    if (answer >= 0) return answer;
+    errno = -answer;
     return -1;
 }
 
@@ -202,12 +198,18 @@ static ssize_t admitted(int file, size_t size, off_t at) {
 
 static int flush(int file) {
     struct stat facts;
-    if (labrys_sim.kernel < 0 || fstat(file, &facts) || !S_ISREG(facts.st_mode)) return 0;
-    return ask('F', file, labrys_sim.asks && is_data_file(file)) < 0 ? -1 : 0;
+    if (labrys_sim.kernel < 0) return 0;
+    if (fstat(file, &facts)) return -1;
+    if (!S_ISREG(facts.st_mode) && !S_ISDIR(facts.st_mode)) return 0;
+    if (ask('F', file, labrys_sim.asks && is_data_file(file)) >= 0) return 0;
+    labrys_sim.tells = 1;
+    return -1;
 }
 
 int fsync(int file) { return flush(file); }
 int fdatasync(int file) { return flush(file); }
+int syncfs(int file) { return labrys_sim.kernel < 0 ? 0 : ask('S', file, 0); }
+void sync(void) { syncfs(-1); }
 
 ssize_t read(int file, void *into, size_t size) {
     return may_read(file) ? syscall(SYS_read, file, into, size) : -1;
@@ -237,21 +239,23 @@ static void date(int file) {
 }
 
 /* A file that was opened with O_SYNC or O_DSYNC has flushed each write when it returns. */
-static ssize_t settled(int file, ssize_t written) {
+static ssize_t settled(int file, ssize_t written, off_t at) {
     date(file);
     if (written <= 0 || file == labrys_sim.kernel) return written;
     int flags = syscall(SYS_fcntl, file, F_GETFL);
+    if (labrys_sim.tells && is_data_file(file))
+        labrys_sim.operate('C', file, written, at < 0 ? lseek(file, 0, SEEK_CUR) - written : at);
     return flags >= 0 && flags & O_DSYNC && flush(file) ? -1 : written;
 }
 
 ssize_t write(int file, const void *data, size_t size) {
     ssize_t room = admitted(file, size, -1);
-    return room < 0 ? -1 : settled(file, syscall(SYS_write, file, data, room));
+    return room < 0 ? -1 : settled(file, syscall(SYS_write, file, data, room), -1);
 }
 
 ssize_t pwrite64(int file, const void *data, size_t size, off64_t at) {
     ssize_t room = admitted(file, size, at);
-    return room < 0 ? -1 : settled(file, syscall(SYS_pwrite64, file, data, room, at));
+    return room < 0 ? -1 : settled(file, syscall(SYS_pwrite64, file, data, room, at), at);
 }
 
 /* Write several pieces as one; `at` is negative where the file itself knows the place. */

@@ -39,6 +39,7 @@ class Consul(PackagedSystem):
     conda_package = "consul"
     usual_release = "1.7.3"
     only_env = SHARES_FILES
+    _is_simulated_too = True
     port = 8500
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "lease", "stale"})
     option_defaults: ClassVar[Mapping[str, Option]] = {"raft-multiplier": 1}

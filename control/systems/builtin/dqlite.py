@@ -29,6 +29,9 @@ class Dqlite(PackagedSystem):
     program = "dqlite-demo"
     packages = ("go-dqlite", "libdqlite0", "libraft2", "libuv1", "libsqlite3-0", "liblz4-1")
     port = 9001
+    _why_not_simulated = (
+        "labrys has to ask its first node by a real socket before it starts the others"
+    )
     redirects_clients = True
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "sql"})
 

@@ -41,6 +41,7 @@ class MongoDb(PackagedSystem):
     port = 27017
     redirects_clients = True
     only_env = SHARES_FILES
+    _is_simulated_too = True
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "stale"})
     option_defaults: ClassVar[Mapping[str, Option]] = {
         "version": "8.0.23",

@@ -63,6 +63,7 @@ class MySql(PackagedSystem):
     packages = ()
     conda_package = "mysql-server"
     port = 3306
+    _why_not_simulated = "no test of it has come to its end on the native kernel"
     redirects_clients = True
     only_env = SHARES_FILES
     healthy_within_s = 90.0

@@ -63,6 +63,7 @@ class Postgres(PackagedSystem):
     only_nodes = 1
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "sql"})
     port = 5432
+    _has_native_clients = True
     option_defaults: ClassVar[Mapping[str, Option]] = {
         "isolation": ISOLATIONS[0],
         "synchronous-commit": True,
@@ -122,8 +123,11 @@ class Postgres(PackagedSystem):
             # Clients get their errors; the log is for errors of the server.
             "log_min_messages": "log",
         }
+        owner: int | str
         if self.env.name == SHARES_FILES:
             owner, somebody = 0, ["unshare", "--user", f"--map-user={NOBODY}"]
+        elif self.env.name == "sim":  # nobody is root there
+            owner, somebody = '"$(id -u)"', []
         else:
             owner, somebody = NOBODY, ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}"]
             somebody.append("--clear-groups")

@@ -39,6 +39,7 @@ class RabbitMq(AsInstalled):
 
     packages = ("rabbitmq-server",)
     port = 5672
+    _why_not_simulated = "no test of it has come to its end on the native kernel"
     offers = frozenset({"enqueue", "dequeue"})
     healthy_within_s = 180.0
     option_defaults: ClassVar[Mapping[str, Option]] = {

@@ -13,5 +13,6 @@ class Valkey(Redis):
     conda_package = "valkey-server"
     usual_release = "9.1.0"
     only_env = SHARES_FILES
+    _is_simulated_too = True
     version_field = "valkey_version"  # `redis_version` is the last one that it is compatible with
     crash_logs = (r"=== VALKEY BUG REPORT START",)

@@ -30,6 +30,7 @@ class ZooKeeper(AsInstalled):
 
     packages = ("zookeeper",)
     port = 2181
+    _has_native_clients = True
     offers = frozenset({"get", "put", "cas", "append", "stale"})
     option_defaults: ClassVar[Mapping[str, Option]] = {"force-sync": True}
 

@@ -253,11 +253,11 @@ def test_methods_switch_faults_on(db: Write) -> None:
     assert spec.fault_kinds == ("kill", "power")
 
 
-def test_only_our_own_system_and_own_files_can_be_simulated(db: Write) -> None:
+def test_own_files_are_simulated_and_a_hunt_names_the_reason_of_a_refusal(db: Write) -> None:
     assert resolved(db(HEAD), env="sim").env == "sim"
-    said = labrys("hunt", "--system", "etcd", "--seeds", "1")
+    said = labrys("hunt", "--system", "dqlite", "--seeds", "1")
     assert said.returncode == 2
-    assert "--env sim: etcd cannot be simulated, only raftkv and a Python program" in said.stderr
+    assert "--env sim: dqlite cannot be simulated: " in said.stderr
 
 
 def test_fault_that_is_not_simulated_for_own_files_is_refused_by_name(db: Write) -> None:
@@ -492,6 +492,7 @@ def test_page_tells_all_that_a_system_can_say() -> None:
     names = re.findall(r"^    (?:def )?(\w+)[(:]", said, flags=re.MULTILINE)
     assert {"command", "offers", "health_path"} <= {*names}
     told = page[page.index("## The system") : page.index("## Methods that enable more faults")]
+    names = [name for name in names if not name.startswith("_")]
     assert [name for name in names if f"`{name}" not in told and name != "bugs"] == []
     methods = {name for each in CAPABILITIES for name in lacking(object, each)}
     told = page[page.index("## Methods that enable more faults") : page.index("## The client")]

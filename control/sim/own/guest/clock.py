@@ -12,6 +12,8 @@ class _Facts(ctypes.Structure):
         ("kernel", ctypes.c_int64),
         ("asks", ctypes.c_int64),
         ("data", ctypes.c_char * 256),
+        ("tells", ctypes.c_int64),
+        ("operate", ctypes.c_void_p),
     )
     mono_ns: int
     """The monotonic clock."""
@@ -25,6 +27,10 @@ class _Facts(ctypes.Structure):
     """Whether labrys decides about each operation on the data, because the disk is faulty."""
     data: bytes
     """The folder of the data."""
+    tells: int
+    """Whether labrys has to know of each write, because a flush has failed."""
+    operate: int
+    """The address of the function that asks labrys; see `_disk`."""
 
 
 library = ctypes.PyDLL(os.environ["LD_PRELOAD"])

@@ -1,11 +1,13 @@
 """The ends of simulated connections in this process, and what labrys reports about them."""
 
+import errno
 import os
+from _socket import AF_INET
 from collections import deque
 from select import EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
-from labrys.control.sim.own.guest import kernel
+from labrys.control.sim.own.guest import _options, kernel
 from labrys.control.sim.own.guest.threads import Wait
 
 if TYPE_CHECKING:
@@ -13,12 +15,21 @@ if TYPE_CHECKING:
 
 _FIRST_FILE: Final = 1000
 """Simulated files have larger numbers than real ones."""
-_FIRST_PORT: Final = 40_000
+_FREE_PORTS: Final = range(40_001, 61_000)
+_BUFFER_BYTES: Final = 256 << 10
+"""How much may be sent that the other end has not read; as in `labrys.control.sim.kernel.tcp`."""
+_UNTOLD_BYTES: Final = 64 << 10
+"""The sender is told of room once so much has been read."""
+_PIPE_BYTES: Final = 64 << 10
+_ATOMIC_BYTES: Final = 4096
+"""A write to a pipe up to this size is never partial."""
 
 files: dict[int, "Endpoint"] = {}
 """The simulated files, by number. Several may be one endpoint, after `dup`."""
 _by_link: dict[int, "Endpoint"] = {}
 """The endpoints that labrys knows, by the number of the connection in this process."""
+_bound: dict[int, list["Endpoint"]] = {}
+"""By port: who has bound it."""
 _links = 0
 _ports = 0
 
@@ -38,7 +49,7 @@ class Endpoint:
         self.state = "new"
         """new, listening, connecting, open or closed."""
         self.options: dict[tuple[int, int], Any] = {}
-        """By level and number; they have no effect."""
+        """By level and number; see `_options`."""
         self.local: tuple[str, int] = ("0.0.0.0", 0)
         self.peer: tuple[str, int] | None = None
         self.link: int | None = None
@@ -48,6 +59,20 @@ class Endpoint:
         self.waits: list[Wait] = []
         self.polls: dict[Epoll, int] = {}
         """Who wants to know when it changes, and by which number it knows it."""
+        self._family: int = AF_INET
+        self._pipe: int | None = None
+        """For the end of a pipe: O_RDONLY or O_WRONLY."""
+        self._caller = self.local
+        """Who has connected to it; unlike `peer` it outlasts a reset."""
+        self._is_blocking = True
+        self._is_in_progress = False
+        """Whether the next `connect` tells the outcome of the one before."""
+        self._is_shut = False
+        """Whether nothing more can be written."""
+        self._unread_bytes = 0
+        """Of what it has written."""
+        self._untold_bytes = 0
+        """What it has read since it last made room."""
 
     def connect_to_labrys(self) -> int:
         """Return the number by which labrys will know it."""
@@ -85,14 +110,20 @@ class Endpoint:
 
     def events(self) -> int:
         """Return what `epoll` would report."""
-        found = EPOLLIN if self.inbox or self.is_at_end or self.error else 0
-        if self.state == "open" or self.error or self.takes_datagrams:
+        found = EPOLLIN if self.inbox else 0
+        if self._pipe == os.O_RDONLY:
+            return found | (EPOLLHUP if self.is_at_end else 0)
+        if self._pipe == os.O_WRONLY:
+            return (EPOLLOUT if self._room() >= _ATOMIC_BYTES else 0) | EPOLLERR * self._is_shut
+        if self.state in ("listening", "connecting"):
+            return found
+        if self._is_shut or self._room():
             found |= EPOLLOUT
-        if self.error:
-            found |= EPOLLERR | EPOLLHUP
-        elif self.is_at_end:
-            found |= EPOLLRDHUP
-        return found
+        if self.is_at_end:
+            found |= EPOLLIN | EPOLLRDHUP | EPOLLHUP * self._is_shut
+        if self.state == "new" and not self.takes_datagrams:
+            found |= EPOLLHUP
+        return found | (EPOLLERR if self.error else 0)
 
     def raise_error(self) -> None:
         """Raise the error of the connection, once."""
@@ -102,20 +133,83 @@ class Endpoint:
 
     def close(self) -> None:
         """Close it, after its last file."""
-        self.state = "closed"
+        if self in _bound.get(self.local[1], ()):
+            _bound[self.local[1]].remove(self)
+            if not _bound[self.local[1]]:
+                del _bound[self.local[1]]
         if self.twin is not None:
-            self.twin.is_at_end = True
+            if self.inbox and self._pipe is None:
+                self.twin.error = errno.ECONNRESET
+            self.twin.is_at_end = self.twin._is_shut = True
             self.twin.changed()
-        elif self.link is not None:
+        self._hang_up()
+        self.state = "closed"
+
+    def _hang_up(self, *, resets: bool = False) -> None:
+        """Let labrys forget it. Data or connections that nobody has taken cause a reset."""
+        if self.state == "listening":
+            while self.inbox:
+                self.inbox.popleft()._hang_up(resets=True)
+        if self.link is not None:
+            resets = resets or bool(self.inbox) or _options.resets_at_close(self.options)
+            is_reset = resets and self.state == "open"
+            kernel.requests.append(("reset" if is_reset else "close", self.link))
             _by_link.pop(self.link, None)
-            kernel.requests.append(("close", self.link))
+            self.link = None
+
+    def _takes_writes(self) -> bool:
+        return self.state == "open" and not self._is_shut
+
+    def _room(self) -> int:
+        return (_BUFFER_BYTES if self._pipe is None else _PIPE_BYTES) - self._unread_bytes
+
+    def _put(self, data: memoryview) -> int:
+        """Send as much as there is room for; return how much."""
+        part = bytes(data[: self._room()])
+        self._unread_bytes += len(part)
+        if part and self.twin is None:
+            kernel.requests.append(("send", self.link, part))
+        elif part and self.twin is not None:
+            self.twin.inbox.append(part)
+            self.twin.changed()
+        return len(part)
+
+    def _take(self, size: int) -> bytes:
+        """Remove at most so many bytes from the inbox, and make room for the sender."""
+        data: bytes = self.inbox.popleft()
+        while self.inbox and len(data) < size:
+            data += self.inbox.popleft()
+        if len(data) > size:
+            self.inbox.appendleft(data[size:])
+            data = data[:size]
+        self._untold_bytes += len(data)
+        if self.twin is not None:
+            self.twin._make_room(len(data))
+        elif self._untold_bytes >= _UNTOLD_BYTES:
+            kernel.requests.append(("consumed", self.link, self._untold_bytes))
+            self._untold_bytes = 0
+        return data
+
+    def _make_room(self, size: int) -> None:
+        was_full = self._room() < _ATOMIC_BYTES
+        self._unread_bytes -= size
+        if was_full:
+            self.changed()
+
+    def _tell_timeouts(self) -> None:
+        if self.state == "open" and not _options.OF_TIMEOUTS.isdisjoint(self.options):
+            kernel.requests.append(("set_timeouts", self.link, *_options.timeouts(self.options)))
 
 
 def free_port() -> int:
     """Return a port for a socket that asked for none."""
     global _ports
-    _ports += 1
-    return _FIRST_PORT + _ports
+    for _ in _FREE_PORTS:
+        port = _FREE_PORTS[_ports % len(_FREE_PORTS)]
+        _ports += 1
+        if port not in _bound:
+            return port
+    fail(errno.EADDRINUSE)
 
 
 def fail(error: int) -> NoReturn:
@@ -127,29 +221,52 @@ def fail(error: int) -> NoReturn:
 
 
 def _has_connected(link: int, error: int) -> None:
-    if link in _by_link:
+    if error:
+        _has_broken(link, error)
+    elif link in _by_link:
         end = _by_link[link]
-        end.state, end.error = ("closed", error) if error else ("open", 0)
+        end.state = "open"
+        end._tell_timeouts()
         end.changed()
 
 
 def _has_accepted(listener: int, link: int, host: str, peer: tuple[str, int]) -> None:
     if listener not in _by_link:
-        kernel.requests.append(("close", link))
+        kernel.requests.append(("reset", link))
         return
     end = _by_link[listener]
-    made = Endpoint()
+    made, peer = Endpoint(), _exact(peer, takes_datagrams=False)
     made.state, made.link, made.peer, made.local = "open", link, peer, (host, end.local[1])
+    made._family, made._caller, made.options = end._family, peer, dict(end.options)
+    made._tell_timeouts()
     _by_link[link] = made
     end.inbox.append(made)
     end.changed()
 
 
-def _has_received(link: int, data: object) -> None:
+def _has_received(link: int, data: Any) -> None:
     end = _by_link.get(link)
-    if end is not None:
-        end.inbox.append(data)
-        end.changed()
+    if end is None:
+        return
+    if end.takes_datagrams:
+        data = data[0], _exact(data[1], takes_datagrams=True)
+        if end.peer not in (None, data[1]):
+            return
+    end.inbox.append(data)
+    end.changed()
+
+
+def _exact(sender: tuple[str, int], *, takes_datagrams: bool) -> tuple[str, int]:
+    """Return the address to which a sender is bound: labrys tells all of 127/8 as 127.0.0.1."""
+    for end in _bound.get(sender[1], ()) if sender[0] == "127.0.0.1" else ():
+        if end.takes_datagrams == takes_datagrams and end.local[0].startswith("127."):
+            return end.local
+    return sender
+
+
+def _has_room(link: int, size: int) -> None:
+    if link in _by_link:
+        _by_link[link]._make_room(size)
 
 
 def _has_ended(link: int) -> None:
@@ -159,15 +276,21 @@ def _has_ended(link: int) -> None:
 
 
 def _has_broken(link: int, error: int) -> None:
-    if link in _by_link:
-        _by_link[link].error, _by_link[link].state = error, "closed"
-        _by_link[link].changed()
+    end = _by_link.get(link)
+    if end is None:
+        return
+    end.error = errno.EPIPE if end.is_at_end and error == errno.ECONNRESET else error
+    if not end.takes_datagrams:
+        end.state, end.peer = "closed", None
+        end.is_at_end = end._is_shut = True
+    end.changed()
 
 
 kernel.handlers |= {
     "connected": _has_connected,
     "accepted": _has_accepted,
     "received": _has_received,
+    "room": _has_room,
     "ended": _has_ended,
     "broken": _has_broken,
 }

@@ -1,8 +1,9 @@
 """The conversation with labrys, which is the kernel of a simulated process.
 
 A request is what the process did: `("send", connection, data)`, for example. Requests are collected
-until all threads wait, and sent in one frame, with the time until which they wait. The answer is
-the time, and the events that have happened meanwhile. Until it comes, the process stands still.
+until all threads wait or one needs the disk, and sent in one frame, with the time until which they
+wait. The answer is the time, and the events that have happened meanwhile. Until it comes, the
+process stands still.
 """
 
 import marshal

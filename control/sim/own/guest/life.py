@@ -21,7 +21,7 @@ def live(wish: dict[str, Any]) -> NoReturn:
     Host.name, Host.address, Host.by_name = wish["node"], wish["host"], wish["hosts"]
     kernel.requests.clear()  # what modules did when they were imported
     facts.random, facts.mono_ns, facts.wall_ns = wish["random"], wish["mono_ns"], wish["wall_ns"]
-    facts.asks, facts.data = wish["asks"], wish["data"].encode()
+    facts.asks, facts.tells, facts.data = wish["asks"], wish["tells"], wish["data"].encode()
     os.environ.clear()
     os.environ.update(wish["environ"])
     os.chdir(wish["home"])

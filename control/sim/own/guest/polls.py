@@ -5,7 +5,7 @@ import select as real
 import sys
 from collections.abc import Iterable
 from types import ModuleType
-from typing import Any, Final
+from typing import Any, Final, Self
 
 from labrys.control.sim.own.guest.clock import facts
 from labrys.control.sim.own.guest.endpoints import Endpoint, fail, files
@@ -36,7 +36,15 @@ class Epoll:
         """The events that it waits for, by file."""
         self._hot: dict[int, None] = {}
         """The files that may have something to report."""
-        self._wait: Wait | None = None
+        self._spent: set[int] = set()
+        """Those that have reported their one shot."""
+        self._waits: list[Wait] = []
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
     def fileno(self) -> int:
         """See `select.epoll`, as for all methods without a leading underscore, up to `poll`."""
@@ -49,6 +57,8 @@ class Epoll:
 
     def register(self, file: Any, events: int = real.EPOLLIN | real.EPOLLOUT) -> None:
         number = _number(file)
+        if number < 0:
+            raise ValueError(f"file descriptor cannot be a negative integer ({number})")
         if number not in files:
             refuse("waits for a real file, e.g. for standard input")()
         if number in self._asked:
@@ -62,6 +72,7 @@ class Epoll:
         if number not in self._asked:
             fail(errno.ENOENT)
         self._asked[number] = events
+        self._spent.discard(number)
         self.look_at(number)
 
     def unregister(self, file: Any) -> None:
@@ -72,7 +83,7 @@ class Epoll:
 
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
         global _polls
-        found = self._found()
+        found = self._found(maxevents)
         if found or timeout == 0:
             _polls += 1
             if _polls > _AT_ONCE_MAX:
@@ -80,44 +91,49 @@ class Epoll:
                 pause(Wait(), _POLL_S)
             else:
                 give_way()
-            found = found or self._found()
-        else:
-            _polls = 0
-            found = self._wait_for_some(None if timeout is None or timeout < 0 else timeout)
-        return found if maxevents < 0 else found[:maxevents]
+            return found or self._found(maxevents)
+        _polls = 0
+        return self._wait_for_some(None if timeout is None or timeout < 0 else timeout, maxevents)
 
     def look_at(self, number: int) -> None:
         """Look whether a file has something to report."""
         self._hot[number] = None
-        if self._wait is not None:
-            self._wait.end()
+        for wait in self._waits:
+            wait.end()
 
     def forget(self, number: int, end: Endpoint | None) -> None:
         """Wait no longer for a file, which may be closed already."""
         if self._asked.pop(number, None) is not None and end is not None:
             end.polls.pop(self, None)
         self._hot.pop(number, None)
+        self._spent.discard(number)
 
-    def _wait_for_some(self, timeout: float | None) -> list[tuple[int, int]]:
+    def _wait_for_some(self, timeout: float | None, most: int) -> list[tuple[int, int]]:
         until_ns = None if timeout is None else facts.mono_ns + timeout * 1e9
         while True:
-            self._wait = Wait()
-            left_s = None if until_ns is None else (until_ns - facts.mono_ns) / 1e9
-            is_in_time = pause(self._wait, left_s)
-            self._wait = None
-            found = self._found()
+            self._waits.append(wait := Wait())
+            is_in_time = pause(wait, None if until_ns is None else (until_ns - facts.mono_ns) / 1e9)
+            self._waits.remove(wait)
+            found = self._found(most)
             if found or not is_in_time:
                 return found
 
-    def _found(self) -> list[tuple[int, int]]:
-        found = []
+    def _found(self, most: int) -> list[tuple[int, int]]:
+        """Return what there is to report; those files come last the next time."""
+        found: list[tuple[int, int]] = []
         for number in list(self._hot):
-            end = files.get(number)
-            events = 0 if end is None else end.events() & (self._asked.get(number, 0) | _ALWAYS)
-            if events:
+            if len(found) == most:
+                break
+            del self._hot[number]
+            end, asked = files.get(number), self._asked.get(number)
+            if end is None or asked is None or number in self._spent:
+                continue
+            if events := end.events() & (asked | _ALWAYS):
                 found.append((number, events))
-            else:
-                del self._hot[number]
+                if asked & real.EPOLLONESHOT:
+                    self._spent.add(number)
+                elif not asked & real.EPOLLET:
+                    self._hot[number] = None
         return found
 
 
@@ -170,10 +186,10 @@ def _select(
     found = dict(poll.poll(timeout))
     poll.close()
 
-    def ready(those: list[Any], event: int) -> list[Any]:
-        return [each for each in those if found.get(_number(each), 0) & (event | _ALWAYS)]
+    def ready(those: list[Any], events: int) -> list[Any]:
+        return [each for each in those if found.get(_number(each), 0) & events]
 
-    return ready(readers, real.EPOLLIN), ready(writers, real.EPOLLOUT), []
+    return ready(readers, real.EPOLLIN | _ALWAYS), ready(writers, real.EPOLLOUT | _ALWAYS), []
 
 
 def install() -> None:

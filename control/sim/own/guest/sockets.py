@@ -1,41 +1,36 @@
 """Sockets of the simulated network. Implements the module `_socket`, below `socket`.
 
-A write never waits: the buffers of the network are endless. There is no IPv6 beside the names of
-its constants, and no socket of the file system.
+There is no socket of the file system.
 """
 
 import _socket as real
 import errno
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable
 from types import ModuleType
 from typing import Any, Final
 
-from labrys.control.sim.own.guest import kernel
+from labrys.control.sim.own.guest import _options, _ports, _transfer, kernel
+from labrys.control.sim.own.guest._addresses import (
+    EVERYWHERE,
+    EVERYWHERE_6,
+    address_of,
+    getaddrinfo,
+    is_loopback,
+    resolved,
+    route,
+    shown,
+)
+from labrys.control.sim.own.guest._addresses import Host as Host
 from labrys.control.sim.own.guest.clock import facts
 from labrys.control.sim.own.guest.endpoints import Endpoint, fail, files, free_port
 from labrys.control.sim.own.guest.escapes import refuse
-from labrys.control.sim.own.guest.threads import Wait, pause
 
 Address = tuple[Any, ...]
 
-_EVERYWHERE: Final = "0.0.0.0"
-_LOOPBACK: Final = "127.0.0.1"
-
-
-class Host:
-    """The machine of this process."""
-
-    name = "?"
-    address = _LOOPBACK
-    by_name: Mapping[str, str] = {}
-    """The addresses of all machines."""
-
-
 _INTERFACES: Final = {1: "lo", 2: "eth0"}
+_FLAGS: Final = real.SOCK_NONBLOCK | real.SOCK_CLOEXEC
 
-_bound: set[tuple[bool, int]] = set()
-"""The ports in use; whether for datagrams."""
 _default_timeout: float | None = None
 
 
@@ -43,25 +38,34 @@ class Socket:
     """Implements `_socket.socket`."""
 
     # `socket.socket` has properties `family` and `type` on top of these.
-    __slots__ = ("_end", "_family", "_file", "_timeout", "_type", "proto")
+    __slots__ = ("_family", "_file", "_timeout", "_type", "proto")
 
     def __init__(
         self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None
     ) -> None:
-        self._family = int(real.AF_INET if family == -1 else family)
         type = int(real.SOCK_STREAM if type == -1 else type)
-        self._type = type & ~(real.SOCK_NONBLOCK | real.SOCK_CLOEXEC)
-        self.proto = max(proto, 0)
-        self._timeout = _default_timeout
         if fileno is None:
-            if self._family not in (real.AF_INET, real.AF_INET6):
+            family, kind = int(real.AF_INET if family == -1 else family), type & ~_FLAGS
+            is_internet = family in (real.AF_INET, real.AF_INET6)
+            if not is_internet or kind not in (real.SOCK_STREAM, real.SOCK_DGRAM):
                 refuse("opens a socket of the file system, or of another kind than TCP and UDP")()
-            self._end = Endpoint(takes_datagrams=self._type == real.SOCK_DGRAM)
-            self._file = self._end.add_file()
-        elif fileno in files:
-            self._file, self._end = fileno, files[fileno]
-        else:
+            end = Endpoint(takes_datagrams=kind == real.SOCK_DGRAM)
+            end._family, fileno = family, end.add_file()
+        elif fileno not in files:
             refuse("makes a socket of a real file")()
+        elif files[fileno]._pipe is not None:
+            fail(errno.ENOTSOCK)
+        self._file = fileno
+        self._family = self._end._family
+        self._type = real.SOCK_DGRAM if self._end.takes_datagrams else real.SOCK_STREAM
+        self.proto = max(proto, 0)
+        self._timeout = 0.0 if type & real.SOCK_NONBLOCK else _default_timeout
+        if self._timeout is not None:
+            self._end._is_blocking = False
+
+    @property
+    def _end(self) -> Endpoint:
+        return files.get(self._file) or fail(errno.EBADF)
 
     # ---- settings: for these methods, and those below, see `socket.socket` ---------------------
 
@@ -81,177 +85,170 @@ class Socket:
         return self._file
 
     def settimeout(self, timeout: float | None) -> None:
+        if timeout is not None and timeout < 0:
+            raise ValueError("Timeout value out of range")
         self._timeout = None if timeout is None else float(timeout)
+        self._end._is_blocking = timeout is None
 
     def gettimeout(self) -> float | None:
         return self._timeout
 
     def setblocking(self, flag: bool) -> None:
-        self._timeout = None if flag else 0.0
+        Socket.settimeout(self, None if flag else 0.0)
 
     def getblocking(self) -> bool:
         return self._timeout != 0.0
 
     def setsockopt(self, level: int, option: int, value: Any, size: int | None = None) -> None:
-        self._end.options[level, option] = value
+        end, key = self._end, (int(level), int(option))
+        if key == _options.MULTICAST:
+            refuse("joins a multicast group")()
+        if not _options.put(end.options, key, value):
+            fail(errno.EINVAL)
+        if key in _options.OF_TIMEOUTS:
+            end._tell_timeouts()
 
     def getsockopt(self, level: int, option: int, size: int | None = None) -> int | bytes:
         end = self._end
-        if (level, option) == (real.SOL_SOCKET, real.SO_ERROR):
-            error, end.error = end.error, 0
-            return error
-        facts_of = {
-            real.SO_TYPE: self._type,
-            real.SO_DOMAIN: self._family,
-            real.SO_PROTOCOL: self.proto,
-            real.SO_ACCEPTCONN: int(end.state == "listening"),
-        }
-        if level == real.SOL_SOCKET and option in facts_of:
-            return facts_of[option]
-        known: int | bytes = end.options.get((level, option), 0 if size is None else bytes(size))
+        if level == real.SOL_SOCKET:
+            protocol = real.IPPROTO_UDP if end.takes_datagrams else real.IPPROTO_TCP
+            about = {
+                real.SO_ERROR: end.error,
+                real.SO_TYPE: self._type,
+                real.SO_DOMAIN: self._family,
+                real.SO_PROTOCOL: 0 if end.twin is not None else protocol,
+                real.SO_ACCEPTCONN: int(end.state == "listening"),
+            }
+            if option == real.SO_ERROR:
+                end.error = 0
+            if option in about:
+                return about[option] if size is None else about[option].to_bytes(4, sys.byteorder)
+        known: int | bytes = _options.get(end.options, (level, option), size)
         return known
 
-    def getsockname(self) -> Address:
-        return self._end.local
+    def getsockname(self) -> Any:
+        return shown(self._end.local, self._family)
 
-    def getpeername(self) -> Address:
-        return self._end.peer or fail(errno.ENOTCONN)
+    def getpeername(self) -> Any:
+        end = self._end
+        if end.peer is None or end.state == "connecting":
+            fail(errno.ENOTCONN)
+        return shown(end.peer, self._family)
 
     # ---- connections --------------------------------------------------------------------------
 
     def bind(self, address: Address) -> None:
-        host, port = _resolved(address)
-        if host not in (_EVERYWHERE, _LOOPBACK, Host.address):
-            fail(errno.EADDRNOTAVAIL)
-        end = self._end
-        port = port or free_port()
-        if (end.takes_datagrams, port) in _bound:
-            fail(errno.EADDRINUSE)
-        _bound.add((end.takes_datagrams, port))
-        end.local = host, port
-        if end.takes_datagrams:
-            kernel.requests.append(("take", end.connect_to_labrys(), port))
+        _ports.bind(self._end, *resolved(address, self._family))
 
     def listen(self, backlog: int = 128) -> None:
-        end = self._end
-        if end.state != "listening":
-            end.state = "listening"
-            kernel.requests.append(("listen", end.connect_to_labrys(), end.local[1]))
+        _ports.listen(self._end)
 
     def _accept(self) -> tuple[int, Address]:
         end = self._end
+        if end.takes_datagrams:
+            fail(errno.EOPNOTSUPP)
+        _transfer.wait(
+            end,
+            lambda: end.inbox or end.state != "listening",
+            self._timeout,
+            _options.RECEIVE_TIMEOUT,
+        )
         if end.state != "listening":
             fail(errno.EINVAL)
-        self._wait_until(lambda: bool(end.inbox))
         made: Endpoint = end.inbox.popleft()
-        assert made.peer is not None, "accepted from nobody"
-        return made.add_file(), made.peer
+        return made.add_file(), shown(made._caller, self._family)
 
     def connect(self, address: Address) -> None:
-        error = self.connect_ex(address)
+        error = self._connect(address)
         if error:
             fail(error)
 
     def connect_ex(self, address: Address) -> int:
-        end = self._end
         try:
-            peer = _resolved(address)
-        except real.gaierror:
-            return errno.ENETUNREACH
+            return self._connect(address)
+        except TimeoutError:
+            return errno.EAGAIN
+
+    def _connect(self, address: Address) -> int:
+        end = self._end
+        host, port = resolved(address, self._family)
+        here, target = route(host)
+        if (
+            end.local[0] not in (EVERYWHERE, EVERYWHERE_6)
+            and end.peer is None
+            and end.state == "new"
+        ):
+            here = end.local[0]
+        if is_loopback(here) and not is_loopback(target) and target != Host.address:
+            return errno.EINVAL
         if end.takes_datagrams:
-            end.peer = peer
+            if end.link is None:
+                _ports.bind(end, EVERYWHERE, 0)
+            end.local, end.peer = (here, end.local[1]), (target, port)
             return 0
-        if end.state in ("open", "connecting"):
-            return errno.EISCONN if end.state == "open" else errno.EALREADY
-        target = _LOOPBACK if peer[0] == _EVERYWHERE else peer[0]
-        here = _LOOPBACK if target == _LOOPBACK else Host.address
-        end.local = here, end.local[1] or free_port()
-        end.state, end.peer = "connecting", peer
-        link = end.connect_to_labrys()
-        kernel.requests.append(("connect", link, target, peer[1], end.local[1]))
-        if self._timeout == 0.0:
+        if end.state == "open" and end._is_in_progress:
+            end._is_in_progress = False
+            return 0
+        if end.state in ("open", "listening", "connecting"):
+            return errno.EALREADY if end.state == "connecting" else errno.EISCONN
+        if not end.error:
+            end._hang_up()
+            end.local, end.peer = (here, end.local[1] or free_port()), (target, port)
+            end.state, end.is_at_end, end._is_shut = "connecting", False, False
+            kernel.requests.append(("connect", end.connect_to_labrys(), *end.peer, end.local[1]))
+        try:
+            _transfer.wait(
+                end, lambda: end.state != "connecting", self._timeout, _options.SEND_TIMEOUT
+            )
+        except BlockingIOError:
+            end._is_in_progress = True
             return errno.EINPROGRESS
-        self._wait_until(lambda: end.state != "connecting")
         error, end.error = end.error, 0
         return error
 
     def shutdown(self, how: int) -> None:
         end = self._end
-        if end.state != "open":
-            fail(errno.ENOTCONN)
-        if how in (real.SHUT_WR, real.SHUT_RDWR):
-            end.state = "closed"
+        if how not in (real.SHUT_RD, real.SHUT_WR, real.SHUT_RDWR):
+            fail(errno.EINVAL)
+        reads, writes = how != real.SHUT_WR, how != real.SHUT_RD
+        if end.state == "listening":
+            if reads:
+                end._hang_up()
+                end.state = "new"
+                end.changed()
+            return
+        if end.state == "open" or end.takes_datagrams:
             if end.twin is not None:
-                end.twin.is_at_end = True
+                end.twin.is_at_end |= writes
+                end.twin._is_shut |= reads
                 end.twin.changed()
-            else:
+            elif writes and not end._is_shut:
                 kernel.requests.append(("end", end.link))
-        if how in (real.SHUT_RD, real.SHUT_RDWR):
-            end.is_at_end = True
+            end.is_at_end |= reads
+            end._is_shut |= writes
             end.changed()
+        if end.peer is None or end.state == "connecting":
+            fail(errno.ENOTCONN)
 
     def detach(self) -> int:
         file, self._file = self._file, -1
         return file
 
     def close(self) -> None:
-        file = self.detach()
-        end = files.pop(file, None)
-        if end is None:
-            return
-        for poll in list(end.polls):
-            poll.forget(file, end)
-        end.uses -= 1
-        if not end.uses:
-            if end.takes_datagrams or end.state == "listening":
-                _bound.discard((end.takes_datagrams, end.local[1]))
-            end.close()
+        close_file(self.detach())
 
     def __del__(self) -> None:
         if getattr(self, "_file", -1) >= 0:
             self.close()
 
-    def _wait_until(self, is_there: Callable[[], bool], flags: int = 0) -> None:
-        until_ns = None if self._timeout is None else facts.mono_ns + self._timeout * 1e9
-        while not is_there():
-            if self._timeout == 0.0 or flags & real.MSG_DONTWAIT:
-                fail(errno.EAGAIN)
-            wait = Wait()
-            self._end.waits.append(wait)
-            if not pause(wait, None if until_ns is None else (until_ns - facts.mono_ns) / 1e9):
-                raise TimeoutError("timed out")
-
     # ---- data ---------------------------------------------------------------------------------
 
     def recv(self, size: int, flags: int = 0) -> bytes:
-        end = self._end
-        if end.takes_datagrams:
-            return self.recvfrom(size, flags)[0]
-        if end.state in ("new", "connecting"):
-            fail(errno.ENOTCONN if end.state == "new" else errno.EAGAIN)
-        self._wait_until(end.has_news, flags)
-        if flags & real.MSG_WAITALL:
-            self._wait_until(lambda: end.has_all(size), flags)
-        if not end.inbox:
-            if end.error:
-                end.is_at_end = True
-            end.raise_error()
-            return b""
-        data: bytes = end.inbox.popleft()
-        while end.inbox and len(data) < size:
-            data += end.inbox.popleft()
-        rest = data if flags & real.MSG_PEEK else data[size:]
-        if rest:
-            end.inbox.appendleft(rest)
-        return data[:size]
+        return _transfer.read(self._end, size, self._timeout, flags)
 
     def recvfrom(self, size: int, flags: int = 0) -> tuple[bytes, Address | None]:
-        end = self._end
-        if not end.takes_datagrams:
-            return self.recv(size, flags), end.peer
-        self._wait_until(end.has_news, flags)
-        data, sender = end.inbox[0] if flags & real.MSG_PEEK else end.inbox.popleft()
-        return data[:size], sender
+        data, _, _, sender = Socket.recvmsg(self, size, 0, flags)
+        return data, sender
 
     def recv_into(self, buffer: Any, size: int = 0, flags: int = 0) -> int:
         return self.recvfrom_into(buffer, size, flags)[0]
@@ -259,100 +256,81 @@ class Socket:
     def recvfrom_into(
         self, buffer: Any, size: int = 0, flags: int = 0
     ) -> tuple[int, Address | None]:
-        view = memoryview(buffer).cast("B")
-        data, sender = self.recvfrom(size or len(view), flags)
-        view[: len(data)] = data
+        with memoryview(buffer).cast("B") as view:
+            data, sender = self.recvfrom(size or len(view), flags)
+            view[: len(data)] = data
         return len(data), sender
 
     def recvmsg(
         self, size: int, ancillary: int = 0, flags: int = 0
     ) -> tuple[bytes, list[Any], int, Address | None]:
-        data, sender = self.recvfrom(size, flags)
-        return data, [], 0, sender
+        end = self._end
+        if not end.takes_datagrams:
+            return _transfer.read(end, size, self._timeout, flags), [], 0, None
+        data, sender = _transfer.read_datagram(end, self._timeout, flags)
+        return data[:size], [], real.MSG_TRUNC * (len(data) > size), shown(sender, self._family)
 
     def recvmsg_into(
         self, buffers: Iterable[Any], ancillary: int = 0, flags: int = 0
     ) -> tuple[int, list[Any], int, Address | None]:
         views = [memoryview(buffer).cast("B") for buffer in buffers]
-        data, sender = self.recvfrom(sum(map(len, views)), flags)
-        left = data
-        for view in views:
-            view[: len(left)] = left[: len(view)]
-            left = left[len(view) :]
-        return len(data), [], 0, sender
+        data, _, told, sender = self.recvmsg(sum(map(len, views)), ancillary, flags)
+        return _transfer.scatter(data, views), [], told, sender
 
     def send(self, data: Any, flags: int = 0) -> int:
-        end, data = self._end, bytes(data)
-        if end.takes_datagrams:
-            return self.sendto(data, end.peer or fail(errno.EDESTADDRREQ))
-        end.raise_error()
-        if end.state != "open":
-            fail(errno.EAGAIN if end.state == "connecting" else errno.EPIPE)
-        if end.twin is None:
-            if data:
-                kernel.requests.append(("send", end.link, data))
-        elif end.twin.state == "open" and data:
-            end.twin.inbox.append(data)
-            end.twin.changed()
-        return len(data)
+        return _transfer.write(self._end, data, self._timeout, flags)
 
     def sendall(self, data: Any, flags: int = 0) -> None:
-        self.send(data)
+        left, timeout, began_ns = _transfer.as_bytes(data), self._timeout, facts.mono_ns
+        while left := left[_transfer.write(self._end, left, timeout, flags) :]:
+            if self._timeout:  # it is for the whole call
+                timeout = max(self._timeout - (facts.mono_ns - began_ns) / 1e9, 1e-9)
 
-    def sendmsg(self, buffers: Iterable[Any], *_: object) -> int:
-        return self.send(b"".join(buffers))
+    def sendmsg(self, buffers: Iterable[Any], *more: Any) -> int:
+        return self._send_message(b"".join(buffers), *more)
+
+    def _send_message(
+        self, data: bytes, ancillary: Iterable[Any] = (), flags: int = 0, to: Address | None = None
+    ) -> int:
+        if list(ancillary):
+            refuse("sends files or other ancillary data on a socket")()
+        return self.send(data, flags) if to is None else self.sendto(data, flags, to)
 
     def sendto(self, data: Any, *flags_and_address: Any) -> int:
-        end = self._end
-        if end.link is None:
-            self.bind((_EVERYWHERE, 0))
-        host, port = _resolved(flags_and_address[-1])
-        kernel.requests.append(("send_datagram", end.local[1], host, port, bytes(data)))
-        return len(data)
+        *flags, address = flags_and_address
+        if not self._end.takes_datagrams:
+            return self.send(data, *flags)
+        to = resolved(address, self._family)
+        return _transfer.write_datagram(self._end, _transfer.as_bytes(data), to)
 
 
-def _resolved(address: Address) -> tuple[str, int]:
-    host, port = address[:2]
-    return _address(host), port
-
-
-def _address(name: str | bytes | None) -> str:
-    if isinstance(name, bytes):
-        name = name.decode()
-    if name in ("", "::", None):
-        return _EVERYWHERE
-    if name in ("localhost", "::1"):
-        return _LOOPBACK
-    address = Host.by_name.get(name, name)
-    if address.count(".") != 3 or not address.replace(".", "").isdigit():
-        raise real.gaierror(real.EAI_NONAME, "Name or service not known")
-    return address
-
-
-def socketpair(*_: object) -> tuple[Socket, Socket]:
+def socketpair(*kind: int) -> tuple[Socket, Socket]:
     """See `socket.socketpair`."""
-    one, other = Socket(), Socket()
+    type = kind[1] if kind[1:] else real.SOCK_STREAM
+    if type & ~_FLAGS != real.SOCK_STREAM:
+        refuse("opens a pair of sockets for datagrams")()
+    one, other = (Socket(type=type, fileno=end.add_file()) for end in _twins())
+    return one, other
+
+
+def _twins() -> tuple[Endpoint, Endpoint]:
+    """Return two endpoints that are connected within this process."""
+    one, other = Endpoint(), Endpoint()
     for mine, its in ((one, other), (other, one)):
-        mine._end.twin, mine._end.state, mine._end.peer = its._end, "open", (_LOOPBACK, 0)
+        mine.twin, mine.state, mine.peer, mine._family = its, "open", its.local, real.AF_UNIX
     return one, other
 
 
 def close_file(file: int) -> None:
     """Close a simulated file."""
-    Socket(fileno=file).close()
-
-
-def _getaddrinfo(
-    host: str | bytes | None, port: Any, family: int = 0, type: int = 0, proto: int = 0,
-    flags: int = 0,
-) -> list[tuple[int, int, int, str, tuple[str, int]]]:  # fmt: skip
-    address = _LOOPBACK if host is None and not flags & real.AI_PASSIVE else _address(host)
-    kinds = ((real.SOCK_STREAM, real.IPPROTO_TCP), (real.SOCK_DGRAM, real.IPPROTO_UDP))
-    return [
-        (real.AF_INET, int(kind), number, "", (address, int(port or 0)))
-        for kind, number in kinds
-        if type in (0, kind)
-    ]
+    end = files.pop(file, None)
+    if end is None:
+        return
+    for poll in list(end.polls):
+        poll.forget(file, end)
+    end.uses -= 1
+    if not end.uses:
+        end.close()
 
 
 def _index_of_interface(name: str) -> int:
@@ -373,9 +351,13 @@ def install() -> None:
     fake.socket = fake.SocketType = Socket
     fake.socketpair, fake.close = socketpair, close_file
     fake.dup = lambda file: files[file].add_file()
-    fake.getaddrinfo = _getaddrinfo
-    fake.gethostbyname = _address
-    fake.gethostbyaddr = fake.gethostbyname_ex = lambda name: (name, [], [_address(name)])
+    fake.getaddrinfo = getaddrinfo
+    fake.gethostbyname = address_of
+    fake.gethostbyaddr = fake.gethostbyname_ex = lambda name: (
+        name,
+        [],
+        [address_of(name, real.AF_UNSPEC)],
+    )
     fake.getnameinfo = lambda address, flags: (address[0], str(address[1]))
     fake.gethostname = lambda: Host.name
     fake.if_nameindex = lambda: list(_INTERFACES.items())

@@ -1,27 +1,24 @@
 """The functions of `os`, `fcntl`, `time` and `signal` that would leave the simulation.
 
-Files on disk are real ones. Simulated files are sockets and pipes; a program may also read and
-write them by number.
+Files on disk are real ones. Simulated files are sockets and pipes; see `_descriptors`.
 """
 
-import builtins
 import errno
 import fcntl
-import io
 import os
 import posix
 import signal
-import stat
 import sys
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from types import ModuleType
 from typing import Any, Final
 
-from labrys.control.sim.own.guest import kernel, output, threads
-from labrys.control.sim.own.guest.endpoints import fail, files
+from labrys.control.sim.own.guest import _descriptors, kernel, output, threads
+from labrys.control.sim.own.guest.endpoints import fail
 from labrys.control.sim.own.guest.escapes import refuse
-from labrys.control.sim.own.guest.sockets import Host, Socket, close_file, socketpair
+from labrys.control.sim.own.guest.sockets import Host
 
 _DEADLY: Final = frozenset(
     getattr(signal, f"SIG{name}")
@@ -34,64 +31,29 @@ _CORES: Final = 4
 _DISK: Final = os.statvfs_result((4096, 4096, *[1 << 25] * 3, *[1 << 20] * 3, 0, 255))
 """An empty disk of 128 GiB: how much the real one has left differs between runs."""
 
-_not_blocking: set[int] = set()
-"""Pipes whose reads do not wait. Sockets know this themselves."""
+_LOCK_RETRY_S: Final = 0.001
+
+_signal_waits: list[threads.Wait] = []
 _wakeup_file = -1
 """Gets the number of each signal; see `signal.set_wakeup_fd`."""
 
 
-def _pipe(flags: int = 0) -> tuple[int, int]:
-    reader, writer = socketpair()
-    return reader.detach(), writer.detach()
+def _describe_disk(path: Any) -> os.statvfs_result:
+    os.stat(path)  # for its errors
+    return _DISK
 
 
-def _read(file: int, size: int) -> bytes:
-    if file in _not_blocking and not files[file].has_news():
-        fail(errno.EAGAIN)
-    end = Socket(fileno=file)
-    try:
-        return end.recv(size)
-    finally:
-        end.detach()
+def _lock(real: Callable[[Any, int], None]) -> Callable[[Any, int], None]:
+    """Return a `fcntl.flock` that waits in simulated time."""
 
+    def call(file: Any, how: int) -> None:
+        while not how & fcntl.LOCK_NB:
+            with suppress(BlockingIOError):
+                return real(file, how | fcntl.LOCK_NB)
+            threads.sleep(_LOCK_RETRY_S)
+        return real(file, how)
 
-def _write(file: int, data: Any) -> int:
-    end = Socket(fileno=file)
-    try:
-        return end.send(data)
-    finally:
-        end.detach()
-
-
-def _send_file(file: int, source: int, offset: int | None, count: int) -> int:
-    data = os.read(source, count) if offset is None else os.pread(source, count, offset)
-    return _write(file, data)
-
-
-def _open(
-    file: int, mode: str = "r", buffering: int = -1, *args: Any, closefd: bool = True, **more: Any
-) -> Any:
-    import socket  # here, because it imports what is replaced
-
-    with socket.socket(fileno=file if closefd else files[file].add_file()) as end:  # stays open
-        make: Callable[..., Any] = end.makefile
-        return make(mode, None if buffering < 0 else buffering, **_named(*args, **more))
-
-
-def _named(
-    encoding: str | None = None, errors: str | None = None, newline: str | None = None
-) -> dict[str, str | None]:
-    return {"encoding": encoding, "errors": errors, "newline": newline}
-
-
-def _set_blocking(file: int, flag: bool) -> None:
-    (_not_blocking.discard if flag else _not_blocking.add)(file)
-
-
-def _control(file: int, what: int, value: int = 0) -> int:
-    if what == fcntl.F_SETFL:
-        _set_blocking(file, not value & os.O_NONBLOCK)
-    return 0
+    return call
 
 
 def _set_wakeup_file(file: int, **_: object) -> int:
@@ -104,25 +66,35 @@ def _kill(pid: int, number: int) -> None:
     """Send a signal to this process, as nobody else is there; the real pid 100 is a stranger."""
     if pid not in (0, _PID):
         fail(errno.ESRCH)
-    if number in _DEADLY and signal.getsignal(number) in (signal.SIG_DFL, None):
+    is_blocked = number in signal.pthread_sigmask(signal.SIG_BLOCK, ())
+    if number in _DEADLY and not is_blocked and signal.getsignal(number) in (signal.SIG_DFL, None):
         kernel.end("exit", 128 + number)
     if number:
         signal.raise_signal(number)
-        if _wakeup_file >= 0:
-            _write(_wakeup_file, bytes([number]))
+        while _signal_waits:
+            _signal_waits.pop().end()
+        if _wakeup_file >= 0 and not is_blocked:
+            os.write(_wakeup_file, bytes([number]))
 
 
-def _wait_for_signal(*_: object) -> None:
-    """Wait for ever: labrys sends no signal that a program can handle."""
-    threads.pause(threads.Wait())
+def _wait_for_signal(timeout_s: float | None = None) -> bool:
+    """Wait until the process sends itself one, as nobody else does; False if the time is over."""
+    _signal_waits.append(wait := threads.Wait())
+    is_in_time = threads.pause(wait, timeout_s)
+    if not is_in_time and wait in _signal_waits:
+        _signal_waits.remove(wait)
+    return is_in_time
 
 
-def _either(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a function that calls `simulated` for simulated files, and `real` for others."""
+def _taking_signal(real: Callable[[Any], Any]) -> Callable[..., Any]:
+    """Return a `signal.sigwait` or `sigwaitinfo` that waits in simulated time, with a timeout."""
 
-    def call(file: Any, *args: Any, **more: Any) -> Any:
-        is_simulated = isinstance(file, int) and file in files
-        return (simulated if is_simulated else real)(file, *args, **more)
+    def call(signals: Any, timeout_s: float | None = None) -> Any:
+        wanted = {*signals}
+        while not wanted & signal.sigpending():
+            if not _wait_for_signal(timeout_s):
+                return None
+        return real(wanted)
 
     return call
 
@@ -137,25 +109,17 @@ def _write_output(real: Callable[..., Any]) -> Callable[..., Any]:
 
 def install() -> None:
     """Replace them."""
-    os.pipe = os.pipe2 = posix.pipe = posix.pipe2 = _pipe
-    os.read = _either(os.read, _read)
-    os.write = _either(_write_output(os.write), _write)
-    os.close = _either(os.close, close_file)
-    os.dup = _either(os.dup, lambda file: files[file].add_file())
-    os.fstat = _either(os.fstat, lambda file: os.stat_result((stat.S_IFSOCK | 0o600, *[0] * 9)))
-    os.writev = _either(os.writev, lambda file, data: _write(file, b"".join(data)))
-    os.sendfile = _either(os.sendfile, _send_file)
-    builtins.open = io.open = _either(open, _open)  # os.fdopen uses it
-    os.statvfs = posix.statvfs = lambda path: _DISK
-    os.set_blocking = _either(os.set_blocking, _set_blocking)
-    os.get_blocking = _either(os.get_blocking, lambda file: file not in _not_blocking)
-    os.set_inheritable = _either(os.set_inheritable, lambda file, flag: None)
-    os.get_inheritable = _either(os.get_inheritable, lambda file: False)
-    fcntl.fcntl = _either(fcntl.fcntl, _control)
+    _descriptors.install()
+    os.write = _write_output(os.write)
+    os.statvfs = posix.statvfs = _describe_disk
+    fcntl.flock = _lock(fcntl.flock)
+    os.mkfifo = os.eventfd = refuse("makes a named pipe or an eventfd")
+    signal.pthread_kill = lambda thread, number: _kill(_PID, number)
     time.sleep = threads.sleep  # type: ignore[assignment]
     signal.set_wakeup_fd = _set_wakeup_file
-    signal.pause = signal.sigwait = signal.sigwaitinfo = _wait_for_signal  # type: ignore[assignment]
-    signal.sigtimedwait = lambda signals, timeout: threads.sleep(timeout)
+    signal.pause = _wait_for_signal  # type: ignore[assignment]
+    signal.sigwait = _taking_signal(signal.sigwait)
+    signal.sigwaitinfo = signal.sigtimedwait = _taking_signal(signal.sigwaitinfo)
     signal.setitimer = signal.alarm = refuse("uses a timer that sends signals")
     os.kill = os.killpg = posix.kill = posix.killpg = _kill
     os.getpid = posix.getpid = os.getpgrp = lambda: _PID

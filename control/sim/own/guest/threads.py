@@ -99,10 +99,20 @@ def _take_events() -> None:
     """Talk to labrys, since all threads wait."""
     while _timers and _timers[0][2].is_over:
         heappop(_timers)
-    for word, *args in kernel.exchange(_timers[0][0] if _timers else -1):
-        kernel.handlers[word](*args)
+    _handle(kernel.exchange(_timers[0][0] if _timers else -1))
     while _timers and _timers[0][0] <= facts.mono_ns:
         heappop(_timers)[2].end(is_late=True)
+
+
+def _hand_over() -> None:
+    """Let labrys carry out the requests before another thread runs."""
+    if _ready:
+        _handle(kernel.exchange(0))
+
+
+def _handle(events: list[tuple[Any, ...]]) -> None:
+    for word, *args in events:
+        kernel.handlers[word](*args)
 
 
 def _let_run(thread: Any, me: Any) -> None:

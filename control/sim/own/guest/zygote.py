@@ -44,7 +44,7 @@ def _main() -> NoReturn:
     import greenlet  # noqa: F401
 
     del sys.path[0]
-    from labrys.control.sim.own.guest import kernel, polls, sockets, system_calls, threads
+    from labrys.control.sim.own.guest import _disk, kernel, polls, sockets, system_calls, threads
     from labrys.control.sim.own.guest.clock import facts, library
     from labrys.control.sim.own.guest.escapes import refuse
     from labrys.control.sim.own.guest.life import live
@@ -54,6 +54,7 @@ def _main() -> NoReturn:
     threads.install()
     sockets.install()
     polls.install()
+    _disk.install()
     system_calls.install()
     import site
 

@@ -1,13 +1,14 @@
 """The sockets of simulated programs under faults, with guests that only take notes."""
 
-from errno import ECONNABORTED, ECONNRESET, ETIMEDOUT
+import random
+from errno import ECONNABORTED, ECONNREFUSED, ECONNRESET, ETIMEDOUT
 
 import pytest
 from tests.control.sim.kernel.noting import Node
 
 from labrys.control.nemesis.network.net import Drop, Limit, Lose
 from labrys.control.sim.kernel.tcp import OwnNetwork
-from labrys.control.sim.simulator import World
+from labrys.control.sim.simulator import SECOND_NS, World
 from labrys.control.sim.slow_link import Line
 
 
@@ -132,3 +133,88 @@ def test_a_caller_that_gives_up_within_the_handshake_is_never_accepted(network):
     a.sockets.close(7)
     network.world.sleep(5)
     assert b.events == []
+
+
+def parts(network, size):
+    a, b = network.by_host.values()
+    b.events.clear()
+    a.sockets.send(5, data := random.Random(size).randbytes(size))
+    network.world.sleep(1)
+    assert b"".join(b.received()) == data
+    return tuple(map(len, b.received()))
+
+
+def test_a_packet_arrives_whole_and_more_in_parts_that_differ(network):
+    assert {parts(network, 1448) for _ in range(10)} == {(1448,)}
+    assert len({parts(network, 5000) for _ in range(10)}) > 2
+
+
+@pytest.mark.parametrize(
+    ("bound", "from_outside", "from_inside"),
+    [("127.0.0.1", ECONNREFUSED, 0), ("b", 0, ECONNREFUSED), ("0.0.0.0", 0, 0), ("::", 0, 0)],
+)
+def test_a_socket_is_reached_only_at_its_address(network, bound, from_outside, from_inside):
+    a, b = network.by_host.values()
+    b.sockets.listen(7, 81, bound)
+    b.sockets.take(9, 81, bound)
+    a.sockets.connect(11, "b", 81, 1001)
+    a.sockets.send_datagram(80, "b", 81, b"far")
+    b.sockets.connect(11, "127.0.0.1", 81, 1001)
+    network.world.sleep(1)
+    assert ("connected", 11, from_outside) in a.events
+    assert ("connected", 11, from_inside) in b.events
+    assert bool(b.received()) is not bool(from_outside)
+
+
+@pytest.mark.parametrize("has_power", [True, False])
+def test_a_sender_that_waits_for_room_is_reset_when_its_reader_dies(network, has_power):
+    a, b = network.by_host.values()
+    parts(network, 256 << 10)
+    b.sockets.abandon(has_power=has_power)
+    network.world.sleep(1)
+    assert a.events[-1] == ("broken", 5, ECONNRESET)
+
+
+def broken(node):
+    return [event[2] for event in node.events if event[0] == "broken"]
+
+
+@pytest.mark.parametrize(("cut_s", "errors"), [(2.5, []), (6, [ETIMEDOUT])])
+def test_keep_alive_gives_up_on_a_peer_that_stays_silent(network, cut_s, errors):
+    a, b = network.by_host.values()
+    a.sockets.set_timeouts(5, 2 * SECOND_NS, SECOND_NS, 3, 0)
+    network.world.sleep(20)
+    network.impair("b", Drop(frozenset("a")))
+    network.world.sleep(cut_s)
+    network.clear("b", Drop.kind)
+    network.world.sleep(20)
+    assert (broken(a), broken(b)) == (errors, [])
+    b.sockets.send(2, b"still there?")
+    network.world.sleep(1)
+    assert broken(b) == [ECONNRESET] * len(errors)
+
+
+@pytest.mark.parametrize(("idle_ns", "errors"), [(0, []), (SECOND_NS, [ECONNRESET])])
+def test_only_keep_alive_notices_a_power_failure_of_an_idle_peer(network, idle_ns, errors):
+    a, b = network.by_host.values()
+    a.sockets.set_timeouts(5, idle_ns, SECOND_NS, 3, 0)
+    b.sockets.abandon(has_power=False)
+    network.world.sleep(2)
+    assert broken(a) == errors
+
+
+@pytest.mark.parametrize("obstacle", ["cut", "full"])
+@pytest.mark.parametrize(("for_s", "errors"), [(1, []), (3.1, [ETIMEDOUT])])
+def test_a_user_timeout_limits_how_long_data_waits(network, obstacle, for_s, errors):
+    a, b = network.by_host.values()
+    a.sockets.set_timeouts(5, 0, 0, 0, 3 * SECOND_NS)
+    if obstacle == "cut":
+        network.impair("b", Drop(frozenset("a")))
+    a.sockets.send(5, bytes(1 if obstacle == "cut" else 256 << 10))
+    network.world.sleep(for_s)
+    if obstacle == "cut":
+        network.clear("b", Drop.kind)
+    else:
+        b.sockets.consumed(2, 256 << 10)
+    network.world.sleep(10)
+    assert broken(a) == errors

@@ -122,7 +122,7 @@ def test_simulated_files_are_files_and_the_machine_can_be_asked(tmp_path: Path) 
         reader, writer = os.pipe()
         with os.fdopen(os.dup(writer), "w") as file:
             file.write("a line")
-        print(os.read(reader, 9), stat.S_ISSOCK(os.fstat(reader).st_mode))
+        print(os.read(reader, 9), stat.S_ISFIFO(os.fstat(reader).st_mode))
         print(platform.node(), platform.processor() == "", shutil.disk_usage(".").free >> 30)
         ctypes.util.find_library("a library that is not there")
         listener = socket.create_server(("", 80))

@@ -1,0 +1,39 @@
+"""What the native kernel could not do, beside the verdict."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import msgspec
+
+from labrys.checkers.run import _liveness
+from labrys.checkers.run._marks import INEXACT, UNKNOWN_CALL, without_time
+from labrys.checkers.run.logs import _AFTER_UNKNOWN_CALLS, LogPatterns
+from labrys.checkers.verdict import CheckResult, Verdict
+
+NAME: Final = "simulation"
+_OURS: Final = "labrys: "
+
+
+def with_simulation(
+    results: dict[str, CheckResult], logs: Mapping[str, Sequence[str]]
+) -> dict[str, CheckResult]:
+    """Add the unknown system calls and what the seed did not decide, if the logs have any."""
+    notes: dict[str, dict[str, None]] = {}
+    for node, lines in logs.items():
+        for line in (without_time(line) for line in lines if _OURS in line):
+            if line.startswith((UNKNOWN_CALL, INEXACT)):
+                notes.setdefault(line.removeprefix(_OURS).strip(), {})[node] = None
+    if not notes:
+        return results
+    data = {"notes": {note: [*nodes] for note, nodes in notes.items()}}
+    results = {**results, NAME: CheckResult(Verdict.VALID, "; ".join(notes), data=data)}
+    crashes, liveness = results.get(LogPatterns.name), results.get(_liveness.NAME)
+    is_excused = crashes is not None and _AFTER_UNKNOWN_CALLS in crashes.data
+    if is_excused and liveness is not None and liveness.verdict is Verdict.INVALID:
+        results[_liveness.NAME] = msgspec.structs.replace(
+            liveness,
+            verdict=Verdict.UNKNOWN,
+            summary=f"{liveness.summary}; but a node had crashed after an unknown system call",
+            findings=(),
+        )
+    return results

@@ -1,0 +1,154 @@
+"""The changes of one real file that are not durable, and what a power failure leaves of them.
+
+The problem. `labrys.control.disks.volume` knows what survives, but holds the whole file in memory,
+and the log of a database may reserve 64 MB in its first second.
+
+The idea. Each change is noted with the bytes that it replaced, and a flush forgets the changes
+before it. At a power failure the rest is undone in a copy of the part of the file that has changed,
+and then done again on a `volume.File`, which decides.
+
+What a failed flush has lost depends on all later writes and flushes. So from then on nothing is
+forgotten, and flushes are noted among the changes.
+"""
+
+import os
+import random
+import zlib
+from bisect import bisect_right, insort_right
+from operator import attrgetter
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from labrys.control.disks import volume
+
+_NUMBER: Final = attrgetter("number")
+
+
+class Change(NamedTuple):
+    """A write, or a change of the size."""
+
+    number: int
+    size: int
+    """Of the file before the change."""
+    at: int
+    """Where the write began, or the new size."""
+    written: int
+    """0 for a change of the size."""
+    old: bytes
+    """What stood at `at`; zeros that were cut off may be left out."""
+
+
+class _Flush(NamedTuple):
+    number: int
+    """Of the last change before it began."""
+    has_failed: bool
+
+
+class _Write(NamedTuple):
+    at: int
+    data: bytes
+    """Empty for a change of the size."""
+
+
+class Changes:
+    """What has happened to a file since it was last durable as a whole."""
+
+    def __init__(self) -> None:
+        self.has_failed = False
+        """Whether a flush has failed."""
+        self._steps: list[Change | _Flush] = []
+
+    def __bool__(self) -> bool:
+        return bool(self._steps)
+
+    @property
+    def is_dirty(self) -> bool:
+        """Whether a flush would have something to write."""
+        return bool(self._steps) and isinstance(self._steps[-1], Change)
+
+    def add(self, change: Change) -> None:
+        """Note a change."""
+        self._steps.append(change)
+
+    def flush(self, last: int, *, fails: bool) -> None:
+        """Make the changes up to this number durable, or lose them."""
+        covered = bisect_right(self._steps, last, key=_NUMBER)
+        self.has_failed |= fails and covered > 0
+        if self.has_failed:
+            insort_right(self._steps, _Flush(last, fails), key=_NUMBER)
+        else:
+            del self._steps[:covered]
+
+    def fingerprint(self, path: Path) -> tuple[int, int]:
+        """Return what differs once somebody else has touched the part that has changed."""
+        low, high = self._part()
+        with path.open("rb", buffering=0) as real:
+            part = os.pread(real.fileno(), high - low, low)
+        return path.stat().st_size, zlib.crc32(part)
+
+    def lose(self, path: Path, unsynced: str, rng: random.Random) -> tuple[int, bool]:
+        """Leave what survives; return how many bytes are lost, and whether the file is torn."""
+        low, high = self._part()
+        facts = path.stat()
+        sizes = _Sizes(low, high, {facts.st_size, *(each.size for each in self._changes())})
+        path.chmod(facts.st_mode | 0o600)
+        with path.open("r+b", buffering=0) as real:
+            now = os.pread(real.fileno(), high - low, low).ljust(sizes.inside(facts.st_size), b"\0")
+            content, lost_bytes, is_torn = volume.surviving(self._redone(now, sizes), unsynced, rng)
+            os.pwrite(real.fileno(), content[: high - low], low)
+            real.truncate(sizes.outside(len(content)))
+        path.chmod(facts.st_mode)
+        os.utime(path, ns=(facts.st_atime_ns, facts.st_mtime_ns))
+        return lost_bytes, is_torn
+
+    def _changes(self) -> list[Change]:
+        return [step for step in self._steps if isinstance(step, Change)]
+
+    def _part(self) -> tuple[int, int]:
+        """Return the pages outside of which only the size has changed."""
+        changes, page = self._changes(), volume.PAGE_BYTES
+        low = min(min(each.at, each.size) for each in changes) // page * page
+        ends = (each.at + size for each in changes if (size := max(each.written, len(each.old))))
+        return low, (max(ends, default=low) // page + 1) * page
+
+    def _redone(self, now: bytes, sizes: "_Sizes") -> volume.File:
+        """Return the part as `volume` would have it after the same steps."""
+        disk, file = volume.Volume(), volume.File(0, 0, 0, 0)
+        file.links = 0  # it takes no room
+        file.content = content = bytearray(now)
+        undone: list[_Write | _Flush] = []
+        for step in reversed(self._steps):
+            if isinstance(step, _Flush):
+                undone.append(step)
+                continue
+            at, size = step.at - sizes.low, sizes.inside(step.size)
+            data = bytes(content[at : at + step.written])
+            undone.append(_Write(at if data else len(content), data))
+            content[size:] = bytes(max(0, size - len(content)))
+            content[at : at + len(step.old)] = step.old
+        file.sync()
+        for again in reversed(undone):
+            if isinstance(again, _Flush):
+                (file.fail_to_sync if again.has_failed else file.sync)()
+            elif again.data:
+                disk.write(file, again.at, again.data)
+            else:
+                disk.resize(file, again.at)
+        return file
+
+
+class _Sizes:
+    """Translates sizes of the file to sizes of the part, where each larger one is a page more."""
+
+    def __init__(self, low: int, high: int, sizes: set[int]) -> None:
+        self.low = low
+        self._high = high
+        self._larger = sorted(size for size in sizes if size > high)
+
+    def inside(self, size: int) -> int:
+        pages = bisect_right(self._larger, size)
+        return min(size, self._high) - self.low + pages * volume.PAGE_BYTES
+
+    def outside(self, size: int) -> int:
+        pages = (size + self.low - self._high) // volume.PAGE_BYTES
+        return self._larger[pages - 1] if pages > 0 else min(size + self.low, self._high)

@@ -1,0 +1,154 @@
+"""The names in the data folder of a node, and which of them survive a power failure.
+
+The rules are those of `labrys.control.disks.volume`: with `journal` any flush makes all names
+durable, with `posix` only a flush of their folder. A program changes the real folders by itself, so
+they are listed at each flush. A second link keeps each file with a durable name from going away.
+
+Kinder than `volume`: the changes since the last flush are lost together or not at all.
+"""
+
+import os
+import random
+import shutil
+from pathlib import Path
+from typing import Final
+
+from labrys.control.disks import volume
+
+_Tree = dict[int, dict[str, int]]
+"""By the inode of each folder: the inode for each of its names."""
+_NO_FOLDER: Final = -1
+
+
+class Names:
+    """The names below one folder, whose own name is always durable, like that of a mount."""
+
+    def __init__(self, folder: Path, kept: Path, rule: str) -> None:
+        """`kept` is a new folder for the second links; `rule` one of `volume.NAMES`."""
+        kept.mkdir()
+        self._folder = folder
+        self._kept = kept
+        self._rule = rule
+        self._root = _NO_FOLDER
+        self._durable: _Tree = {}
+        self._journaled: _Tree = {}
+        """What a journal would have made durable."""
+        self._left: _Tree = {}
+        """As the last program left it."""
+        self._files: set[int] = set()
+        """Those that have a second link."""
+        self._folders: dict[int, os.stat_result] = {}
+        self._paths: dict[int, str] = {}
+        """Where each inode was at the last listing."""
+        self.flush_all()
+
+    def flush(self, inode: int) -> None:
+        """Make the names durable that a flush of this file or folder covers."""
+        self._journaled = now = self._list()
+        if self._rule == volume.JOURNAL:
+            self._keep(now)
+        elif inode in now:
+            self._keep(self._durable | {each: now.get(each, {}) for each in self._tied(inode, now)})
+
+    def flush_all(self) -> None:
+        """Make all names durable."""
+        self._journaled = self._list()
+        self._keep(self._journaled)
+
+    def end_life(self) -> None:
+        """Note how a program has left the names."""
+        self._left = self._list()
+
+    def settle(self) -> None:
+        """Make all names durable if somebody else has changed one since `end_life`."""
+        if self._list() != self._left:
+            self.flush_all()
+
+    def lose(self, unsynced: str, rng: random.Random) -> dict[str, int]:
+        """Leave the names that survive; return how many are lost, and the bytes of their files."""
+        now = self._list()
+        changed = _differences(now, self._durable)
+        if unsynced == volume.KEEP or (unsynced != volume.LOSE and rng.random() < 0.5):
+            changed = set()
+        facts = {"lost_names": len(changed), "lost_bytes": 0}
+        if self._rule == volume.POSIX:
+            facts["names_a_journal_keeps"] = len(changed - _differences(now, self._journaled))
+        if changed:
+            gone = self._paths.keys() - now.keys() - self._files
+            facts["lost_bytes"] = sum(os.lstat(self._paths[inode]).st_size for inode in gone)
+            self._restore(now)
+        self.flush_all()
+        self.end_life()
+        return facts
+
+    def _list(self) -> _Tree:
+        """Return the names of now. If the folder itself is a new one, they are durable."""
+        if not self._folder.is_dir():
+            self._root, self._paths = _NO_FOLDER, {}
+            self._keep({})
+            return {}
+        root = self._folder.stat().st_ino
+        tree: _Tree = {}
+        self._paths, waiting = {root: str(self._folder)}, [root]
+        while waiting:
+            folder = waiting.pop()
+            names = tree[folder] = {}
+            for entry in os.scandir(self._paths[folder]):
+                names[entry.name] = inode = entry.inode()
+                self._paths[inode] = entry.path
+                if entry.is_dir(follow_symlinks=False):
+                    waiting.append(inode)
+                    self._folders[inode] = entry.stat()
+        if root != self._root:
+            self._root = root
+            self._keep(tree)
+        return tree
+
+    def _tied(self, folder: int, now: _Tree) -> set[int]:
+        """Return a folder, and those with which it shares a rename: that is atomic."""
+        moved: dict[int, set[int]] = {}
+        for each in now.keys() | self._durable.keys():
+            moved[each] = {*now.get(each, {}).values()} ^ {*self._durable.get(each, {}).values()}
+        tied, inodes = {folder}, moved[folder]
+        while more := {each for each in moved if each not in tied and moved[each] & inodes}:
+            tied |= more
+            inodes = inodes.union(*(moved[each] for each in more))
+        return tied
+
+    def _keep(self, durable: _Tree) -> None:
+        if durable == self._durable:
+            return
+        self._durable = durable
+        files = {inode for names in durable.values() for inode in names.values()}
+        files -= self._folders.keys()
+        for inode in files - self._files:
+            os.link(self._paths[inode], self._kept / str(inode), follow_symlinks=False)
+        for inode in self._files - files:
+            (self._kept / str(inode)).unlink()
+        self._files = files
+
+    def _restore(self, now: _Tree) -> None:
+        """Build the durable folders in place of the real ones."""
+        for name, inode in now[self._root].items():
+            (shutil.rmtree if inode in now else os.unlink)(self._folder / name)
+        waiting = [(self._root, self._folder)]
+        while waiting:
+            folder, path = waiting.pop()
+            for name, inode in sorted(self._durable.get(folder, {}).items()):
+                if inode in self._files:
+                    os.link(self._kept / str(inode), path / name, follow_symlinks=False)
+                    continue
+                facts = self._folders[inode]
+                (path / name).mkdir()
+                (path / name).chmod(facts.st_mode)
+                os.chown(path / name, facts.st_uid, facts.st_gid)
+                waiting.append((inode, path / name))
+
+
+def _differences(one: _Tree, other: _Tree) -> set[tuple[int, str]]:
+    """Return the folders and names that mean something else in the other tree."""
+    return {
+        (folder, name)
+        for folder in one.keys() | other.keys()
+        for name, _ in one.get(folder, {}).items() ^ other.get(folder, {}).items()
+    }

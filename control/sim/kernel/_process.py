@@ -1,0 +1,328 @@
+"""One run of a program on a simulated machine, whichever guest it runs on.
+
+It is a real process that stands still most of the time. When events have come for it, or the time
+has come until which it waits, it gets them and computes until it waits again; meanwhile no
+simulated time passes. Then its requests are carried out: for each of their words there is a method
+of its `Sockets`, or `_on_WORD`.
+"""
+
+import marshal
+import os
+import signal
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from errno import EIO
+from pathlib import Path
+from typing import Any, Final, NoReturn, Protocol
+
+from labrys.checkers.run._marks import STARTED
+from labrys.control.sim.base_machine import Hold
+from labrys.control.sim.clock import Clock
+from labrys.control.sim.cpu import Cpu
+from labrys.control.sim.disk_fault import Crash
+from labrys.control.sim.kernel.disk_condition import FLUSH, OPERATIONS, DiskCondition
+from labrys.control.sim.kernel.files import Files
+from labrys.control.sim.kernel.sockets import Sockets
+from labrys.control.sim.kernel.tcp import Host, OwnNetwork
+from labrys.control.sim.simulator import MS_NS, World
+
+START_NS: Final = (50 * MS_NS, 250 * MS_NS)
+"""How long a program takes to start."""
+FLUSH_NS: Final = (200_000, 1_500_000)
+"""How long a flush takes; one in a hundred takes 30 times as long."""
+_LEAST_WAIT_NS: Final = 1000
+NEVER_NS: Final = 1 << 63
+_TURN_ENDS: Final = ord("T")
+_READ_BYTES: Final = 1 << 16
+_CODES: Final = 256
+
+
+class Machine(Host, Protocol):
+    """What a process needs of its machine; see `labrys.control.sim.own.machine`."""
+
+    world: World
+    network: OwnNetwork
+    hosts: dict[str, str]
+    clock: Clock
+    cpu: Cpu | None
+    process: "GuestProcess | None"
+    home: Path
+    inside: str
+    files: Files
+    data_dir: str
+    condition: DiskCondition | None
+    has_no_power: bool
+
+    def write_text(self, text: str) -> None:
+        """Write a line to the log."""
+
+    def has_exited(self, code: int | None = None) -> None:
+        """Handle the end of a process that ended by itself."""
+
+    def take_answer(self, call: int, answer: bytes) -> None:
+        """Take the answer to a call of labrys."""
+
+    def _data(self) -> Path | None:
+        """Return the data folder as labrys sees it; None if it is not in the home."""
+
+
+class GuestProcess(ABC):
+    """A running program. A subclass says how it is started, and what its end means."""
+
+    _marshal_version = marshal.version
+    _reports_changes = True
+    """Whether the guest sends `change` for each write; otherwise its files are compared."""
+
+    def __init__(
+        self, machine: Machine, argv: Sequence[str], environ: Mapping[str, str], life: int
+    ) -> None:
+        self.name = machine.name
+        self.is_alive = True
+        self.holds: set[Hold] = set()
+        self.sockets = Sockets(self, machine, machine.network)
+        self._machine = machine
+        self._world = machine.world
+        self._rng = self._world.stream(f"process/{self.name}/{life}")
+        self._events: list[tuple[Any, ...]] = []
+        self._is_waiting = False
+        """Whether it waits for events; otherwise it starts."""
+        self._is_planned = False
+        self._due_ns = self._wakes_ns = NEVER_NS
+        """Until when it waits, and when the next `_wake` is planned: not later."""
+        self._postponed: Callable[[], None] | None = None
+        """What happens once the process is no longer held."""
+        taken_ns = self._rng.randrange(*START_NS)
+        if machine.cpu is not None:
+            taken_ns = round(taken_ns / machine.cpu.share)
+        self.log(STARTED)
+        machine.files._begin_life(machine._data(), compares=not self._reports_changes)
+        self._pid, self._file = self._spawn(
+            {
+                "node": self.name,
+                "host": machine.host,
+                "hosts": machine.hosts,
+                "argv": list(argv),
+                "home": machine.inside,
+                "environ": dict(environ),
+                "random": self._rng.getrandbits(63),
+                "data": machine.data_dir,
+                "asks": machine.condition is not None,
+                # It computes at once, but in its own eyes after the start.
+                "mono_ns": machine.clock.now_ns() + int(taken_ns * machine.clock.rate),
+                "wall_ns": machine.clock.wall_ms() * MS_NS + taken_ns,
+            }
+        )
+        self._world.call_at(self._world.now_ns + taken_ns, self._unless_held, self._listen)
+
+    # ---- what happens to it -------------------------------------------------------------------
+
+    def add_event(self, *event: Any) -> None:
+        """Let the process know of something; see `labrys.control.sim.own.guest.kernel`."""
+        if self.is_alive:
+            self._events.append(event)
+            if self._machine.cpu is not None and Hold.CPU in self.holds:
+                self._machine.cpu.waits += 1
+            self._plan()
+
+    def hold(self, hold: Hold) -> None:
+        """Stop it for this reason."""
+        self.holds.add(hold)
+
+    def release(self, hold: Hold) -> None:
+        """Remove this reason, and let it continue if no other is left."""
+        self.holds.discard(hold)
+        if not self.holds and self.is_alive:
+            postponed, self._postponed = self._postponed, None
+            if postponed is not None:
+                # As an event: its errors end the run, not the fault that lets it continue.
+                self._world.call_soon(self._unless_held, postponed)
+            self._plan()
+
+    def kill(self) -> None:
+        """End it, and return when it is gone, so that its files no longer change."""
+        if not self.is_alive:
+            return
+        self.is_alive = False
+        self._machine.process = None
+        with suppress(ProcessLookupError):
+            os.kill(self._pid, signal.SIGKILL)
+        with suppress(ConnectionError):
+            while os.read(self._file, _READ_BYTES):
+                pass
+        os.close(self._file)
+        self._machine.files._end_life()
+        self.sockets.abandon(has_power=not self._machine.has_no_power)
+
+    def _unless_held(self, call: Callable[[], None]) -> None:
+        if self.holds:
+            self._postponed = call
+        elif self.is_alive:
+            call()
+
+    def _plan(self) -> None:
+        if self._events and self._is_waiting and not self._is_planned and not self.holds:
+            self._is_planned = True
+            self._world.call_soon(self._take_turn)
+
+    def _take_turn(self) -> None:
+        self._is_planned = False
+        if self.is_alive and not self.holds:
+            clock = self._machine.clock
+            news = clock.now_ns(), clock.wall_ms() * MS_NS, self._events
+            told = marshal.dumps(news, self._marshal_version)
+            self._events = []
+            self._send(len(told).to_bytes(4, "little") + told)
+            if self._machine.cpu is not None:
+                self._compute(self._machine.cpu)
+            self._listen()
+
+    def _compute(self, cpu: Cpu) -> None:
+        """Let a turn take its time on a slow CPU."""
+        self.hold(Hold.CPU)
+        self._world.call_at(self._world.now_ns + cpu.turn_ns, self.release, Hold.CPU)
+
+    def _plan_wake(self) -> None:
+        # Most waits end early, by an event: a call that is planned already serves the next one.
+        if self._due_ns < self._wakes_ns:
+            self._wakes_ns = self._due_ns
+            self._world.call_at(self._due_ns, self._wake, self._due_ns)
+
+    def _wake(self, planned_ns: int) -> None:
+        if planned_ns == self._wakes_ns:
+            self._wakes_ns = NEVER_NS
+            if self._due_ns <= planned_ns:
+                self._due_ns = NEVER_NS
+                self.add_event("tick")
+            else:
+                self._plan_wake()
+
+    # ---- what it does -------------------------------------------------------------------------
+
+    def _listen(self) -> None:
+        """Let it compute until it waits, and carry out its requests."""
+        frame = self._receive()
+        self._is_waiting = bool(frame)
+        if not frame:
+            self._has_died()
+            return
+        assert frame[0] == _TURN_ENDS, f"a frame of the kind {frame[0]}"
+        until_ns, requests = marshal.loads(frame[1:])
+        for word, *args in requests:
+            (getattr(self.sockets, word, None) or getattr(self, f"_on_{word}"))(*args)
+        self._due_ns = NEVER_NS
+        if until_ns >= 0:
+            clock = self._machine.clock
+            left_ns = int((until_ns - clock.now_ns()) / clock.rate) + 1
+            self._due_ns = self._world.now_ns + max(left_ns, _LEAST_WAIT_NS)
+            self._plan_wake()
+        self._plan()
+
+    def _send(self, data: bytes) -> None:
+        while data:
+            data = data[os.write(self._file, data) :]
+
+    def _receive(self) -> memoryview:
+        """Return its next frame; nothing if it has ended. After the size comes a letter."""
+        data, size = bytearray(), 5
+        while len(data) < size:
+            try:
+                more = os.read(self._file, _READ_BYTES)
+            except BlockingIOError:
+                if self._has_had_time():
+                    self._report_busy()
+                continue
+            except ConnectionError:
+                more = b""
+            if not more:
+                return memoryview(b"")
+            data += more
+            size = int.from_bytes(data[:4], "little") + 5
+        return memoryview(data)[4:]
+
+    def log(self, line: str) -> None:
+        """Write a line to the log of its node."""
+        self._machine.write_text(line)
+
+    _on_log = log
+
+    def _on_exit(self, code: int) -> None:
+        self.kill()
+        self._machine.has_exited(code % _CODES)
+
+    def _on_answer(self, call: int, answer: bytes) -> None:
+        self._machine.take_answer(call, answer)
+
+    # ---- the disk -----------------------------------------------------------------------------
+
+    def _on_change(self, inode: int, size: int, at: int, written: int, old: bytes) -> None:
+        self._machine.files._change(inode, size, at, written, old)
+
+    def _on_sync(self) -> None:
+        if not self._machine.files.ignores_flushes:
+            self._machine.files.flush_all()
+
+    def _on_operate(self, thread: int, letter: str, inode: int, more: int, is_data: int) -> None:
+        """Carry out an operation of the disk; the event `operated` tells the thread its outcome.
+
+        `more` is by how much a write lets the file grow.
+        """
+        files, condition = self._machine.files, self._machine.condition
+        operation, last = OPERATIONS[letter], files._last
+
+        def flushed() -> None:
+            if self.is_alive:
+                files._end_flush(inode, last)
+                self.add_event("operated", thread, 0)
+
+        def finish(answer: int) -> None:
+            if operation != FLUSH or answer < 0:
+                self.add_event("operated", thread, answer)
+                return
+            taken_ns = self._rng.randrange(*FLUSH_NS) * (30 if self._rng.random() < 0.01 else 1)
+            self._world.call_at(self._world.now_ns + taken_ns, flushed)
+
+        def meet_fault() -> None:
+            assert condition is not None
+            if not self.is_alive:
+                return
+            try:
+                if operation == FLUSH and files._is_dirty(inode):
+                    condition.meet_flush_of(inode)
+                finish(condition.admit(operation, more))
+            except Crash:
+                pass  # nobody waits for the outcome
+            except OSError as error:
+                if operation == FLUSH and error.errno == EIO:
+                    files._end_flush(inode, last, fails=True)
+                finish(-(error.errno or EIO))
+
+        if condition is not None and is_data:
+            self._world.spawn(meet_fault)  # it may take long
+        else:
+            finish(more)
+
+    # ---- what differs between guests ----------------------------------------------------------
+
+    def _has_had_time(self) -> bool:
+        """Whether it could compute for so long; a busy machine may not have let it."""
+        facts = Path(f"/proc/{self._pid}/stat").read_text().rpartition(")")[2].split()
+        state, used_ticks = facts[0], int(facts[11]) + int(facts[12])
+        return state != "R" or used_ticks >= self._busy_s * os.sysconf("SC_CLK_TCK")
+
+    @property
+    @abstractmethod
+    def _busy_s(self) -> int:
+        """How long it may compute without waiting for anything."""
+
+    @abstractmethod
+    def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
+        """Start the real process; return its pid, and the file by which it talks to labrys."""
+
+    @abstractmethod
+    def _has_died(self) -> None:
+        """Handle an end without a request."""
+
+    @abstractmethod
+    def _report_busy(self) -> NoReturn:
+        """End the run, because it computes and never waits."""

@@ -1,0 +1,96 @@
+"""The kernel in `kernel/` as a program, and the first frame that it is told."""
+
+import fcntl
+import hashlib
+import marshal
+import os
+from collections.abc import Mapping, Sequence
+from functools import cache
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+from labrys.control.errors import MachineError
+from labrys.control.nemesis import shim
+from labrys.control.systems import packages
+from labrys.control.temporary import temporary_folder
+
+MARSHAL_VERSION: Final = 2
+"""It has no references."""
+_SOURCES: Final = Path(__file__).with_name("kernel")
+_FLAGS: Final = (
+    *("-O1", "-g1", "-static", "-nostdlib", "-ffreestanding", "-fpie", "-no-pie"),
+    *("-mgeneral-regs-only", "-fno-stack-protector", "-fno-strict-aliasing"),
+    *("-fcf-protection=none", "-U_FORTIFY_SOURCE", "-Wl,-Ttext-segment=0x700000000000"),
+)
+"""Without libc and vector registers, at `KERNEL_BASE` of `base.h`."""
+_AHEAD_NS: Final = 300_000
+"""How far the clock of a node may run ahead of labrys, to skip a short sleep without a turn."""
+_SLACK_NS: Final = 50_000
+"""How late a sleeper wakes."""
+
+
+class Schedule(NamedTuple):
+    """How the threads of one life get their turns."""
+
+    cores: int = 1
+    """How many the program believes it has."""
+    preempt: int = 50
+    """Before one in so many calls another thread may run; 0: only at the end of a slice."""
+    stall: int = 0
+    """Before one in so many calls the thread loses its core for a while; 0: never."""
+    stall_ns: int = 200_000_000
+    """The longest such while."""
+    traces: bool = False
+    """Whether each system call is written to the standard error of the real process."""
+
+
+@cache
+def kernel() -> Path:
+    """Return the program that loads and runs those of a node. Raises MachineError."""
+    sources = b"".join(path.read_bytes() for path in sorted(_SOURCES.glob("*.[chS]")))
+    digest = hashlib.sha256(sources + " ".join(_FLAGS).encode()).hexdigest()
+    path = packages.cache() / f"kernel-{digest[:16]}"
+    try:
+        if not path.exists():
+            _build_once(path)
+    except OSError as error:
+        raise MachineError(
+            f"cannot store the kernel for --env sim in {path.parent}: {error}"
+        ) from error
+    return path
+
+
+def _build_once(path: Path) -> None:
+    """Compile the kernel; other processes that want it meanwhile wait, and never see a part."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with (path.parent / "kernel.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not path.exists():
+            fresh = path.with_suffix(f".{os.getpid()}")
+            fresh.write_bytes(_compiled())
+            fresh.chmod(0o755)
+            fresh.rename(path)
+
+
+def _compiled() -> bytes:
+    # As one unit: most of the time for single files goes to reading the same headers again.
+    with temporary_folder("kernel") as folder:
+        unit = folder / "kernel.c"
+        unit.write_text(
+            "".join(f'#include "{path.name}"\n' for path in sorted(_SOURCES.glob("*.c")))
+        )
+        return shim.compile_c(unit, *_FLAGS, f"-iquote{_SOURCES}", str(_SOURCES / "entry.S"))
+
+
+def first_frame(
+    wish: Mapping[str, Any], argv: Sequence[str], place: str, schedule: Schedule
+) -> bytes:
+    """Return what the kernel needs to start a program; `place` has the folders of all nodes."""
+    hosts = "".join(f"{host} {name}\n" for name, host in wish["hosts"].items())
+    facts = (
+        *(wish["mono_ns"], wish["wall_ns"], wish["random"], wish["node"], wish["host"], hosts),
+        *(place, wish["data"], wish["home"], list(argv)),
+        [f"{name}={value}" for name, value in wish["environ"].items()],
+        *(int(wish["asks"]), *schedule[:4], _AHEAD_NS, _SLACK_NS, int(schedule.traces)),
+    )
+    return marshal.dumps(facts, MARSHAL_VERSION)

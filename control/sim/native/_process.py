@@ -1,0 +1,160 @@
+"""One run of a native program, with its children, on a simulated machine."""
+
+import marshal
+import os
+import signal
+import socket
+import struct
+import subprocess
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any, Final, NoReturn
+
+from labrys.checkers.run._marks import BY_SIGNAL, INEXACT, UNKNOWN_CALL
+from labrys.control.environments.scripts import search_path
+from labrys.control.errors import ClusterError
+from labrys.control.sim.kernel._process import GuestProcess
+from labrys.control.sim.native import _host
+from labrys.control.sim.native._kernel import MARSHAL_VERSION, Schedule, first_frame, kernel
+from labrys.control.sim.simulator import MS_NS
+from labrys.control.store._digests import Mark
+from labrys.control.temporary import MEMORY
+
+BUSY_S: Final = 20
+"""How long a process may compute without a system call."""
+_USUAL: Final = Schedule()
+
+
+class NativeProcess(GuestProcess):
+    """A running program."""
+
+    _machine: Any
+    """It has the mounts of the run, too."""
+    _marshal_version = MARSHAL_VERSION
+    _busy_s = BUSY_S
+
+    def __init__(
+        self,
+        machine: Any,
+        argv: Sequence[str],
+        environ: Mapping[str, str],
+        life: int,
+        *,
+        schedule: Schedule = _USUAL,
+        around: Sequence[str] = (),
+    ) -> None:
+        """`argv` begins with the path of the program; for `around` see `Launch`."""
+        self.life = life
+        self.marks: list[Mark] = []
+        """Its digests so far."""
+        self.files: dict[str, str] = {}
+        """The hashes of its programs and libraries, by path; known when it has ended."""
+        self._schedule = schedule
+        self._around = around
+        self._busy_s = BUSY_S
+        self._unfinished = b""
+        """The beginning of the next line of its log."""
+        self._has_said_last = False
+        """Whether it has sent a request after which it answers nothing."""
+        self._is_asked = False
+        """Whether it was asked where it computes."""
+        self._errors = machine.home.with_suffix(".errors")
+        """What the commands around the kernel say."""
+        super().__init__(machine, argv, environ, life)
+
+    def kill(self) -> None:
+        """End all its processes."""
+        if not self.is_alive:
+            return
+        if self._is_waiting:
+            self.files = _host.mapped_files(self._pid)
+            if not self._has_said_last:
+                self._ask_for_digest()
+        with suppress(ProcessLookupError):
+            os.killpg(self._pid, signal.SIGKILL)
+        super().kill()
+        self._real.wait()
+        if self._unfinished:
+            self._on_output(b"\n")
+
+    def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
+        self._first = first_frame(wish, wish["argv"], str(MEMORY), self._schedule)
+        within = self._machine.zygote.within()
+        ours, theirs = socket.socketpair()
+        with ours, theirs, self._errors.open("wb") as errors:
+            self._real = subprocess.Popen(
+                [*within, *_host.offline(within), *self._around, kernel()],
+                env={"PATH": search_path()},
+                stdin=theirs.fileno(),
+                stdout=subprocess.DEVNULL,
+                stderr=errors,
+                start_new_session=True,
+            )
+            ours.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", BUSY_S, 0))
+            return self._real.pid, ours.detach()
+
+    def _listen(self) -> None:
+        # Only now it may begin: a kill during the start must not race with its first writes.
+        if self._first:
+            first, self._first = self._first, b""
+            with suppress(ConnectionError):  # `_has_died` says why
+                self._tell(first)
+        super()._listen()
+
+    def _tell(self, frame: bytes) -> None:
+        self._send(len(frame).to_bytes(4, "little") + frame)
+
+    def _ask_for_digest(self) -> None:
+        clock = self._machine.clock
+        news = clock.now_ns(), clock.wall_ms() * MS_NS, [("report",)]
+        with suppress(ConnectionError):  # something else has killed it
+            self._tell(marshal.dumps(news, MARSHAL_VERSION))
+            if frame := self._receive():
+                for word, *args in marshal.loads(frame[1:])[1]:
+                    if word == "digest":
+                        self._on_digest(*args)
+
+    # ---- its requests -------------------------------------------------------------------------
+
+    def _on_digest(self, calls: int, value: int) -> None:
+        self.marks.append(Mark(calls, self._world.now_ns, f"{value % (1 << 64):016x}"))
+
+    def _on_output(self, data: bytes) -> None:
+        *lines, self._unfinished = (self._unfinished + data).split(b"\n")
+        for line in lines:
+            self.log(line.decode(errors="replace"))
+
+    def _on_missing(self, number: int) -> None:
+        self.log(f"{UNKNOWN_CALL} {_host.call_in_words(number)}")
+
+    def _on_inexact(self, what: str) -> None:
+        self.log(f"{INEXACT}: {what}")
+
+    def _on_exit(self, code: int) -> None:
+        self._has_said_last = True
+        # The kernel gives a signal as a negative number.
+        super()._on_exit(code if code >= 0 else BY_SIGNAL - code)
+
+    def _on_unsupported(self, what: str) -> NoReturn:
+        self._has_said_last = True
+        self.kill()
+        raise ClusterError(f"{self.name}: the program {what}; test it with --env netns")
+
+    # ---- ends that it does not announce -------------------------------------------------------
+
+    def _has_died(self) -> NoReturn:
+        self.kill()
+        said = self._errors.read_text(errors="replace").strip()[-300:]
+        why = said or f"exit status {self._real.returncode}"
+        raise ClusterError(
+            f"{self.name}: the native kernel has ended ({why}), which says nothing about the "
+            "program; see labrys doctor, or test it with --env netns"
+        )
+
+    def _report_busy(self) -> NoReturn:
+        self._is_waiting = False
+        if not self._is_asked:
+            self._is_asked = True
+            os.killpg(self._pid, signal.SIGUSR1)  # it answers with its place
+            self._listen()
+        self._on_unsupported("does not answer")

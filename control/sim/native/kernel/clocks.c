@@ -1,0 +1,197 @@
+/* Reading clocks, sleeping, and alarms. */
+#include "clocks.h"
+#include "calls.h"
+#include "files.h"
+#include "signals.h"
+#include <sys/times.h>
+
+#define TICK_NS (10 * MS)
+
+static long next_timer_ns; /* no timer is due earlier */
+
+static bool is_time_of_day(int clock) {
+    return clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE ||
+           clock == CLOCK_REALTIME_ALARM || clock == CLOCK_TAI;
+}
+
+/* Negative clocks are those of single threads and processes. */
+static bool is_cpu_clock(int clock) {
+    return clock < 0 || clock == CLOCK_PROCESS_CPUTIME_ID || clock == CLOCK_THREAD_CPUTIME_ID;
+}
+
+/* Computing takes no time, so that of the calls of all processes stands for it. */
+static long cpu_time_ns(void) {
+    return busy_ns;
+}
+
+static long read_clock(int clock) {
+    if (is_cpu_clock(clock)) {
+        return cpu_time_ns();
+    }
+    return is_time_of_day(clock) ? now_ns + wall_offset_ns : now_ns;
+}
+
+long deadline_at(int clock, const struct timespec *time) {
+    return deadline_after(time) - read_clock(clock);
+}
+
+static long sys_clock_gettime(int clock, struct timespec *time) {
+    if (clock > CLOCK_TAI) {
+        return -EINVAL;
+    }
+    *time = to_timespec(read_clock(clock));
+    return 0;
+}
+
+static long sys_clock_getres(int clock, struct timespec *resolution) {
+    if (clock > CLOCK_TAI) {
+        return -EINVAL;
+    }
+    if (resolution) {
+        *resolution = to_timespec(1);
+    }
+    return 0;
+}
+
+static long sys_gettimeofday(struct timeval *time, struct timezone *zone) {
+    if (time) {
+        *time = to_timeval(read_clock(CLOCK_REALTIME));
+    }
+    if (zone) {
+        memset(zone, 0, sizeof *zone);
+    }
+    return 0;
+}
+
+static long sys_time(long *to) {
+    long seconds = read_clock(CLOCK_REALTIME) / SECOND;
+    if (to) {
+        *to = seconds;
+    }
+    return seconds;
+}
+
+static long sys_times(struct tms *times) {
+    if (times) {
+        *times = (struct tms){.tms_utime = cpu_time_ns() / TICK_NS};
+    }
+    return now_ns / TICK_NS;
+}
+
+static long sys_getrusage(int who, struct rusage *usage) {
+    if (who < RUSAGE_CHILDREN || who > RUSAGE_THREAD) {
+        return -EINVAL;
+    }
+    *usage = (struct rusage){.ru_utime = to_timeval(who == RUSAGE_CHILDREN ? 0 : cpu_time_ns())};
+    return 0;
+}
+
+static long sys_clock_nanosleep(int clock, int flags, struct timespec *time,
+                                struct timespec *left) {
+    if (clock > CLOCK_TAI || !is_valid_time(time)) {
+        return -EINVAL;
+    }
+    if (is_cpu_clock(clock)) {
+        return not_simulated(-EINVAL, "clock", (u32)clock);
+    }
+    bool is_absolute = flags & TIMER_ABSTIME;
+    long until_ns = is_absolute ? deadline_at(clock, time) : deadline_after(time);
+    if (await(NULL, NULL, until_ns) != -EINTR) {
+        return 0;
+    }
+    if (left && !is_absolute) {
+        *left = to_timespec(until_ns - now_ns);
+    }
+    return -EINTR;
+}
+
+static long sys_nanosleep(struct timespec *time, struct timespec *left) {
+    return sys_clock_nanosleep(CLOCK_MONOTONIC, 0, time, left);
+}
+
+/* ---- timers ---- */
+
+void expect_timer(long due_ns) {
+    if (due_ns) {
+        next_timer_ns = MIN(next_timer_ns, due_ns);
+    }
+}
+
+long fire_timers(void) {
+    if (now_ns < next_timer_ns) {
+        return next_timer_ns;
+    }
+    next_timer_ns = NEVER;
+    for (Process *process = processes; process; process = process->next) {
+        if (process->alarm_ns && process->alarm_ns <= now_ns) {
+            process->alarm_ns =
+                process->alarm_interval_ns ? now_ns + process->alarm_interval_ns : 0;
+            post_signal(process, NULL, SIGALRM, (Cause){.code = SI_KERNEL});
+        }
+        expect_timer(process->alarm_ns);
+    }
+    for (File *file = simulated_files; file; file = file->next) {
+        if (file->due_ns && file->due_ns <= now_ns) {
+            file->kind->expire(file);
+        }
+        expect_timer(file->due_ns);
+    }
+    return next_timer_ns;
+}
+
+static long alarm_left_ns(void) {
+    return self->alarm_ns ? MAX(self->alarm_ns - now_ns, US) : 0;
+}
+
+static void set_alarm(long after_ns, long interval_ns) {
+    self->alarm_ns = after_ns ? now_ns + after_ns : 0;
+    self->alarm_interval_ns = after_ns ? interval_ns : 0;
+    expect_timer(self->alarm_ns);
+}
+
+static long sys_alarm(u32 seconds) {
+    long left_ns = alarm_left_ns();
+    set_alarm(seconds * SECOND, 0);
+    return left_ns ? MAX((left_ns + SECOND / 2) / SECOND, 1) : 0;
+}
+
+static long sys_getitimer(int which, struct itimerval *timer) {
+    memset(timer, 0, sizeof *timer);
+    if (which == ITIMER_REAL) {
+        timer->it_interval = to_timeval(self->alarm_interval_ns);
+        timer->it_value = to_timeval(alarm_left_ns());
+    }
+    return 0;
+}
+
+static long sys_setitimer(int which, struct itimerval *timer, struct itimerval *old) {
+    long after_ns = timer ? from_timeval(&timer->it_value) : 0;
+    long interval_ns = timer ? from_timeval(&timer->it_interval) : 0;
+    if (which != ITIMER_REAL && after_ns) {
+        return not_simulated(-EINVAL, "timer", which);
+    }
+    if (old) {
+        sys_getitimer(which, old);
+    }
+    if (which == ITIMER_REAL) {
+        set_alarm(after_ns, interval_ns);
+    }
+    return 0;
+}
+
+const Call clock_calls[] = {
+    CALL(clock_gettime, sys_clock_gettime, VALUE, OUT(struct timespec)),
+    CALL(clock_getres, sys_clock_getres, VALUE, OUT_OR_NULL(struct timespec)),
+    CALL(gettimeofday, sys_gettimeofday, OUT_OR_NULL(struct timeval), OUT_OR_NULL(struct timezone)),
+    CALL(time, sys_time, OUT_OR_NULL(long)),
+    CALL(times, sys_times, OUT_OR_NULL(struct tms)),
+    CALL(getrusage, sys_getrusage, VALUE, OUT(struct rusage)),
+    CALL(nanosleep, sys_nanosleep, IN(struct timespec), OUT_OR_NULL(struct timespec)),
+    CALL(clock_nanosleep, sys_clock_nanosleep, VALUE, VALUE, IN(struct timespec),
+         OUT_OR_NULL(struct timespec)),
+    CALL(alarm, sys_alarm),
+    CALL(getitimer, sys_getitimer, VALUE, OUT(struct itimerval)),
+    CALL(setitimer, sys_setitimer, VALUE, IN_OR_NULL(struct itimerval),
+         OUT_OR_NULL(struct itimerval)),
+    END_OF_CALLS,
+};

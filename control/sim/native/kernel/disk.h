@@ -1,0 +1,58 @@
+/* Files that exist on the host. */
+#pragma once
+#include "files.h"
+
+/* What the program sees of a real inode, in place of what the host has chosen. */
+typedef struct Inode {
+    struct Inode *next;
+    u64 device;
+    u64 real_number;
+    u64 number;
+    long modified_ns;
+    struct Lock *locks;
+} Inode;
+
+/* The operations for which labrys is asked; the letters are those of kernel/disk_condition.py. */
+#define DISK_FLUSH "F"
+#define DISK_WRITE "W"
+#define DISK_READ "R"
+#define DISK_NAME "N"
+#define DISK_OPEN "O"
+
+extern const FileKind real_file;
+
+/* ---- disk.c ---- */
+
+/* Let labrys decide how an operation ends, and when; only this thread waits. `file` may be NULL. */
+long operate_disk(const char *letter, const File *file, long growth);
+long size_of(const File *file);
+/* Tell labrys the bytes that a write is about to replace. */
+void tell_write(File *file, long offset, long size);
+long truncate_file(File *file, long size);
+long flush_file(File *file);
+
+/* ---- paths.c ---- */
+
+/* Whether a path leads out of the run's folder, by its text: against accidents, not attacks. */
+bool is_foreign(const char *path);
+/* The path for the host; for a hidden file, one that does not exist. */
+const char *host_path(const char *path);
+/* The real file for the `at` of a call such as openat. */
+int host_folder(int at);
+void path_of(int real, char path[PATH_BYTES]);
+long open_path(int at, const char *path, int flags, int mode);
+
+/* ---- status.c, locks.c and invented.c ---- */
+
+void find_place(void);
+bool is_in_place(const Inode *inode);
+Inode *inode_of(u64 device, u64 real_number);
+long find_inode(int at, const char *path, int flags, Inode **inode);
+
+long lock_range(File *file, int command, struct flock *range);
+/* The owner is a process or an open file; the inode may be NULL. */
+void release_locks(Inode *inode, const void *owner);
+
+#define MEMORY_BYTES (4 * GIB)
+/* Return a real file with what a file about the machine says; -ENOENT for other paths. */
+long open_invented(const char *path);

@@ -1,0 +1,233 @@
+/* The addresses of sockets: how programs write them, and which socket has which. */
+#include "calls.h"
+#include "disk.h"
+#include "sockets.h"
+#include <linux/netlink.h>
+#include <sys/un.h>
+
+#define FIRST_FREE_PORT 32768
+#define FREE_PORT_COUNT 28232
+#define NAME_AT offsetof(struct sockaddr_un, sun_path)
+
+typedef union {
+    sa_family_t family;
+    struct sockaddr_in internet;
+    struct sockaddr_un local;
+    struct sockaddr_nl netlink;
+} AnyAddress;
+
+/* A name that begins with a zero is abstract: it is not in the file system. */
+static bool is_path_name(const Endpoint *endpoint) {
+    return endpoint->name_size && endpoint->name[0];
+}
+
+long read_endpoint(const File *file, const void *address, u32 size, Endpoint *endpoint) {
+    AnyAddress given = {0};
+    int family = file->socket.family;
+    memset(endpoint, 0, sizeof *endpoint);
+    if (size < (family == AF_INET ? sizeof given.internet : NAME_AT) ||
+        size > sizeof(struct sockaddr_storage)) {
+        return -EINVAL;
+    }
+    if (!can_read(address, size)) {
+        return -EFAULT;
+    }
+    memcpy(&given, address, MIN(size, sizeof given));
+    if (given.family != family) {
+        return family == AF_INET ? -EAFNOSUPPORT : -EINVAL;
+    }
+    if (family == AF_INET) {
+        endpoint->address =
+            (Address){given.internet.sin_addr.s_addr, __builtin_bswap16(given.internet.sin_port)};
+    } else if (family == AF_UNIX) {
+        endpoint->name_size = MIN(size - NAME_AT, SOCKET_NAME_BYTES - 1);
+        memcpy(endpoint->name, given.local.sun_path, endpoint->name_size);
+        if (is_path_name(endpoint)) {
+            endpoint->name_size = text_length(endpoint->name) + 1;
+        }
+    }
+    return 0;
+}
+
+long tell_endpoint(const File *file, const Endpoint *endpoint, void *address, u32 *size) {
+    if (!address) {
+        return 0;
+    }
+    AnyAddress told;
+    memset(&told, 0, sizeof told);
+    told.family = file->socket.family;
+    u32 told_size = sizeof told.internet;
+    if (told.family == AF_INET) {
+        told.internet.sin_addr.s_addr = endpoint->address.host;
+        told.internet.sin_port = __builtin_bswap16(endpoint->address.port);
+    } else if (told.family == AF_UNIX) {
+        memcpy(told.local.sun_path, endpoint->name, endpoint->name_size);
+        told_size = NAME_AT + endpoint->name_size;
+    } else {
+        told.netlink.nl_pid = endpoint->address.port;
+        told_size = sizeof told.netlink;
+    }
+    if (!can_write(size, sizeof *size) || !can_write(address, MIN(*size, told_size))) {
+        return -EFAULT;
+    }
+    memcpy(address, &told, MIN(*size, told_size));
+    *size = told_size;
+    return 0;
+}
+
+u32 source_host(const File *file, u32 target) {
+    if (file->socket.local.address.host != ANY_HOST) {
+        return file->socket.local.address.host;
+    }
+    return is_loopback(target) ? LOOPBACK_HOST : setup.host;
+}
+
+/* ---- finding ---- */
+
+static bool are_alike(const File *one, const File *other) {
+    return one->socket.family == other->socket.family && one->socket.type == other->socket.type;
+}
+
+static bool has_endpoint(const File *file, const Endpoint *endpoint) {
+    const Endpoint *own = &file->socket.local;
+    if (!file->socket.is_bound) {
+        return false;
+    }
+    if (file->socket.family == AF_INET) {
+        return own->address.port == endpoint->address.port &&
+               (own->address.host == ANY_HOST || own->address.host == endpoint->address.host);
+    }
+    if (is_path_name(endpoint)) {
+        return own->inode == endpoint->inode;
+    }
+    return own->name_size == endpoint->name_size &&
+           same_bytes(own->name, endpoint->name, own->name_size);
+}
+
+long find_receiver(const File *sender, Endpoint *endpoint, File **receiver) {
+    long error = is_path_name(endpoint) && !endpoint->inode
+                     ? find_inode(AT_FDCWD, endpoint->name, 0, &endpoint->inode)
+                     : 0;
+    if (error) {
+        return error;
+    }
+    long count = 0;
+    for (File *file = simulated_files; file; file = file->next) {
+        if (!are_alike(file, sender) || !has_endpoint(file, endpoint) ||
+            (file->kind == &stream_socket && file->socket.state != LISTENING)) {
+            continue;
+        }
+        /* With SO_REUSEPORT there are several; each has the same chance. */
+        count++;
+        if (count == 1 || draw(FOR_NETWORK) % count == 0) {
+            *receiver = file;
+        }
+    }
+    return count ? 0 : -ECONNREFUSED;
+}
+
+/* ---- binding ---- */
+
+static bool both_have(const File *one, const File *other, int option) {
+    return option_of(one, SOL_SOCKET, option) && option_of(other, SOL_SOCKET, option);
+}
+
+bool is_port_taken(const File *file, Address address) {
+    for (const File *other = simulated_files; other; other = other->next) {
+        Address held = other->socket.local.address;
+        if (other == file || !are_alike(file, other) || held.port != address.port) {
+            continue;
+        }
+        bool overlaps =
+            held.host == address.host || held.host == ANY_HOST || address.host == ANY_HOST;
+        bool is_shared = both_have(file, other, SO_REUSEPORT) ||
+                         (both_have(file, other, SO_REUSEADDR) && other->socket.state != LISTENING);
+        if (overlaps && !is_shared) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_port_used(int port) {
+    const File *file = simulated_files;
+    while (file && file->socket.local.address.port != port) {
+        file = file->next;
+    }
+    return file;
+}
+
+/* Ports are given in turn, from one that the seed picks. There are more of them than files. */
+static int free_port(void) {
+    static u64 turn;
+    if (!turn) {
+        turn = draw(FOR_NETWORK) % FREE_PORT_COUNT;
+    }
+    int port;
+    do {
+        port = FIRST_FREE_PORT + ++turn % FREE_PORT_COUNT;
+    } while (is_port_used(port));
+    return port;
+}
+
+static long claim_port(File *file, Address *address) {
+    if (!is_own_host(address->host)) {
+        return -EADDRNOTAVAIL;
+    }
+    if (!address->port) {
+        address->port = free_port();
+    } else if (is_port_taken(file, *address)) {
+        return -EADDRINUSE;
+    }
+    if (file->kind == &datagram_socket && !is_loopback(address->host)) {
+        request("take", "nn", new_link(file), (long)address->port);
+    }
+    return 0;
+}
+
+static long claim_name(const File *file, Endpoint *endpoint) {
+    if (!endpoint->name_size) { /* the program asks for an abstract name of five digits */
+        enum { FIRST_NAME = 0x10000 };
+        endpoint->name_size =
+            1 + format(endpoint->name + 1, SOCKET_NAME_BYTES - 1, "%x", FIRST_NAME + file->number);
+    }
+    if (is_path_name(endpoint)) {
+        long error = is_foreign(endpoint->name)
+                         ? -EROFS
+                         : HOST(mknod, endpoint->name, S_IFSOCK | ACCESSPERMS);
+        if (error) {
+            return error == -EEXIST ? -EADDRINUSE : error;
+        }
+        return find_inode(AT_FDCWD, endpoint->name, 0, &endpoint->inode);
+    }
+    for (const File *other = simulated_files; other; other = other->next) {
+        if (other->socket.family == AF_UNIX && has_endpoint(other, endpoint)) {
+            return -EADDRINUSE;
+        }
+    }
+    return 0;
+}
+
+long bind_socket(File *file, Endpoint *endpoint) {
+    if (file->socket.is_bound) {
+        return -EINVAL;
+    }
+    long error = 0;
+    if (file->socket.family == AF_INET) {
+        error = claim_port(file, &endpoint->address);
+    } else if (file->socket.family == AF_UNIX) {
+        error = claim_name(file, endpoint);
+    } else {
+        endpoint->address.port = self->pid;
+    }
+    if (!error) {
+        file->socket.local = *endpoint;
+        file->socket.is_bound = true;
+    }
+    return error;
+}
+
+long bind_implicitly(File *file) {
+    Endpoint any = {.address = {ANY_HOST, 0}};
+    return file->socket.is_bound || file->socket.family == AF_UNIX ? 0 : bind_socket(file, &any);
+}

@@ -1,0 +1,153 @@
+/* Locks on files. The host cannot keep them: for it, all processes of a node are one owner. */
+#include "calls.h"
+#include "disk.h"
+#include <sys/file.h>
+
+#define FILE_END INT64_MAX
+
+typedef struct Lock {
+    struct Lock *next;
+    const void *owner; /* a process, or an open file */
+    int pid;
+    bool is_flock; /* the locks of flock and of fcntl do not see each other */
+    int type;
+    long start;
+    long end;
+} Lock;
+
+typedef struct {
+    Inode *inode;
+    Lock lock;
+} LockWish;
+
+static bool do_locks_meet(const Lock *one, const Lock *other) {
+    return one->is_flock == other->is_flock && one->start < other->end && other->start < one->end;
+}
+
+static const Lock *find_obstacle(const LockWish *wish) {
+    for (const Lock *held = wish->inode->locks; held && wish->lock.type != F_UNLCK;
+         held = held->next) {
+        if (held->owner != wish->lock.owner && do_locks_meet(held, &wish->lock) &&
+            (held->type == F_WRLCK || wish->lock.type == F_WRLCK)) {
+            return held;
+        }
+    }
+    return NULL;
+}
+
+static bool is_lock_free(void *wish) {
+    return !find_obstacle(wish);
+}
+
+static void add_lock(Lock **at, Lock lock) {
+    lock.next = *at;
+    *at = copy_of(&lock, sizeof lock);
+}
+
+/* Take the range out of its owner's locks. */
+static void unlock(Inode *inode, const Lock *range) {
+    for (Lock **at = &inode->locks; *at;) {
+        Lock held = **at;
+        if (held.owner != range->owner || !do_locks_meet(&held, range)) {
+            at = &(*at)->next;
+            continue;
+        }
+        release(*at);
+        *at = held.next;
+        Lock below = held;
+        Lock above = held;
+        below.end = range->start;
+        above.start = range->end;
+        if (below.start < below.end) {
+            add_lock(at, below);
+        }
+        if (above.start < above.end) {
+            add_lock(at, above);
+        }
+        has_news = true;
+    }
+}
+
+void release_locks(Inode *inode, const void *owner) {
+    if (inode) {
+        unlock(inode, &(Lock){.owner = owner, .is_flock = false, .end = FILE_END});
+        unlock(inode, &(Lock){.owner = owner, .is_flock = true, .end = FILE_END});
+    }
+}
+
+static long acquire(LockWish *wish, bool waits) {
+    long error = await(is_lock_free, wish, waits ? NEVER : 0);
+    if (error) {
+        return error == -ETIMEDOUT ? -EAGAIN : RESTART;
+    }
+    unlock(wish->inode, &wish->lock);
+    if (wish->lock.type != F_UNLCK) {
+        add_lock(&wish->inode->locks, wish->lock);
+    }
+    return 0;
+}
+
+static void describe_obstacle(const Lock *held, struct flock *range) {
+    if (held) {
+        *range = (struct flock){.l_type = held->type,
+                                .l_whence = SEEK_SET,
+                                .l_start = held->start,
+                                .l_len = held->end == FILE_END ? 0 : held->end - held->start,
+                                .l_pid = held->pid};
+    } else {
+        range->l_type = F_UNLCK;
+    }
+}
+
+long lock_range(File *file, int command, struct flock *range) {
+    if (!file->inode) {
+        return not_simulated(-ENOLCK, "a lock on a pipe or socket, command", command);
+    }
+    if (!can_read(range, sizeof *range)) {
+        return -EFAULT;
+    }
+    bool is_by_file = command >= F_OFD_GETLK;
+    long base = range->l_whence == SEEK_END   ? size_of(file)
+                : range->l_whence == SEEK_CUR ? HOST(lseek, file->real, 0, SEEK_CUR)
+                                              : 0;
+    long anchor = base + range->l_start;
+    LockWish wish = {file->inode,
+                     {
+                         .owner = is_by_file ? (void *)file : self,
+                         .pid = is_by_file ? -1 : self->pid,
+                         .type = range->l_type,
+                         .start = anchor + MIN(range->l_len, 0),
+                         .end = range->l_len ? anchor + MAX(range->l_len, 0) : FILE_END,
+                     }};
+    if (wish.lock.start < 0 || (u16)range->l_type > F_UNLCK || (u16)range->l_whence > SEEK_END) {
+        return -EINVAL;
+    }
+    if (command == F_GETLK || command == F_OFD_GETLK) {
+        describe_obstacle(find_obstacle(&wish), range);
+        return 0;
+    }
+    if ((range->l_type == F_RDLCK && !may_read(file)) ||
+        (range->l_type == F_WRLCK && !may_write(file))) {
+        return -EBADF;
+    }
+    return acquire(&wish, command == F_SETLKW || command == F_OFD_SETLKW);
+}
+
+static long sys_flock(File *file, int operation) {
+    int how = operation & ~LOCK_NB;
+    if (how != LOCK_SH && how != LOCK_EX && how != LOCK_UN) {
+        return -EINVAL;
+    }
+    if (!file->inode) {
+        return not_simulated(-ENOLCK, "a lock on a pipe or socket, operation", operation);
+    }
+    int type = how == LOCK_SH ? F_RDLCK : how == LOCK_EX ? F_WRLCK : F_UNLCK;
+    LockWish wish = {file->inode, {.owner = file, .is_flock = true, .type = type, .end = FILE_END}};
+    unlock(wish.inode, &wish.lock); /* a change of the type is not atomic */
+    return acquire(&wish, !(operation & LOCK_NB));
+}
+
+const Call lock_calls[] = {
+    CALL(flock, sys_flock, OPEN_FILE),
+    END_OF_CALLS,
+};

@@ -1,0 +1,211 @@
+/* The calls for memory. The host does the work, but this kernel chooses each address. */
+#include "memory.h"
+#include "calls.h"
+#include "disk.h"
+#include "traps.h"
+
+#define MAP_BYTES_MAX (64 * TIB)
+#define HEAP_BYTES_MAX (64 * GIB)
+#define ANONYMOUS (MAP_PRIVATE | MAP_ANONYMOUS)
+
+static bool reaches_kernel(u64 start, u64 size) {
+    return start > VDSO || size > VDSO - start;
+}
+
+long map_zeros(u64 start, u64 size, int protection) {
+    return HOST(mmap, start, size, protection, ANONYMOUS | MAP_FIXED | MAP_NORESERVE, -1);
+}
+
+long map_memory(u64 start, u64 size, int protection, int flags, int real, long offset) {
+    if (!size) {
+        return -EINVAL;
+    }
+    if (flags & MAP_HUGETLB || size > MAP_BYTES_MAX) {
+        return -ENOMEM;
+    }
+    flags = (flags & ~(MAP_POPULATE | MAP_LOCKED)) | MAP_NORESERVE;
+    if (flags & (MAP_FIXED | MAP_FIXED_NOREPLACE)) {
+        long outcome = reaches_kernel(start, size)
+                           ? -ENOMEM
+                           : HOST(mmap, start, size, protection, flags, real, offset);
+        if (outcome >= 0) {
+            forget_mappings(start, size);
+        }
+        return outcome;
+    }
+    flags |= MAP_FIXED_NOREPLACE;
+    start = PAGE_DOWN(start);
+    long outcome = start >= LOWEST_ADDRESS && !reaches_kernel(start, size)
+                       ? HOST(mmap, start, size, protection, flags, real, offset)
+                       : -EEXIST;
+    /* Downwards from the last mapping, in ever larger steps over what is taken; once from the top.
+     */
+    bool has_wrapped = false;
+    u64 step = PAGE_UP(size);
+    for (u64 next_step = PAGE_BYTES; outcome == -EEXIST; next_step *= 2) {
+        if (self->last_map < MAPS_BOTTOM + step) {
+            if (has_wrapped) {
+                give_up("finds no room for %d bytes among its mappings", size);
+            }
+            has_wrapped = true;
+            self->last_map = MAPS_TOP;
+            step = PAGE_UP(size);
+            next_step = PAGE_BYTES;
+        }
+        self->last_map -= step;
+        step = next_step;
+        outcome = HOST(mmap, self->last_map, size, protection, flags, real, offset);
+    }
+    return outcome;
+}
+
+void clear_address_space(void) {
+    forget_mappings(0, VDSO);
+    HOST(munmap, 0, VDSO);
+    HOST(munmap, KERNEL_END, HIGHEST_ADDRESS - KERNEL_END); /* with the vDSO of the host */
+    memset(self->attachments, 0, sizeof self->attachments);
+    self->heap_end = HEAP_BASE;
+    self->last_map = MAPS_TOP;
+}
+
+static long sys_mmap(u64 start, u64 size, int protection, int flags, int fd, long offset) {
+    if (flags & MAP_32BIT && !(flags & MAP_FIXED)) {
+        return not_simulated(-ENOMEM, "flag", MAP_32BIT);
+    }
+    if (flags & MAP_ANONYMOUS) {
+        return map_memory(start, size, protection, flags, -1, 0);
+    }
+    File *file = file_at(fd);
+    if (!file) {
+        return -EBADF;
+    }
+    if (file->kind != &real_file) {
+        return -ENODEV;
+    }
+    if (!may_read(file)) {
+        return -EACCES;
+    }
+    long at = map_memory(start, size, protection, flags, file->real, offset);
+    if (at < 0) {
+        return at;
+    }
+    if (flags & MAP_SHARED) {
+        if (file->is_tracked && may_write(file)) {
+            track_mapping(file, at, size, protection, offset);
+        }
+    } else if (protection & PROT_EXEC) {
+        long content_size = MAX(size_of(file) - offset, 0);
+        disarm_random_instructions(at, MIN(size, (u64)content_size), protection);
+    }
+    return at;
+}
+
+static long sys_munmap(u64 start, u64 size) {
+    long outcome = reaches_kernel(start, size) ? -EINVAL : HOST(munmap, start, size);
+    if (!outcome) {
+        forget_mappings(start, size);
+    }
+    return outcome;
+}
+
+static long sys_mprotect(u64 start, u64 size, int protection) {
+    long outcome = reaches_kernel(start, size) ? -ENOMEM : HOST(mprotect, start, size, protection);
+    if (!outcome) {
+        reprotect_mappings(start, size, protection);
+    }
+    return outcome;
+}
+
+static long sys_mremap(u64 start, u64 size, u64 new_size, int flags, u64 target) {
+    if (flags & ~(MREMAP_MAYMOVE | MREMAP_FIXED)) {
+        return not_simulated(-EINVAL, "flags", flags);
+    }
+    if (reaches_kernel(start, size) || (flags & MREMAP_FIXED && reaches_kernel(target, new_size))) {
+        return -EINVAL;
+    }
+    /* The host can move only a range whose pages all have the same protection. */
+    if (self->mappings) {
+        note_flush();
+    }
+    bool needs_place = flags == MREMAP_MAYMOVE && new_size > size;
+    if (needs_place) {
+        long place = map_memory(0, new_size, PROT_NONE, ANONYMOUS, -1, 0);
+        if (place < 0) {
+            return place;
+        }
+        target = place;
+        flags |= MREMAP_FIXED;
+    }
+    long outcome = HOST(mremap, start, size, new_size, flags, target);
+    if (outcome >= 0) {
+        move_mapping(start, size, outcome, new_size);
+    } else if (needs_place) {
+        HOST(munmap, target, new_size);
+    }
+    return outcome;
+}
+
+static long sys_brk(u64 end) {
+    if (end - HEAP_BASE > HEAP_BYTES_MAX) {
+        return self->heap_end;
+    }
+    u64 old_top = PAGE_UP(self->heap_end);
+    u64 new_top = PAGE_UP(end);
+    if (new_top > old_top) {
+        map_zeros(old_top, new_top - old_top, READ_WRITE);
+    } else if (new_top < old_top) {
+        HOST(munmap, new_top, old_top - new_top);
+    }
+    self->heap_end = end;
+    return end;
+}
+
+static long sys_madvise(u64 start, u64 size, int advice) {
+    enum { COLD = 20, PAGEOUT, POPULATE_READ, POPULATE_WRITE };
+    if (start % PAGE_BYTES || reaches_kernel(start, size)) {
+        return -EINVAL;
+    }
+    switch (advice) {
+    case MADV_FREE: /* when the host would take the pages is up to the host */
+    case MADV_DONTNEED:
+        return HOST(madvise, start, size, MADV_DONTNEED);
+    case MADV_DONTFORK:
+    case MADV_DOFORK:
+    case MADV_WIPEONFORK:
+    case MADV_KEEPONFORK:
+        return HOST(madvise, start, size, advice);
+    case MADV_REMOVE:
+        return lowest_mapping(start, size) ? not_simulated(-EINVAL, "a file and advice", advice)
+                                           : HOST(madvise, start, size, advice);
+    case MADV_NORMAL ... MADV_WILLNEED:
+    case MADV_MERGEABLE ... MADV_DODUMP:
+    case COLD ... POPULATE_WRITE:
+        return 0;
+    default:
+        return -EINVAL; /* as on the version of Linux that uname tells */
+    }
+}
+
+/* Which pages are resident is up to the host: all seem to be. */
+static long sys_mincore(u64 start, u64 size, u8 *is_resident) {
+    long outcome = HOST(mincore, start, size, is_resident);
+    if (!outcome) {
+        memset(is_resident, 1, PAGE_UP(size) / PAGE_BYTES);
+    }
+    return outcome;
+}
+
+static long sys_msync(u64 start, u64 size, int flags) {
+    long error = HOST(msync, start, size, flags);
+    return error || !(flags & MS_SYNC) ? error : flush_mappings(start, size);
+}
+
+const Call memory_calls[] = {
+    CALL(mmap, sys_mmap),         CALL(munmap, sys_munmap),
+    CALL(mprotect, sys_mprotect), CALL(mremap, sys_mremap),
+    CALL(brk, sys_brk),           CALL(madvise, sys_madvise),
+    CALL(mincore, sys_mincore),   CALL(msync, sys_msync),
+    CALL(mlock, succeed),         CALL(mlock2, succeed),
+    CALL(munlock, succeed),       CALL(mlockall, succeed),
+    CALL(munlockall, succeed),    END_OF_CALLS,
+};

@@ -1,0 +1,34 @@
+/* The program's memory. */
+#pragma once
+#include "threads.h"
+#include <sys/mman.h>
+
+#define READ_WRITE (PROT_READ | PROT_WRITE)
+
+/* ---- memory.c ---- */
+
+/* Map private memory exactly there. */
+long map_zeros(u64 start, u64 size, int protection);
+/* Like mmap on a real file, or on -1; but this kernel chooses the address. */
+long map_memory(u64 start, u64 size, int protection, int flags, int real, long offset);
+/* Unmap everything but the kernel. */
+void clear_address_space(void);
+
+/* ---- mappings.c: shared mappings of files whose changes labrys must know ---- */
+
+void track_mapping(struct File *file, u64 start, u64 size, int protection, long offset);
+struct Mapping *lowest_mapping(u64 start, u64 size); /* in this range, or NULL */
+void forget_mappings(u64 start, u64 size);
+/* After the host has given the program's protection to a range. */
+void reprotect_mappings(u64 start, u64 size, int protection);
+/* After the host has moved or resized a range. */
+void move_mapping(u64 start, u64 size, u64 new_start, u64 new_size);
+void inherit_mappings(Process *child);
+long flush_mappings(u64 start, u64 size);
+/* Return whether a fault was the first write to a page, which now can be repeated. */
+bool admit_write(u64 address);
+/* Before the host writes into the program's memory: it would fail instead of faulting. */
+void admit_writes(u64 start, u64 size);
+/* A flush begins: each page's next write is a new change. */
+void note_flush(void);
+void catch_up_with_flushes(void);

@@ -1,0 +1,232 @@
+/* The options of sockets. One that is not named here is refused. */
+#include "calls.h"
+#include "clocks.h"
+#include "sockets.h"
+#include <netinet/tcp.h>
+
+#define LINUX_BUFFER_BYTES 212992
+
+typedef struct {
+    int level;
+    int name;
+    bool is_switch;
+    int initial;
+} Option;
+
+/* Options that are a number. The first group has an effect; the others only tune speed on Linux,
+ * and are just kept. */
+static const Option known_options[] = {
+    {SOL_SOCKET, SO_REUSEADDR, true, 0},
+    {SOL_SOCKET, SO_REUSEPORT, true, 0},
+    {SOL_SOCKET, SO_KEEPALIVE, true, 0},
+    {IPPROTO_TCP, TCP_KEEPIDLE, false, 7200},
+    {IPPROTO_TCP, TCP_KEEPINTVL, false, 75},
+    {IPPROTO_TCP, TCP_KEEPCNT, false, 9},
+    {IPPROTO_TCP, TCP_USER_TIMEOUT, false, 0},
+
+    {SOL_SOCKET, SO_BROADCAST, true, 0},
+    {SOL_SOCKET, SO_OOBINLINE, true, 0},
+    {SOL_SOCKET, SO_SNDBUF, false, LINUX_BUFFER_BYTES},
+    {SOL_SOCKET, SO_RCVBUF, false, LINUX_BUFFER_BYTES},
+    {SOL_SOCKET, SO_PRIORITY, false, 0},
+    {SOL_SOCKET, SO_RCVLOWAT, false, 1}, /* only this value */
+    {IPPROTO_TCP, TCP_NODELAY, true, 0},
+    {IPPROTO_TCP, TCP_CORK, true, 0},
+    {IPPROTO_TCP, TCP_QUICKACK, true, 1},
+    {IPPROTO_TCP, TCP_DEFER_ACCEPT, false, 0},
+    {IPPROTO_TCP, TCP_FASTOPEN, false, 0},
+    {IPPROTO_TCP, TCP_MAXSEG, false, 1448},
+    {IPPROTO_TCP, TCP_NOTSENT_LOWAT, false, 0},
+    {IPPROTO_TCP, TCP_SYNCNT, false, 6},
+    {IPPROTO_IP, IP_TOS, false, 0},
+    {IPPROTO_IP, IP_TTL, false, 64},
+    {IPPROTO_IP, IP_MTU_DISCOVER, false, IP_PMTUDISC_WANT},
+    {IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, true, 0},
+    {IPPROTO_IP, IP_MULTICAST_ALL, true, 1},
+    {IPPROTO_IP, IP_RECVERR, true, 0}, /* glibc's resolver sets it, and reads no error queue */
+};
+_Static_assert(COUNT(known_options) <= SOCKET_OPTIONS_MAX, "a socket keeps each option");
+
+static int option_index(int level, int name) {
+    for (int i = 0; i < COUNT(known_options); i++) {
+        if (known_options[i].level == level && known_options[i].name == name) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+void set_default_options(File *file) {
+    for (int i = 0; i < COUNT(known_options); i++) {
+        file->socket.options[i] = known_options[i].initial;
+    }
+}
+
+int option_of(const File *file, int level, int name) {
+    return file->socket.options[option_index(level, name)];
+}
+
+void tell_timeouts(const File *file) {
+    if (file->kind != &stream_socket || !file->socket.link || file->socket.state != CONNECTED) {
+        return;
+    }
+    long idle_ns = option_of(file, SOL_SOCKET, SO_KEEPALIVE)
+                       ? option_of(file, IPPROTO_TCP, TCP_KEEPIDLE) * SECOND
+                       : 0;
+    request("set_timeouts", "nnnnn", file->socket.link, idle_ns,
+            option_of(file, IPPROTO_TCP, TCP_KEEPINTVL) * SECOND,
+            (long)option_of(file, IPPROTO_TCP, TCP_KEEPCNT),
+            option_of(file, IPPROTO_TCP, TCP_USER_TIMEOUT) * MS);
+}
+
+static bool is_tcp(const File *file) {
+    return file->socket.family == AF_INET && file->socket.type == SOCK_STREAM;
+}
+
+static long check_level(const File *file, int level) {
+    if (level != SOL_SOCKET && file->socket.family == AF_UNIX) {
+        return -EOPNOTSUPP;
+    }
+    return (level == IPPROTO_TCP && !is_tcp(file)) || level == IPPROTO_IPV6 ? -ENOPROTOOPT : 0;
+}
+
+static long refuse_option(int level, int name) {
+    /* Libraries try these, and do without. */
+    bool is_optional = (level == SOL_SOCKET && (name == SO_ZEROCOPY || name == SO_INCOMING_CPU ||
+                                                name == SO_INCOMING_NAPI_ID)) ||
+                       (level == IPPROTO_TCP && (name == TCP_INQ || name == TCP_FASTOPEN_CONNECT));
+    return is_optional
+               ? -ENOPROTOOPT
+               : not_simulated(-ENOPROTOOPT, "level and option", (long)level << 16 | (u16)name);
+}
+
+static long *timeout_option(File *file, int level, int name) {
+    if (level != SOL_SOCKET) {
+        return NULL;
+    }
+    return name == SO_RCVTIMEO   ? &file->socket.receive_timeout_ns
+           : name == SO_SNDTIMEO ? &file->socket.send_timeout_ns
+                                 : NULL;
+}
+
+static long set_number(File *file, int level, int name, int value) {
+    int index = option_index(level, name);
+    if (index < 0) {
+        return refuse_option(level, name);
+    }
+    bool is_keep_alive_time = level == IPPROTO_TCP && name >= TCP_KEEPIDLE && name <= TCP_KEEPCNT;
+    bool is_user_timeout = level == IPPROTO_TCP && name == TCP_USER_TIMEOUT;
+    if ((is_keep_alive_time && value < 1) || (is_user_timeout && value < 0)) {
+        return -EINVAL;
+    }
+    if (level == SOL_SOCKET && name == SO_RCVLOWAT && value > 1) {
+        return refuse_option(level, name);
+    }
+    if (level == SOL_SOCKET && (name == SO_SNDBUF || name == SO_RCVBUF)) {
+        value = 2 * MIN(value, LINUX_BUFFER_BYTES);
+    }
+    file->socket.options[index] = known_options[index].is_switch ? value != 0 : value;
+    if (is_keep_alive_time || is_user_timeout || (level == SOL_SOCKET && name == SO_KEEPALIVE)) {
+        tell_timeouts(file);
+    }
+    return 0;
+}
+
+static long sys_setsockopt(File *file, int level, int name, const void *value, u32 size) {
+    long *timeout_ns = timeout_option(file, level, name);
+    bool is_linger = level == SOL_SOCKET && name == SO_LINGER;
+    u32 needed = timeout_ns  ? sizeof(struct timeval)
+                 : is_linger ? sizeof(struct linger)
+                             : sizeof(int);
+    long error = check_level(file, level);
+    if (error || size < needed) {
+        return error ? error : -EINVAL;
+    }
+    if (!can_read(value, needed)) {
+        return -EFAULT;
+    }
+    if (timeout_ns) {
+        *timeout_ns = from_timeval(value);
+    } else if (is_linger) {
+        file->socket.linger = *(const struct linger *)value;
+    } else {
+        return set_number(file, level, name, *(const int *)value);
+    }
+    return 0;
+}
+
+static long tell_option(void *to, u32 *room, const void *value, u32 size) {
+    *room = MIN(*room, size);
+    if (!can_write(to, *room)) {
+        return -EFAULT;
+    }
+    memcpy(to, value, *room);
+    return 0;
+}
+
+static long tell_number(void *to, u32 *room, int value) {
+    return tell_option(to, room, &value, sizeof value);
+}
+
+static long tell_tcp_info(const Socket *socket, void *to, u32 *room) {
+    struct tcp_info info = {.tcpi_state = TCP_CLOSE};
+    if (socket->state == CONNECTED) {
+        info.tcpi_state = socket->is_at_end ? TCP_CLOSE_WAIT
+                          : socket->is_shut ? TCP_FIN_WAIT2
+                                            : TCP_ESTABLISHED;
+    } else if (socket->state == LISTENING || socket->state == CONNECTING) {
+        info.tcpi_state = socket->state == LISTENING ? TCP_LISTEN : TCP_SYN_SENT;
+    }
+    return tell_option(to, room, &info, sizeof info);
+}
+
+static long sys_getsockopt(File *file, int level, int name, void *to, u32 *room) {
+    const Socket *socket = &file->socket;
+    long error = check_level(file, level);
+    if (error) {
+        return error;
+    }
+    if (option_index(level, name) >= 0) {
+        return tell_number(to, room, option_of(file, level, name));
+    }
+    if (level == IPPROTO_TCP && name == TCP_INFO) {
+        return tell_tcp_info(socket, to, room);
+    }
+    if (level == IPPROTO_IP && name == IP_OPTIONS) {
+        return tell_option(to, room, "", 0);
+    }
+    switch (level == SOL_SOCKET ? name : 0) {
+    case SO_ERROR:
+        return tell_number(to, room, -take_error(file));
+    case SO_TYPE:
+        return tell_number(to, room, socket->type);
+    case SO_DOMAIN:
+        return tell_number(to, room, socket->family);
+    case SO_PROTOCOL:
+        return tell_number(to, room,
+                           is_tcp(file)                ? IPPROTO_TCP
+                           : socket->family == AF_INET ? IPPROTO_UDP
+                                                       : 0);
+    case SO_ACCEPTCONN:
+        return tell_number(to, room, socket->state == LISTENING);
+    case SO_LINGER:
+        return tell_option(to, room, &socket->linger, sizeof socket->linger);
+    case SO_PEERCRED: {
+        struct ucred peer = {socket->peer_pid, USER_ID, USER_ID};
+        return tell_option(to, room, &peer, sizeof peer);
+    }
+    case SO_RCVTIMEO:
+    case SO_SNDTIMEO: {
+        struct timeval timeout = to_timeval(*timeout_option(file, level, name));
+        return tell_option(to, room, &timeout, sizeof timeout);
+    }
+    default:
+        return refuse_option(level, name);
+    }
+}
+
+const Call option_calls[] = {
+    CALL(setsockopt, sys_setsockopt, SOCKET),
+    CALL(getsockopt, sys_getsockopt, SOCKET, VALUE, VALUE, VALUE, OUT(u32)),
+    END_OF_CALLS,
+};

@@ -1,0 +1,171 @@
+/* A thread that waits for another one in a loop without calls, as the runtime of Go does.
+ *
+ * Threads switch only in the kernel, so such a loop would never end. A real timer notices it, at a
+ * moment that differs between runs. But if a round of the loop leaves registers and memory as they
+ * were, the number of rounds cannot matter. So the thread is single-stepped until that is shown,
+ * and then to the one step of the round whose registers have the least hash. There it yields.
+ *
+ * Invariant: watching changes nothing that the program can see, so a loop that makes progress runs
+ * as if it had not been watched. Each yield costs at least one tick of CPU time. */
+#include "signals.h"
+#include "traps.h"
+#include <fcntl.h>
+
+#define STEPS_MAX 3000
+#define CHANGING_ROUNDS_MAX 3
+#define FIRST_PAUSE_NS (100 * US)
+#define PAUSE_DOUBLINGS_MAX 10
+#define PUSHF 0x9c
+#define XMM_AT 160
+#define XMM_BYTES 256
+#define PAGES_PER_QUERY 4096
+
+typedef enum { UNWATCHED, SEEKING_ROUND, COMPARING, STOPPING } Phase;
+
+static PRIVATE struct {
+    Phase phase;
+    long quiet_ticks; /* since the thread was last in the kernel */
+    long seen_ns;     /* the simulated time at the last tick; each call moves it */
+    long steps;
+    long changing_rounds;
+    u64 first_registers; /* these three are hashes */
+    u64 least_registers;
+    u64 memory;
+    bool is_least_tied;
+} watch;
+
+static u64 hash_words(u64 hash, const void *start, long size) {
+    for (const u64 *word = start; size; size -= sizeof *word) {
+        hash = mix(hash, *word++);
+    }
+    return hash;
+}
+
+static u64 hash_registers(const SignalFrame *frame) {
+    u64 hash = hash_words(frame->registers.flags & PROGRAM_FLAGS, &frame->registers,
+                          offsetof(Registers, flags));
+    return hash_words(hash, frame->vectors + XMM_AT, XMM_BYTES);
+}
+
+static u64 hash_resident_pages(u64 hash, u64 start, u64 end) {
+    u8 is_resident[PAGES_PER_QUERY];
+    for (; start < end; start += PAGES_PER_QUERY * PAGE_BYTES) {
+        long count = MIN((end - start) / PAGE_BYTES, PAGES_PER_QUERY);
+        HOST(mincore, start, count * PAGE_BYTES, is_resident);
+        for (long i = 0; i < count; i++) {
+            if (is_resident[i] & 1) {
+                hash = hash_words(hash, (void *)(start + i * PAGE_BYTES), PAGE_BYTES);
+            }
+        }
+    }
+    return hash;
+}
+
+static u64 hash_writable_memory(void) {
+    static char maps[8 * MIB];
+    long real = HOST(open, "/proc/self/maps", O_RDONLY);
+    long size = 0;
+    for (;;) {
+        long more = HOST(read, real, maps + size, sizeof maps - size);
+        if (more <= 0) {
+            break;
+        }
+        size += more;
+    }
+    HOST(close, real);
+    if (!size || size == sizeof maps) {
+        give_up("spins, and its memory cannot be listed");
+    }
+    u64 hash = 0;
+    /* A line begins like "1000-3000 rw-p". */
+    for (const char *at = maps; at < maps + size; at++) {
+        u64 start = parse_number(&at, 16);
+        at++;
+        u64 end = parse_number(&at, 16);
+        if (starts_with(at, " rw")) {
+            hash = hash_resident_pages(hash, start, MIN(end, VDSO));
+        }
+        while (*at != '\n') {
+            at++;
+        }
+    }
+    return hash;
+}
+
+/* `pushf` would show the trap flag to the program. */
+static bool can_step(const Registers *registers) {
+    return registers->rip < VDSO && probe_read((void *)registers->rip) &&
+           *(u8 *)registers->rip != PUSHF;
+}
+
+bool is_stepping(void) {
+    return watch.phase != UNWATCHED;
+}
+
+void stop_watching(void) {
+    watch.phase = UNWATCHED;
+}
+
+void on_watch_tick(SignalFrame *frame) {
+    if (is_stepping() || frame->registers.rip >= VDSO) {
+        return;
+    }
+    watch.quiet_ticks = now_ns == watch.seen_ns ? watch.quiet_ticks + 1 : 0;
+    watch.seen_ns = now_ns;
+    /* Only at powers of two, so that a long computation is seldom stepped. */
+    bool is_due = watch.quiet_ticks && !(watch.quiet_ticks & (watch.quiet_ticks - 1));
+    if (!is_due || !can_step(&frame->registers)) {
+        return;
+    }
+    watch.phase = SEEKING_ROUND;
+    watch.steps = 0;
+    watch.changing_rounds = 0;
+    watch.first_registers = hash_registers(frame);
+    frame->registers.flags |= TRAP_FLAG;
+}
+
+static void end_round(void) {
+    u64 memory = hash_writable_memory();
+    if (watch.phase == SEEKING_ROUND) {
+        watch.phase = COMPARING;
+        watch.memory = memory;
+        watch.least_registers = UINT64_MAX;
+    } else if (memory == watch.memory && !watch.is_least_tied) {
+        watch.phase = STOPPING;
+    } else {
+        watch.changing_rounds++;
+    }
+}
+
+bool on_step(SignalFrame *frame) {
+    u64 hash = hash_registers(frame);
+    if (watch.phase == STOPPING && hash == watch.least_registers) {
+        return true;
+    }
+    if (watch.phase == COMPARING && hash <= watch.least_registers) {
+        watch.is_least_tied = hash == watch.least_registers;
+        watch.least_registers = hash;
+    }
+    if (watch.phase != STOPPING && hash == watch.first_registers) {
+        end_round();
+    }
+    watch.steps++;
+    if (watch.steps > STEPS_MAX || watch.changing_rounds > CHANGING_ROUNDS_MAX ||
+        !can_step(&frame->registers)) {
+        stop_watching();
+        frame->registers.flags &= ~TRAP_FLAG;
+    }
+    return false;
+}
+
+void yield_spinning_thread(void) {
+    clean_flags(&current->registers);
+    witness(current->registers.rip);
+    watch.quiet_ticks = 0;
+    if (!deliverable_signals(current)) {
+        suspend(NULL, NULL,
+                now_ns + (FIRST_PAUSE_NS << MIN(2 * current->yields, PAUSE_DOUBLINGS_MAX)), true);
+    }
+    current->yields++;
+    return_to_program();
+}

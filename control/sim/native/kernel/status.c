@@ -1,0 +1,281 @@
+/* What the program learns about files. Inodes, times, owners and blocks would differ between runs,
+ * so it sees made-up ones. */
+#include "calls.h"
+#include "clocks.h"
+#include "disk.h"
+#include <dirent.h>
+#include <linux/magic.h>
+#include <sys/statfs.h>
+#include <utime.h>
+
+#define BUCKET_COUNT 1024
+#define FIRST_INODE 1000
+#define YEAR_2000_NS (946684800 * SECOND)
+#define BLOCK_BYTES 512
+#define DISK_BYTES (256 * GIB)
+#define DISK_INODES (1 << 20)
+#define NAME_BYTES_MAX 255
+#define STATFS_FLAGS_ARE_VALID 0x20
+
+enum { DISK_DEVICE = 1, SIMULATED_DEVICE };
+
+static Inode *inode_buckets[BUCKET_COUNT];
+static u64 inode_count;
+static u64 place_device;
+
+void find_place(void) {
+    struct stat status;
+    if (HOST(stat, setup.place, &status)) {
+        give_up("finds no folder %s", setup.place);
+    }
+    place_device = status.st_dev;
+}
+
+bool is_in_place(const Inode *inode) {
+    return inode->device == place_device;
+}
+
+Inode *inode_of(u64 device, u64 real_number) {
+    Inode **bucket = &inode_buckets[real_number % BUCKET_COUNT];
+    for (Inode *inode = *bucket; inode; inode = inode->next) {
+        if (inode->real_number == real_number && inode->device == device) {
+            return inode;
+        }
+    }
+    Inode inode = {*bucket, device, real_number, FIRST_INODE + inode_count++, YEAR_2000_NS, NULL};
+    *bucket = copy_of(&inode, sizeof inode);
+    return *bucket;
+}
+
+static long host_status(int at, const char *path, int flags, struct stat *status) {
+    long invented = open_invented(path);
+    if (invented < 0) {
+        return HOST(newfstatat, host_folder(at), host_path(path), status, flags);
+    }
+    HOST(fstat, invented, status);
+    return HOST(close, invented);
+}
+
+long find_inode(int at, const char *path, int flags, Inode **inode) {
+    struct stat status;
+    long error = host_status(at, path, flags, &status);
+    if (!error) {
+        *inode = inode_of(status.st_dev, status.st_ino);
+    }
+    return error;
+}
+
+/* ---- stat ---- */
+
+static long disguise(long error, struct stat *status) {
+    if (error) {
+        return error;
+    }
+    Inode *inode = inode_of(status->st_dev, status->st_ino);
+    /* Installed files keep their times: the caches of Python and Java depend on them. */
+    bool is_installed = !is_in_place(inode) && status->st_nlink && S_ISREG(status->st_mode);
+    if (!is_installed) {
+        status->st_mtim = to_timespec(inode->modified_ns);
+    }
+    if (S_ISDIR(status->st_mode)) {
+        status->st_size = PAGE_BYTES;
+        status->st_nlink = 1;
+    }
+    status->st_atim = status->st_mtim;
+    status->st_ctim = status->st_mtim;
+    status->st_dev = DISK_DEVICE;
+    status->st_ino = inode->number;
+    status->st_uid = USER_ID;
+    status->st_gid = USER_ID;
+    status->st_blksize = PAGE_BYTES;
+    status->st_blocks = PAGE_UP(status->st_size) / BLOCK_BYTES;
+    return 0;
+}
+
+static long sys_fstat(File *file, struct stat *status) {
+    if (file->kind == &real_file) {
+        return disguise(HOST(fstat, file->real, status), status);
+    }
+    *status = (struct stat){.st_dev = SIMULATED_DEVICE,
+                            .st_ino = file->number,
+                            .st_mode = file->kind->type | S_IRUSR | S_IWUSR,
+                            .st_nlink = 1,
+                            .st_uid = USER_ID,
+                            .st_gid = USER_ID,
+                            .st_blksize = PAGE_BYTES};
+    return 0;
+}
+
+static long sys_newfstatat(int at, const char *path, struct stat *status, int flags) {
+    if (flags & AT_EMPTY_PATH && !(path && *path) && at != AT_FDCWD) {
+        return file_at(at) ? sys_fstat(file_at(at), status) : -EBADF;
+    }
+    return path ? disguise(host_status(at, path, flags, status), status) : -EFAULT;
+}
+
+static long sys_stat(const char *path, struct stat *status) {
+    return sys_newfstatat(AT_FDCWD, path, status, 0);
+}
+
+static long sys_lstat(const char *path, struct stat *status) {
+    return sys_newfstatat(AT_FDCWD, path, status, AT_SYMLINK_NOFOLLOW);
+}
+
+static long sys_statx(int at, const char *path, int flags, UNUSED u32 wanted, struct statx *to) {
+    struct stat status;
+    long error = sys_newfstatat(at, path, &status, flags & (AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW));
+    if (error) {
+        return error;
+    }
+    struct statx_timestamp time = {.tv_sec = status.st_mtim.tv_sec,
+                                   .tv_nsec = status.st_mtim.tv_nsec};
+    *to = (struct statx){
+        .stx_mask = STATX_BASIC_STATS,
+        .stx_blksize = status.st_blksize,
+        .stx_nlink = status.st_nlink,
+        .stx_uid = status.st_uid,
+        .stx_gid = status.st_gid,
+        .stx_mode = status.st_mode,
+        .stx_ino = status.st_ino,
+        .stx_size = status.st_size,
+        .stx_blocks = status.st_blocks,
+        .stx_atime = time,
+        .stx_ctime = time,
+        .stx_mtime = time,
+        .stx_dev_minor = status.st_dev,
+    };
+    return 0;
+}
+
+static long sys_faccessat2(int at, const char *path, int mode, int flags) {
+    long invented = open_invented(path);
+    if (invented >= 0) {
+        HOST(close, invented);
+        return mode & ~R_OK ? -EACCES : 0;
+    }
+    return HOST(faccessat2, host_folder(at), host_path(path), mode, flags);
+}
+
+static long sys_faccessat(int at, const char *path, int mode) {
+    return sys_faccessat2(at, path, mode, 0);
+}
+
+static long sys_access(const char *path, int mode) {
+    return sys_faccessat(AT_FDCWD, path, mode);
+}
+
+static long sys_getdents64(File *file, char *entries, u32 room) {
+    if (file->kind != &real_file) {
+        return -ENOTDIR;
+    }
+    long size = HOST(getdents64, file->real, entries, room);
+    for (long at = 0; at < size;) {
+        struct dirent64 *entry = (struct dirent64 *)(entries + at);
+        entry->d_ino = inode_of(file->inode->device, entry->d_ino)->number;
+        at += entry->d_reclen;
+    }
+    return size;
+}
+
+/* A half-empty ext4. */
+static long sys_fstatfs(UNUSED File *file, struct statfs *disk) {
+    const long blocks = DISK_BYTES / PAGE_BYTES;
+    *disk = (struct statfs){
+        .f_type = EXT4_SUPER_MAGIC,
+        .f_bsize = PAGE_BYTES,
+        .f_frsize = PAGE_BYTES,
+        .f_blocks = blocks,
+        .f_bfree = blocks / 2,
+        .f_bavail = blocks / 2,
+        .f_files = DISK_INODES,
+        .f_ffree = DISK_INODES / 2,
+        .f_namelen = NAME_BYTES_MAX,
+        .f_flags = STATFS_FLAGS_ARE_VALID,
+    };
+    return 0;
+}
+
+static long sys_statfs(const char *path, struct statfs *disk) {
+    long error = sys_access(path, F_OK);
+    return error ? error : sys_fstatfs(NULL, disk);
+}
+
+/* ---- changing it ---- */
+
+/* Only the time of modification is kept. */
+static long sys_utimensat(int at, const char *path, const struct timespec times[2], int flags) {
+    Inode *inode = NULL;
+    long error = find_inode(at, path ? path : "", path ? flags : AT_EMPTY_PATH, &inode);
+    if (error || !is_in_place(inode)) {
+        return error ? error : -EROFS;
+    }
+    if (!times || times[1].tv_nsec == UTIME_NOW) {
+        inode->modified_ns = now_ns + wall_offset_ns;
+    } else if (times[1].tv_nsec != UTIME_OMIT) {
+        inode->modified_ns = from_timespec(&times[1]);
+    }
+    return 0;
+}
+
+static long sys_utimes(const char *path, const struct timeval times[2]) {
+    struct timespec exact[2] = {[1] = to_timespec(times ? from_timeval(&times[1]) : 0)};
+    return sys_utimensat(AT_FDCWD, path, times ? exact : NULL, 0);
+}
+
+static long sys_utime(const char *path, const struct utimbuf *times) {
+    struct timespec exact[2] = {[1] = {.tv_sec = times ? times->modtime : 0}};
+    return sys_utimensat(AT_FDCWD, path, times ? exact : NULL, 0);
+}
+
+/* Start scripts that expect root give files away. That succeeds, but there is only one user. */
+static long sys_fchownat(int at, const char *path, UNUSED int user, UNUSED int group, int flags) {
+    Inode *inode;
+    return find_inode(at, path, flags, &inode);
+}
+
+static long sys_chown(const char *path) {
+    return sys_fchownat(AT_FDCWD, path, USER_ID, USER_ID, 0);
+}
+
+static long sys_lchown(const char *path) {
+    return sys_fchownat(AT_FDCWD, path, USER_ID, USER_ID, AT_SYMLINK_NOFOLLOW);
+}
+
+/* As a file system without extended attributes. */
+static long lack_attributes(void) {
+    return -EOPNOTSUPP;
+}
+
+const Call status_calls[] = {
+    CALL(stat, sys_stat, PATH, OUT(struct stat)),
+    CALL(lstat, sys_lstat, PATH, OUT(struct stat)),
+    CALL(fstat, sys_fstat, OPEN_FILE, OUT(struct stat)),
+    CALL(newfstatat, sys_newfstatat, VALUE, PATH_OR_NULL, OUT(struct stat)),
+    CALL(statx, sys_statx, VALUE, PATH_OR_NULL, VALUE, VALUE, OUT(struct statx)),
+    CALL(access, sys_access, PATH),
+    CALL(faccessat, sys_faccessat, VALUE, PATH),
+    CALL(faccessat2, sys_faccessat2, VALUE, PATH),
+    CALL(getdents64, sys_getdents64, OPEN_FILE),
+    CALL(statfs, sys_statfs, PATH, OUT(struct statfs)),
+    CALL(fstatfs, sys_fstatfs, OPEN_FILE, OUT(struct statfs)),
+    CALL(utime, sys_utime, PATH, IN_OR_NULL(struct utimbuf)),
+    CALL(utimes, sys_utimes, PATH, IN_OR_NULL(struct timeval[2])),
+    CALL(utimensat, sys_utimensat, VALUE, PATH_OR_NULL, IN_OR_NULL(struct timespec[2])),
+    CALL(chown, sys_chown, PATH),
+    CALL(lchown, sys_lchown, PATH),
+    CALL(fchown, succeed, OPEN_FILE),
+    CALL(fchownat, sys_fchownat, VALUE, PATH),
+    CALL(getxattr, lack_attributes),
+    CALL(lgetxattr, lack_attributes),
+    CALL(fgetxattr, lack_attributes),
+    CALL(setxattr, lack_attributes),
+    CALL(lsetxattr, lack_attributes),
+    CALL(fsetxattr, lack_attributes),
+    CALL(listxattr, lack_attributes),
+    CALL(llistxattr, lack_attributes),
+    CALL(flistxattr, lack_attributes),
+    CALL(removexattr, lack_attributes),
+    CALL(lremovexattr, lack_attributes),
+    CALL(fremovexattr, lack_attributes),
+    END_OF_CALLS,
+};

@@ -1,0 +1,222 @@
+/* The scheduler.
+ *
+ * Threads are coroutines on the one real thread of their process, each with a kernel stack, so a
+ * call that waits is plain C. The seed picks the next one. If that belongs to another process, this
+ * one passes the baton and sleeps on a real futex.
+ *
+ * Invariants: exactly one real process holds the baton, and only it touches shared memory. A thread
+ * loses its core only inside the kernel, at a point that the program and the seed determine. Time
+ * moves only by calls, by labrys, or by skipping a wait that is too short to be worth a turn. */
+#include "calls.h"
+#include "clocks.h"
+#include "files.h"
+#include "memory.h"
+#include "signals.h"
+#include <linux/futex.h>
+
+#define SLICE_CALLS 400
+/* A node that never waits ends its turn when it is so much further ahead than it may sleep. */
+#define BUSY_TURN_NS MS
+/* A stall is the longest one, halved fewer times than this. */
+#define STALL_HALVINGS 6
+#define YIELD_DOUBLINGS_MAX 10
+
+_Static_assert(offsetof(Thread, stack_top) == 144, "entry.S has this offset");
+
+Thread *current;
+PRIVATE Process *self;
+Thread *threads[THREADS_MAX];
+int thread_count;
+bool has_news;
+
+static PRIVATE u64 scheduler_sp;
+static int tid_count;
+static Thread *ended_thread; /* its stack is in use until the scheduler runs */
+static long stalled_until_ns;
+
+Thread *new_thread(Process *process, void (*start)(void)) {
+    if (thread_count == THREADS_MAX) {
+        give_up("starts more than %d threads", (long)THREADS_MAX);
+    }
+    Thread *thread = memset(allocate(sizeof *thread), 0, offsetof(Thread, stack));
+    threads[thread_count++] = thread;
+    thread->process = process;
+    thread->tid = FIRST_PID + tid_count++;
+    thread->signal_stack.ss_flags = SS_DISABLE;
+    thread->stack_top = (u64)(thread->stack + KERNEL_STACK_BYTES) & -VECTOR_ALIGNMENT;
+    /* As if it had called `switch_stacks`, which then returns to `start`. */
+    u64 *return_address = (u64 *)thread->stack_top - 2;
+    *return_address = (u64)start;
+    thread->kernel_sp = (u64)(return_address - SWITCH_SAVES);
+    save_vectors(thread->vectors);
+    return thread;
+}
+
+Thread *find_thread(int tid) {
+    for (int i = 0; i < thread_count; i++) {
+        if (threads[i]->tid == tid) {
+            return threads[i];
+        }
+    }
+    return NULL;
+}
+
+void remove_thread(Thread *thread) {
+    for (int i = 0; i < thread_count; i++) {
+        if (threads[i] == thread) {
+            threads[i] = threads[--thread_count];
+        }
+    }
+    release_futexes(thread);
+    drop_held_file(thread);
+    if (thread == current) {
+        ended_thread = thread;
+    } else {
+        release(thread);
+    }
+}
+
+void wake(Thread *thread, long outcome) {
+    thread->waits = false;
+    thread->futex.word = NULL;
+    thread->outcome = outcome;
+}
+
+static void wake_if_due(Thread *thread) {
+    if (has_news && thread->condition && thread->condition(thread->argument)) {
+        wake(thread, 0);
+    } else if (has_news && thread->is_interruptible && deliverable_signals(thread)) {
+        wake(thread, -EINTR);
+    } else if (thread->until_ns <= now_ns) {
+        wake(thread, -ETIMEDOUT);
+    }
+}
+
+static Thread *pick_thread(void) {
+    static Thread *ready[THREADS_MAX];
+    for (;;) {
+        while (now_ns - told_ns > setup.ahead_ns + BUSY_TURN_NS) {
+            end_turn(now_ns);
+        }
+        long until_ns = fire_timers();
+        int ready_count = 0;
+        for (int i = 0; i < thread_count; i++) {
+            Thread *thread = threads[i];
+            if (thread->waits) {
+                wake_if_due(thread);
+            }
+            if (thread->waits) {
+                until_ns = MIN(until_ns, thread->until_ns);
+            } else {
+                ready[ready_count++] = thread;
+            }
+        }
+        has_news = false;
+        if (ready_count) {
+            return ready[ready_count > 1 ? draw(FOR_SCHEDULE) % ready_count : 0];
+        }
+        /* Go's monitor thread sleeps 20 microseconds at a time; each would be a turn. */
+        if (until_ns - told_ns <= setup.ahead_ns) {
+            now_ns = until_ns;
+        } else {
+            end_turn(until_ns);
+        }
+    }
+}
+
+void await_baton(void) {
+    /* The holder may be killed together with labrys, and then ends no other process. */
+    static const struct timespec patience = {.tv_sec = 1};
+    while (!__atomic_exchange_n(&self->baton, 0, __ATOMIC_ACQUIRE)) {
+        if (HOST(futex, &self->baton, FUTEX_WAIT, 0, &patience) == -ETIMEDOUT) {
+            end_node_if_abandoned();
+        }
+    }
+    catch_up_with_flushes();
+}
+
+static void pass_baton(Process *next) {
+    bool has_ended = self->is_zombie;
+    /* From here on, shared memory belongs to the next process. */
+    __atomic_store_n(&next->baton, 1, __ATOMIC_RELEASE);
+    HOST(futex, &next->baton, FUTEX_WAKE, 1);
+    if (has_ended) {
+        HOST(exit_group, 0);
+    }
+    await_baton();
+}
+
+void run_threads(void) {
+    for (;;) {
+        set_thread_pointer(current->thread_pointer);
+        load_vectors(current->vectors);
+        current->slice_left = SLICE_CALLS;
+        switch_stacks(&scheduler_sp, current->kernel_sp);
+        Thread *ended = ended_thread;
+        ended_thread = NULL;
+        current = pick_thread();
+        if (ended) {
+            release(ended);
+        }
+        if (current->process != self) {
+            pass_baton(current->process);
+        }
+    }
+}
+
+void reschedule(void) {
+    save_vectors(current->vectors);
+    switch_stacks(&current->kernel_sp, scheduler_sp);
+}
+
+long suspend(Condition *condition, void *argument, long until_ns, bool is_interruptible) {
+    current->waits = true;
+    current->condition = condition;
+    current->argument = argument;
+    current->until_ns = until_ns;
+    current->is_interruptible = is_interruptible;
+    reschedule();
+    return current->outcome;
+}
+
+long await(Condition *condition, void *argument, long until_ns) {
+    for (;;) {
+        if (condition && condition(argument)) {
+            return 0;
+        }
+        if (until_ns <= now_ns) {
+            return -ETIMEDOUT;
+        }
+        if (deliverable_signals(current)) {
+            return -EINTR;
+        }
+        current->yields = 0;
+        suspend(condition, argument, with_slack(until_ns), true);
+    }
+}
+
+/* Before each call: maybe another thread runs first, or this one loses its core for a while. */
+void maybe_preempt(void) {
+    u64 chance = draw(FOR_SCHEDULE);
+    u32 for_stall = chance;
+    u32 for_rest = chance >> 32;
+    current->slice_left--;
+    if (setup.stall && for_stall % setup.stall == 0 && now_ns >= stalled_until_ns) {
+        stalled_until_ns = now_ns + (setup.stall_ns >> for_rest % STALL_HALVINGS);
+        suspend(NULL, NULL, stalled_until_ns, false);
+    } else if (current->slice_left < 0 || (setup.preempt && for_rest % setup.preempt == 0)) {
+        reschedule();
+    }
+}
+
+/* Whoever yields in a loop waits for a thread that may sleep: each round takes longer. */
+static long sys_sched_yield(void) {
+    suspend(NULL, NULL, now_ns + (US << MIN(current->yields / 2, YIELD_DOUBLINGS_MAX)), false);
+    current->yields++;
+    return 0;
+}
+
+const Call thread_calls[] = {
+    CALL(sched_yield, sys_sched_yield),
+    END_OF_CALLS,
+};

@@ -1,0 +1,180 @@
+/* The conversation with labrys.
+ *
+ * labrys sends the time and events; the node computes until all its threads wait, and answers with
+ * its requests. Nothing else reaches the node, so the same frames give the same run. The digest
+ * checks that: it covers every call, and differs long before a history does. */
+#include "turns.h"
+#include "sockets.h"
+#include "threads.h"
+#include <poll.h>
+
+#define CALLS_PER_DIGEST 1024
+/* labrys tells the time of day in whole milliseconds: following each would let it run backwards. */
+#define WALL_TOLERANCE_NS (2 * MS)
+
+Setup setup;
+long now_ns;
+long told_ns;
+long wall_offset_ns;
+long call_count;
+long busy_ns;
+
+static u64 digest;
+static long digested_calls;
+static bool is_report_wanted;
+
+static void set_clocks(long mono_ns, long wall_ns) {
+    told_ns = mono_ns;
+    now_ns = MAX(now_ns, mono_ns);
+    long step_ns = wall_ns - mono_ns - wall_offset_ns;
+    if (MAX(step_ns, -step_ns) > WALL_TOLERANCE_NS) {
+        wall_offset_ns += step_ns;
+    }
+}
+
+void receive_setup(void) {
+    receive_frame();
+    take_count();
+    long mono_ns = take_number();
+    set_clocks(mono_ns, take_number());
+    seed_chance(take_number());
+    setup.node = take_text();
+    setup.host = take_host();
+    setup.hosts = take_text();
+    setup.place = take_text();
+    setup.data = take_text();
+    setup.home = take_text();
+    setup.arguments = take_texts();
+    setup.environment = take_texts();
+    setup.has_disk_fault = take_number();
+    setup.cores = take_number();
+    setup.preempt = take_number();
+    setup.stall = take_number();
+    setup.stall_ns = take_number();
+    setup.ahead_ns = take_number();
+    setup.slack_ns = take_number();
+    setup.traces = take_number();
+}
+
+/* ---- events ---- */
+
+static void on_tick(void) {
+}
+
+static void on_report(void) {
+    is_report_wanted = true;
+}
+
+static void on_disk(void) {
+    setup.has_disk_fault = take_number();
+}
+
+static void on_operated(void) {
+    Thread *thread = find_thread(take_number());
+    long answer = take_number();
+    if (thread) {
+        wake(thread, answer);
+    }
+}
+
+static const struct {
+    const char *word;
+    void (*take)(void);
+} events[] = {
+    {"tick", on_tick},   {"received", on_received}, {"operated", on_operated},
+    {"room", on_room},   {"accepted", on_accepted}, {"connected", on_connected},
+    {"ended", on_ended}, {"broken", on_broken},     {"call", on_client_call},
+    {"disk", on_disk},   {"report", on_report},
+};
+
+static void take_event(void) {
+    take_count();
+    Bytes word = take_bytes();
+    for (int i = 0; i < COUNT(events); i++) {
+        if (word.size == text_length(events[i].word) &&
+            same_bytes(word.start, events[i].word, word.size)) {
+            events[i].take();
+            return;
+        }
+    }
+    give_up("got an event that its kernel does not know, which is a bug in labrys");
+}
+
+/* ---- turns ---- */
+
+void witness(u64 fact) {
+    digest = mix(digest, fact);
+}
+
+static void request_digest(void) {
+    request("digest", "nn", call_count, digest >> 1);
+    digested_calls = call_count;
+}
+
+void end_turn(long until_ns) {
+    if (call_count / CALLS_PER_DIGEST > digested_calls / CALLS_PER_DIGEST) {
+        request_digest();
+    }
+    for (;;) {
+        send_frame(until_ns);
+        receive_frame();
+        take_count();
+        long mono_ns = take_number();
+        long wall_ns = take_number();
+        for (long left = take_count(); left; left--) {
+            take_event();
+        }
+        if (!is_report_wanted) {
+            set_clocks(mono_ns, wall_ns);
+            return;
+        }
+        /* A report is no turn: asking for it does not change the run. */
+        is_report_wanted = false;
+        request_digest();
+    }
+}
+
+void report_inexact(const char *text) {
+    request("inexact", "t", text);
+}
+
+static NORETURN void await_kill(void) {
+    for (;;) {
+        end_turn(NEVER);
+    }
+}
+
+void report_exit(long code) {
+    request_digest();
+    request("exit", "n", code);
+    await_kill();
+}
+
+void give_up(const char *form, ...) {
+    char text[PATH_BYTES];
+    va_list values;
+    va_start(values, form);
+    format_list(text, sizeof text, form, values);
+    va_end(values);
+    request("unsupported", "t", text);
+    await_kill();
+}
+
+void end_node(void) {
+    for (Process *process = processes; process; process = process->next) {
+        if (process != self && !process->is_zombie && process->real_pid > 0) {
+            HOST(kill, process->real_pid, SIGKILL);
+        }
+    }
+    for (;;) {
+        HOST(exit_group, 1);
+    }
+}
+
+/* For processes that do not read from the door: those that compute, or wait for the baton. */
+void end_node_if_abandoned(void) {
+    struct pollfd door = {.fd = DOOR};
+    if (HOST(poll, &door, 1, 0) > 0) {
+        end_node();
+    }
+}

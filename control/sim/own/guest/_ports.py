@@ -1,0 +1,65 @@
+"""Which socket has which port, and what labrys has to know of it."""
+
+import errno
+
+from labrys.control.sim.own.guest import _options, kernel
+from labrys.control.sim.own.guest._addresses import (
+    EVERYWHERE,
+    EVERYWHERE_6,
+    LOOPBACK_6,
+    Host,
+    is_loopback,
+)
+from labrys.control.sim.own.guest.endpoints import Endpoint, _bound, fail, free_port
+
+
+def bind(end: Endpoint, host: str, port: int) -> None:
+    """Give an endpoint its address; port 0 stands for a free one."""
+    if end.local[1]:
+        fail(errno.EINVAL)
+    if host not in (EVERYWHERE, EVERYWHERE_6, Host.address) and not is_loopback(host):
+        fail(errno.EADDRNOTAVAIL)
+    port = port or free_port()
+    _check_free(end, host, port)
+    end.local = host, port
+    _bound.setdefault(port, []).append(end)
+    if end.takes_datagrams:
+        kernel.requests.append(("take", end.connect_to_labrys(), port, _reached_at(end, host)))
+
+
+def listen(end: Endpoint) -> None:
+    """Let an endpoint accept connections."""
+    if end.takes_datagrams:
+        fail(errno.EOPNOTSUPP)
+    if end.state == "listening":
+        return
+    if end.state != "new":
+        fail(errno.EINVAL)
+    if not end.local[1]:
+        bind(end, EVERYWHERE, 0)
+    host, port = end.local
+    _check_free(end, host, port)
+    end.state = "listening"
+    kernel.requests.append(("listen", end.connect_to_labrys(), port, _reached_at(end, host)))
+
+
+def _reached_at(end: Endpoint, host: str) -> str:
+    return LOOPBACK_6 if host == EVERYWHERE_6 and end.options.get(_options.ONLY_6) else host
+
+
+def _check_free(end: Endpoint, host: str, port: int) -> None:
+    for other in _bound.get(port, ()):
+        if other is end or other.takes_datagrams != end.takes_datagrams:
+            continue
+        both = {key for key, value in end.options.items() if value and other.options.get(key)}
+        shares = _options.REUSE_PORT in both or (
+            _options.REUSE_ADDRESS in both and other.state != "listening"
+        )
+        hosts = {_reached_at(end, host), _reached_at(other, other.local[0])}
+        overlap = (
+            len(hosts) == 1
+            or EVERYWHERE_6 in hosts
+            or (EVERYWHERE in hosts and LOOPBACK_6 not in hosts)
+        )
+        if overlap and not shares:
+            fail(errno.EADDRINUSE)

@@ -1,0 +1,135 @@
+"""What a power failure leaves of the real files of a simulated node."""
+
+import os
+import random
+
+import pytest
+
+from labrys.control.disks import volume
+from labrys.control.sim.kernel.files import Files
+
+
+@pytest.fixture
+def home(tmp_path):
+    return tmp_path / "home"
+
+
+@pytest.mark.parametrize("compares", [False, True])
+@pytest.mark.parametrize("unsynced", [volume.LOSE, volume.KEEP])
+def test_a_file_survives_as_on_the_disk_of_real_nodes(tmp_path, compares, unsynced):
+    for seed in range(60):
+        rng, home = random.Random(seed), tmp_path / str(seed)
+        files, path, disk = Files(home), home / "log", volume.Volume()
+        model = disk.create(disk.root, b"log", 0o600, 0, 0)
+        disk.write(model, 0, rng.randbytes(rng.choice((0, 9000))))
+        model.sync()
+        files.upload({"log": bytes(model.content)})
+        files._begin_life(None, compares=compares)
+        inode = path.stat().st_ino
+        for _ in range(rng.randrange(1, 10)):
+            old, at = bytes(model.content), rng.randrange(12_000)
+            match rng.choice(("write", "write", "resize", "flush", "fail")):
+                case "write":
+                    size = disk.write(model, at, rng.randbytes(rng.randrange(1, 3000)))
+                    change = at, size, old[at : at + size]
+                case "resize":
+                    disk.resize(model, at := at * rng.choice((1, 9)))
+                    change = at, 0, old[at:].rstrip(b"\0")
+                case "fail" if compares:  # a comparison cannot see all that a write touches
+                    continue
+                case kind:
+                    (model.fail_to_sync if kind == "fail" else model.sync)()
+                    if compares:
+                        files.flush(inode, old)
+                    else:
+                        files._end_flush(inode, files._last, fails=kind == "fail")
+                    continue
+            path.write_bytes(model.content)
+            if not compares:
+                files._change(inode, len(old), *change)
+        files.lose_unflushed(unsynced, "seed")
+        assert path.read_bytes() == volume.surviving(model, unsynced, rng)[0], seed
+
+
+def test_a_flush_covers_only_what_was_written_before_it_began(home):
+    files = Files(home)
+    files._begin_life(None, compares=False)
+    (home / "log").write_bytes(b"before, during")
+    inode = (home / "log").stat().st_ino
+    files._change(inode, 0, 0, 6, b"")
+    began = files._last
+    files._change(inode, 6, 6, 8, b"")
+    files._end_flush(inode, began)
+    assert files.lose_unflushed(volume.LOSE, "")["lost_bytes"] == 8
+    assert (home / "log").read_bytes() == b"before"
+
+
+@pytest.mark.parametrize(
+    ("damage", "left"), [(None, b"old"), (b"oXd new", b"oXd new"), (b"o", b"o")]
+)
+def test_a_kill_flushes_nothing_but_damage_after_it_is_durable(home, damage, left):
+    files = Files(home)
+    files.upload({"log": b"old"})
+    files.begin()
+    (home / "log").write_bytes(b"old new")
+    files._end_life()
+    if damage:
+        (home / "log").write_bytes(damage)
+    files.begin()
+    files.lose_unflushed(volume.LOSE, "")
+    assert (home / "log").read_bytes() == left
+
+
+def watched(home, rule):
+    files = Files(home)
+    files.upload({"data/a/state": b"old", "data/b/other": b"other"})
+    files._keep_names(rule)
+    files._begin_life(home / "data", compares=False)
+    return files
+
+
+def tree(home):
+    found = (path for path in (home / "data").rglob("*") if path.is_file())
+    return {str(path.relative_to(home / "data")): path.read_text() for path in found}
+
+
+@pytest.mark.parametrize(
+    ("rule", "flushed", "state"),
+    [
+        (volume.POSIX, "a", "new"),
+        (volume.POSIX, "b", "old"),
+        (volume.POSIX, "a/state", "old"),
+        (volume.JOURNAL, "b/other", "new"),
+        (volume.JOURNAL, None, "old"),
+    ],
+)
+def test_a_rename_needs_the_flush_that_the_rule_names(home, rule, flushed, state):
+    files = watched(home, rule)
+    (home / "data/a/new").write_text("new")
+    os.rename(home / "data/a/new", home / "data/a/state")
+    if flushed:
+        files._end_flush((home / "data" / flushed).stat().st_ino, 0)
+    facts = files.lose_unflushed(volume.LOSE, "")
+    assert tree(home) == {"a/state": state, "b/other": "other"}
+    assert facts["lost_names"] == (state == "old")
+    assert facts.get("names_a_journal_keeps", 0) == (state == "old" and rule == volume.POSIX)
+
+
+@pytest.mark.parametrize("flushed", ["a", "b"])
+def test_a_rename_between_folders_is_atomic(home, flushed):
+    files = watched(home, volume.POSIX)
+    os.rename(home / "data/a/state", home / "data/b/state")
+    files._end_flush((home / "data" / flushed).stat().st_ino, 0)
+    files.lose_unflushed(volume.LOSE, "")
+    assert tree(home) == {"b/state": "old", "b/other": "other"}
+
+
+@pytest.mark.parametrize("by_program", [True, False])
+def test_a_removed_folder_comes_back_unless_a_script_removed_it(home, by_program):
+    files = watched(home, volume.JOURNAL)
+    if not by_program:
+        files._end_life()
+    (home / "data/a/state").unlink()
+    (home / "data/a").rmdir()
+    files.lose_unflushed(volume.LOSE, "")
+    assert ("a/state" in tree(home)) is by_program

@@ -1,0 +1,187 @@
+"""Whole runs of a user's compiled program: verdicts, replays and hunts."""
+
+import json
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from labrys.control.hunt.trial import Trial
+from labrys.control.interruption import Interruption
+from labrys.control.nemesis import shim
+from labrys.control.run.lifecycle import run_test
+from labrys.control.run.replay import compared, recorded_for
+from labrys.control.sim.native import _requirements
+from labrys.control.spec.spec import fetch_for, resolve
+from labrys.control.store._digests import read_digests
+from labrys.control.testing.marked import Wishes, make_cluster
+
+pytestmark = pytest.mark.slow
+
+HERE = Path(__file__).parent
+KILL = {"at_s": 0.3, "hold_s": 0.1, "kind": "kill"}
+
+
+@pytest.fixture(scope="module")
+def binary(tmp_path_factory):
+    path = tmp_path_factory.mktemp("native") / "registers"
+    path.write_bytes(shim.compile_c(HERE / "registers.c", "-pthread"))
+    path.chmod(0o755)
+    return path
+
+
+@pytest.fixture
+def fields_of(binary):
+    def fields(**options):
+        return {
+            **{"system": str(HERE / "registers.py"), "env": "sim", "nodes": 1, "seed": 1},
+            **{"workload": "read-write", "system_options": {"binary": str(binary), **options}},
+        }
+
+    return fields
+
+
+@pytest.fixture
+def spec_of(fields_of):
+    def spec(fields=(), **options):
+        short = {"time_limit": 1.5, "rate": 60, "concurrency": 2}
+        return resolve({**fields_of(**options), **short, **dict(fields)})
+
+    return spec
+
+
+@pytest.fixture
+def run(tmp_path):
+    def run_it(spec):
+        return run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+
+    return run_it
+
+
+def test_a_run_repeats_and_a_replay_names_what_differs(spec_of, run):
+    first = run(spec_of({"fault_plan": [KILL], "cores": 3}))
+    assert first.results["verdict"] == "valid"
+    assert sum(line.endswith(" cores: 3") for line in first.run.node_logs()["n1"]) == 2
+    lives = read_digests(first.run.path)
+    assert [(one.node, one.life, bool(one.marks)) for one in lives] == [
+        ("n1", 1, True),
+        ("n1", 2, True),
+    ]
+    versions = first.results["versions"]
+    assert {"native kernel", "CPU features", "/dev/shm/n1/registers"} <= versions.keys()
+    assert any("libc.so" in name for name in versions)
+    again = recorded_for(first.run, None)
+    assert compared(first.run, run(again).run).startswith("identical")
+    other = compared(first.run, run(msgspec.structs.replace(again, preempt_every=1)).run)
+    assert "first the system calls of n1, life 1, between its start and call " in other
+    assert "Changed since then: threads" in other
+    assert recorded_for(first.run, "netns").cores is None
+
+
+@pytest.mark.parametrize(
+    ("flaw", "verdict", "words"),
+    [
+        ("segv", "invalid", "with signal SIGSEGV"),
+        ("exit", "invalid", "with exit code 3"),
+        ("unknown", "valid", "unknown system call 184"),
+        ("unknown,segv", "unknown", "n1 crashed after a system call that the simulation does not"),
+    ],
+)
+def test_a_crash_is_the_programs_unless_it_follows_an_unknown_call(
+    spec_of, run, flaw, verdict, words
+):
+    results = run(spec_of(flaw=flaw)).results
+    assert results["verdict"] == verdict
+    assert words in json.dumps(results["checkers"])
+    assert ("simulation" in results["checkers"]) == ("unknown" in flaw)
+
+
+@pytest.mark.parametrize(
+    ("start", "error"),
+    [
+        (
+            """sh -c 'mkdir "d $HOME" 2>&-; echo a | cat >f && exec env A=b ./registers "$0"'""",
+            None,
+        ),
+        ("./absent", "n1: there is no program ./absent"),
+        ("absent", "n1: there is no program absent"),
+        ("/etc/passwd", "n1: /etc/passwd is not executable; run chmod +x on it"),
+    ],
+)
+def test_start_commands_are_taken_as_on_real_nodes(spec_of, run, start, error):
+    results = run(spec_of(start=start)).results
+    assert results["errors"] == ([f"set-up: {error}"] if error else [])
+
+
+def test_a_program_on_the_users_path_is_found_in_a_script(spec_of, run, binary, monkeypatch):
+    monkeypatch.setenv("PATH", str(binary.parent), prepend=":")
+    assert run(spec_of(start="sh -c 'exec registers none'")).results["verdict"] == "valid"
+
+
+def test_a_machine_without_the_kernel_gets_one_error(spec_of, run, monkeypatch):
+    monkeypatch.setattr(_requirements, "obstacle", lambda: "it needs Linux 5.11")
+    assert run(spec_of()).results["errors"] == [
+        "set-up: --env sim: registers needs the native kernel, which cannot run here: it needs "
+        "Linux 5.11. Test it with --env netns or docker"
+    ]
+
+
+def test_a_hunt_repeats_its_finding_and_tells_of_unknown_calls(spec_of, tmp_path):
+    hunted = Trial(spec_of(flaw="forgets,unknown"), to_the_end=False).run(tmp_path, 1)
+    assert (hunted.verdict, hunted.is_repeatable, hunted.difference) == ("invalid", True, None)
+    assert [note.partition(" (")[0] for note in hunted.notes] == ["unknown system call 184"]
+
+
+def test_a_finding_that_the_seed_does_not_decide_is_not_called_repeatable(
+    spec_of, tmp_path, monkeypatch
+):
+    pace = tmp_path / "pace"
+    pace.write_text("0.01")
+    second = Trial._difference_of_next
+
+    def after_a_change(trial, first):
+        pace.write_text("0.02")
+        return second(trial, first)
+
+    monkeypatch.setattr(Trial, "_difference_of_next", after_a_change)
+    spec = spec_of(start=f"sh -c 'sleep $(cat {pace}); exec ./registers forgets'")
+    hunted = Trial(spec, to_the_end=False).run(tmp_path / "runs", 1)
+    assert hunted.is_repeatable is False
+    assert "n1, life 1" in hunted.difference
+
+
+def test_clients_that_the_python_guest_refuses_move_to_the_kernel(spec_of, run):
+    outcome = run(spec_of(forks=True))
+    assert outcome.results["verdict"] == "valid"
+    assert outcome.run.spec().native
+    assert "--native" in outcome.results["rerun"]
+    assert "the program starts another program" in outcome.run.log.read_text()
+
+
+@pytest.mark.parametrize("forks", [False, pytest.param(True, marks=pytest.mark.nightly)])
+def test_the_fixture_has_a_cluster_of_it(fields_of, tmp_path, forks):
+    cluster = make_cluster(
+        "test", {**fields_of(forks=forks), "nodes": 2}, Wishes(tmp_path), "pytest"
+    )
+    try:
+        cluster.begin()
+        cluster.client().put("k", 1)
+        cluster.restart("n1")
+        cluster.heal()
+        assert cluster.client().get("k") == 1
+    finally:
+        cluster.end()
+    assert cluster.judge().verdict == "valid"
+    assert "native kernel" in cluster.run.read_results()["versions"]
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("system", ["etcd", "consul", "zookeeper", "postgres"])
+def test_a_built_in_system_survives_a_power_failure_and_repeats(run, system):
+    power = {"at_s": 1, "hold_s": 0.2, "kind": "power", "options": {"unsynced": ["lose"]}}
+    fields = {"system": system, "env": "sim", "nodes": 1 if system == "postgres" else 3, "seed": 1}
+    spec = resolve({**fields, "fault_plan": [power], "time_limit": 6, "rate": 20})
+    fetch_for(spec)
+    first = run(spec)
+    assert first.results["verdict"] == "valid"
+    assert compared(first.run, run(spec).run).startswith("identical")

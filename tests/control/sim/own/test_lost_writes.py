@@ -1,0 +1,39 @@
+"""Whole runs of small stores from `../shared/inputs` that lose writes, and of their twins."""
+
+from pathlib import Path
+
+import pytest
+from tests.checkers.corpus import FOLDER
+from tests.whole_runs import WholeRun
+
+INPUTS = FOLDER.parent / "inputs"
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not (INPUTS / "crash-points").is_dir(), reason=f"{INPUTS} is not there"),
+]
+
+
+@pytest.mark.parametrize(
+    ("mode", "options", "verdict"),
+    [
+        ("right", "{}", "valid"),
+        ("no-folder-flush", "{names: posix}", "invalid"),
+        pytest.param("right", "{names: posix}", "valid", marks=pytest.mark.nightly),
+        pytest.param("answer-first", "{}", "invalid", marks=pytest.mark.nightly),
+    ],
+)
+def test_power_failures_tell_a_store_that_saves_in_time(
+    mode: str, options: str, verdict: str, tmp_path: Path
+) -> None:
+    run = WholeRun(
+        tmp_path,
+        *("--env", "sim", "--system", str(INPUTS / "crash-points/cell.py")),
+        *("--system-option", f"mode={mode}", "--faults", f"{{power: {options}}}"),
+        *("--workload", "read-write", "--option", "threads_per_key=1", "--concurrency", "4"),
+        *("--rate", "300", "--op-timeout", "0.1", "--time-limit", "3", "--seed", "1"),
+        *("--fault-interval", "0.1", "--fault-quiet", "0.3"),
+    )
+    said = run.end()
+    assert run.results()["verdict"] == verdict, said
+    is_posix = "names_a_journal_keeps" in (run.directory / "faults.jsonl").read_text()
+    assert is_posix == ("posix" in options)

@@ -1,0 +1,150 @@
+"""What labrys decides about the native kernel before and after a run."""
+
+from pathlib import Path
+
+import pytest
+
+from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.control.doctor import machine
+from labrys.control.errors import MachineError, UsageError
+from labrys.control.hunt.swarm import vary
+from labrys.control.judging._simulation import with_simulation
+from labrys.control.run.versions import changes
+from labrys.control.sim.native import _requirements
+from labrys.control.sim.native._guest import schedule_of
+from labrys.control.spec.spec import rerun_command, resolve, to_yaml
+from labrys.control.store._digests import DIGESTS, Life, Mark, first_difference, read_digests
+from labrys.control.systems import example
+from labrys.control.systems.registry import SYSTEMS
+
+ETCD = {"system": "etcd", "env": "sim", "seed": 1}
+OWN = str(Path(__file__).parent / "native/registers.py")
+
+
+@pytest.mark.parametrize("name", SYSTEMS)
+def test_each_system_is_simulated_or_refused_as_the_page_says(name):
+    page = (Path(__file__).parents[3] / "docs/simulation.md").read_text()
+    fields = {"system": name, "env": "sim"}
+    fields |= {"system_options": {"binary": "/bin/true"}} if name == "goraft" else {}
+    reason = SYSTEMS[name]._why_not_simulated
+    if reason is None:
+        assert resolve(fields).env == "sim"
+        assert f"`{name}`" in page.partition("These are refused")[0]
+    else:
+        with pytest.raises(UsageError, match=f"{name} cannot be simulated: {reason}"):
+            resolve(fields)
+        assert f"`{name}`" in page.partition("These are refused")[2]
+
+
+@pytest.mark.parametrize(
+    ("fields", "error"),
+    [
+        ({**ETCD, "cores": 0}, "--cores 0: must be at least 1"),
+        ({**ETCD, "stall_every": -1}, "--stall-every -1: must be at least 0"),
+        ({**ETCD, "env": "netns", "preempt_every": 0}, "--preempt-every: only in the simulation"),
+        ({"env": "sim", "native": True}, "--native: not with raftkv"),
+    ],
+)
+def test_a_knob_without_effect_is_refused(fields, error):
+    with pytest.raises(UsageError, match=error):
+        resolve(fields)
+
+
+def test_knobs_are_stored_only_if_they_are_given():
+    assert "cores" not in to_yaml(resolve(ETCD))
+    spec = resolve({**ETCD, "stall_every": 0, "native": True})
+    assert "stall_every: 0\n" in to_yaml(spec)
+    assert rerun_command(spec).endswith("--native --stall-every 0")
+
+
+def test_the_seed_draws_the_knobs_that_are_not_given():
+    drawn = [schedule_of(resolve({**ETCD, "seed": seed, "stall_every": 0})) for seed in range(20)]
+    assert {one.stall for one in drawn} == {0}
+    assert len({one.cores for one in drawn}) == len({one.preempt for one in drawn}) == 3
+
+
+@pytest.mark.parametrize("system", ["etcd", "postgres", OWN])
+def test_the_swarm_gives_a_database_a_light_load_and_no_options_of_others(system):
+    spec = resolve({**ETCD, "system": system})
+    drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(20)]
+    assert all(one.faults and not one.system_options for one in drawn)
+    assert max(one.rate for one in drawn) <= 60
+
+
+def test_the_swarm_gives_a_python_program_its_full_load():
+    spec = resolve({**ETCD, "system": str(Path(example.__file__).with_name("mydb.py"))})
+    assert max(vary(spec, seed, {"system", "workload"}).rate for seed in range(20)) > 60
+
+
+def life(node, number, *digests, from_s=0):
+    times = enumerate(digests, start=1)
+    return Life(node, number, [Mark(n * 1024, (from_s + n) * 10**9, one) for n, one in times])
+
+
+@pytest.mark.parametrize(
+    ("after", "words"),
+    [
+        ([life("n1", 1, *"abc"), life("n2", 1, *"abc")], None),
+        (
+            [life("n1", 1, *"abx"), life("n2", 1, *"axx")],
+            "n2, life 1, between call 1024 at 1.000 s and call 2048 at 2.000 s",
+        ),
+        (
+            [life("n1", 1), life("n2", 1, *"abc")],
+            "n1, life 1, between its start and call 1024 at 1.000 s",
+        ),
+        ([life("n1", 1, *"abc")], "n2, life 1, is only in that run"),
+    ],
+)
+def test_the_first_difference_is_the_earliest_of_all_nodes(after, words):
+    assert first_difference([life("n1", 1, *"abc"), life("n2", 1, *"abc")], after) == words
+
+
+def test_damaged_digests_are_refused_and_missing_ones_are_none(tmp_path):
+    assert read_digests(tmp_path) == []
+    (tmp_path / DIGESTS).write_text('{"node": 1}\n')
+    with pytest.raises(UsageError, match=r"digests\.jsonl: cannot be read"):
+        read_digests(tmp_path)
+
+
+def test_only_the_features_that_differ_are_named():
+    before, after = ({"versions": {"CPU features": flags}} for flags in ("aes avx", "avx sha_ni"))
+    assert changes(before, after) == "Changed since then: CPU features (-aes +sha_ni)"
+
+
+@pytest.mark.parametrize(
+    ("data", "verdict"),
+    [({"crashed_after_unknown_calls": ["n1"]}, Verdict.UNKNOWN), ({}, Verdict.INVALID)],
+)
+def test_a_cluster_that_an_unknown_call_keeps_down_is_not_blamed(data, verdict):
+    results = {
+        "logs": CheckResult(Verdict.UNKNOWN, "", data=data),
+        "liveness": CheckResult(Verdict.INVALID, "not recovered"),
+    }
+    lines = ["labrys: unknown system call 425", "labrys: not decided by the seed: rdrand"]
+    found = with_simulation(results, {"n1": lines})
+    assert found["liveness"].verdict is verdict
+    assert found["simulation"].summary == "unknown system call 425; not decided by the seed: rdrand"
+
+
+def no_compiler():
+    raise MachineError("there is no C compiler `cc`")
+
+
+@pytest.mark.parametrize(
+    ("name", "stand_in", "words"),
+    [
+        ("platform.machine", lambda: "aarch64", "x86-64, not aarch64"),
+        ("platform.release", lambda: "5.4.0-1", "Linux 5.11 or newer, not 5.4.0-1"),
+        ("kernel", no_compiler, "no C compiler"),
+        ("kernel", lambda: Path("/bin/false"), "has to allow syscall user dispatch"),
+    ],
+)
+def test_the_doctor_says_what_lacks(monkeypatch, name, stand_in, words):
+    monkeypatch.setattr("platform.machine", lambda: "x86_64")
+    monkeypatch.setattr("platform.release", lambda: "6.1")
+    monkeypatch.setattr(f"{_requirements.__name__}.{name}", stand_in)
+    monkeypatch.setattr(_requirements, "obstacle", _requirements.obstacle.__wrapped__)
+    fact = machine._native()
+    assert not fact.ok
+    assert words in fact.found
