@@ -1,0 +1,12 @@
+"""Skips what this machine cannot do."""
+
+import pytest
+
+from labrys.control.sim.own import requirements
+
+
+@pytest.fixture(autouse=True)
+def _can_simulate_programs() -> None:
+    reason = requirements.obstacle()
+    if reason is not None:
+        pytest.skip(reason)
