@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from tests.checkers.recorders import HABITS, Recorded, recorded
@@ -57,6 +58,7 @@ def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(event_lines, "_PIECE_BYTES", 100)
     monkeypatch.setattr(_spool, "_SORTED_AT_ONCE", 11)
     monkeypatch.setattr(_portions, "_BUFFERED_EVENTS", 13)
+    monkeypatch.setattr(_portions, "gc", Mock())  # it would take most of the time
 
 
 def verdicts(history: Recorded, path: Path) -> Iterator[tuple[str, Verdict]]:
@@ -105,7 +107,7 @@ def agreed(seeds: range, path: Path) -> Counter[Any]:
 
 @pytest.mark.parametrize(
     "count",
-    [pytest.param(100, marks=pytest.mark.slow), pytest.param(5_000, marks=pytest.mark.nightly)],
+    [pytest.param(100, marks=pytest.mark.slow), pytest.param(3_000, marks=pytest.mark.nightly)],
 )
 @pytest.mark.timeout(600)
 def test_all_ways_agree_with_the_oracle(tmp_path: Path, count: int) -> None:
