@@ -1,13 +1,23 @@
-"""The common part of clients for JSON APIs over HTTP: one request, sent once."""
+"""The common part of clients for JSON APIs over HTTP: one request, sent once.
 
-from typing import Any
+It speaks HTTP/1.1 itself: `requests` takes as much CPU for an operation as three members of etcd,
+and the reader of `http.client` a third of that.
+"""
+
+import select
+import socket
+from http.client import HTTPConnection, HTTPSConnection
+from typing import Any, Final
+from urllib.parse import quote, urlsplit
 
 import msgspec
-import requests
 
-from labrys.workloads.http_store import json_object, raise_failure
+from labrys.control.systems._http_answer import read_answer
+from labrys.workloads.client import IndefiniteError, UnavailableError
+from labrys.workloads.http_store import json_object
 
 CONNECT_TIMEOUT_S = 1.0
+_UNQUOTED: Final = "!$%&'()*+,/:;=?@[]"
 
 
 class JsonClient:
@@ -17,18 +27,16 @@ class JsonClient:
         """Talk to the node at `url`; a request fails after `timeout_s` without an answer."""
         self._url = url
         self._timeout_s = timeout_s
-        self._session: requests.Session | None = None
+        self._place = urlsplit(url)
+        kind = HTTPSConnection if self._place.scheme == "https" else HTTPConnection
+        self._connection = kind(self._place.netloc, timeout=min(CONNECT_TIMEOUT_S, timeout_s))
 
     def open(self) -> None:
-        """Create the session. The first request opens the connection."""
-        self._session = requests.Session()
-        self._session.trust_env = False
+        """Do nothing: the first request opens the connection."""
 
     def close(self) -> None:
         """Disconnect."""
-        if self._session is not None:
-            self._session.close()
-            self._session = None
+        self._connection.close()
 
     def ask(self, path: str, body: Any) -> tuple[int, dict[str, Any]]:
         """Post a JSON value and return the status and the JSON object of the answer.
@@ -44,16 +52,43 @@ class JsonClient:
 
         Raises the same errors.
         """
-        assert self._session is not None, "open() comes first"
+        content = msgspec.json.encode(body)
+        head = (
+            f"{method} {quote(self._place.path + path, _UNQUOTED)} HTTP/1.1\r\n"
+            f"Host: {self._place.netloc}\r\n"
+            f"Content-Type: application/json\r\nContent-Length: {len(content)}\r\n\r\n"
+        )
+        connected = self._connected()
         try:
-            answer = self._session.request(
-                method,
-                f"{self._url}{path}",
-                data=msgspec.json.encode(body),
-                headers={"Content-Type": "application/json"},
-                timeout=(min(CONNECT_TIMEOUT_S, self._timeout_s), self._timeout_s),
-                allow_redirects=False,
-            )
-        except requests.RequestException as error:
-            raise_failure(error)
-        return answer.status_code, answer.content
+            connected.sendall(head.encode() + content)
+            with connected.makefile("rb") as stream:
+                answer = read_answer(stream)
+        except (OSError, ValueError) as error:
+            self._connection.close()
+            code = "timeout" if isinstance(error, TimeoutError) else "broken-connection"
+            raise IndefiniteError(code, str(error)) from error
+        if answer.is_last:
+            self._connection.close()
+        return answer.status, answer.content
+
+    def _connected(self) -> socket.socket:
+        """Return the connection; a new one if the node has closed the last. Nothing is sent yet."""
+        connection = self._connection
+        if connection.sock is not None and _has_news(connection.sock):
+            connection.close()
+        if connection.sock is None:
+            try:
+                connection.connect()
+            except OSError as error:
+                connection.close()
+                problem = f"{self._place.netloc}: {error}"
+                raise UnavailableError("no-connection", problem, reconnects=True) from error
+            connection.sock.settimeout(self._timeout_s)
+        connected: socket.socket = connection.sock
+        return connected
+
+
+def _has_news(idle: socket.socket) -> bool:
+    waiting = select.poll()
+    waiting.register(idle, select.POLLIN)
+    return bool(waiting.poll(0))

@@ -73,6 +73,8 @@ class GuestProcess(ABC):
     _marshal_version = marshal.version
     _reports_changes = True
     """Whether the guest sends `change` for each write; otherwise its files are compared."""
+    _late_ns = 0
+    """How much later than it asks it is woken, if no event does that."""
 
     def __init__(
         self, machine: Machine, argv: Sequence[str], environ: Mapping[str, str], life: int
@@ -214,7 +216,7 @@ class GuestProcess(ABC):
         if until_ns >= 0:
             clock = self._machine.clock
             left_ns = int((until_ns - clock.now_ns()) / clock.rate) + 1
-            self._due_ns = self._world.now_ns + max(left_ns, _LEAST_WAIT_NS)
+            self._due_ns = self._world.now_ns + max(left_ns, _LEAST_WAIT_NS) + self._late_ns
             self._plan_wake()
         self._plan()
 

@@ -32,6 +32,8 @@ class NativeProcess(GuestProcess):
     """It has the mounts of the run, too."""
     _marshal_version = MARSHAL_VERSION
     _busy_s = BUSY_S
+    _late_ns = MS_NS
+    """Most short sleeps of a runtime then end with the next message, and cost no turn."""
 
     def __init__(
         self,

@@ -250,12 +250,16 @@ class EtcdClient(Optimistic, JsonClient):
         super().__init__(url, timeout_s)
         self._is_serializable = consistency is not Consistency.LINEARIZABLE
         self._feed: Feed | None = None
+        self._session = requests.Session()
+        """For watches, whose answers have no end."""
+        self._session.trust_env = False
 
     def close(self) -> None:
         """Disconnect, and end the watch."""
         if self._feed is not None:
             self._feed.close()
             self._feed = None
+        self._session.close()
         super().close()
 
     def get(self, key: str) -> Any:
@@ -287,7 +291,6 @@ class EtcdClient(Optimistic, JsonClient):
 
     def watch(self, prefix: str, after: int | None, *, bookmark: bool) -> list[list[Any]]:
         """Return the changes after a revision; see `WatchedKeyValue.watch`."""
-        assert self._session is not None, "open() comes first"
         if self._feed is None or not self._feed.goes_on(prefix, after):
             if self._feed is not None:
                 self._feed.close()

@@ -1,0 +1,76 @@
+"""Reads an answer of HTTP/1.1 (RFC 9112)."""
+
+from http import HTTPStatus
+from io import BufferedIOBase
+from typing import Final, NamedTuple
+
+_LINE_BYTES_MAX: Final = 1 << 16
+_CHUNK_BYTES: Final = 1 << 20
+_WITHOUT_CONTENT: Final = (HTTPStatus.NO_CONTENT, HTTPStatus.NOT_MODIFIED)
+
+
+class Answer(NamedTuple):
+    """What a server has answered."""
+
+    status: int
+    content: bytes
+    is_last: bool
+    """Whether the server closes the connection after it."""
+
+
+def read_answer(stream: BufferedIOBase) -> Answer:
+    """Return the next answer. Raises ValueError unless it is whole and well formed."""
+    first = _line(stream)
+    version, code = first[:8], first[9:12]
+    if version not in (b"HTTP/1.1", b"HTTP/1.0") or not code.isdigit():
+        raise ValueError(f"not an answer of HTTP: {first[:100]!r}")
+    status, fields = int(code), _fields(stream)
+    is_last = version == b"HTTP/1.0" or b"close" in fields.get(b"connection", b"")
+    if status < HTTPStatus.OK:
+        return read_answer(stream)
+    if status in _WITHOUT_CONTENT:
+        return Answer(status, b"", is_last)
+    if b"chunked" in fields.get(b"transfer-encoding", b""):
+        return Answer(status, _chunks(stream), is_last)
+    if b"content-length" in fields:
+        return Answer(status, _exactly(stream, int(fields[b"content-length"])), is_last)
+    return Answer(status, stream.read(), is_last=True)
+
+
+def _fields(stream: BufferedIOBase) -> dict[bytes, bytes]:
+    fields = {}
+    while line := _line(stream):
+        name, _, value = line.lower().partition(b":")
+        fields[name] = value
+    return fields
+
+
+def _chunks(stream: BufferedIOBase) -> bytes:
+    content = b""
+    while size_bytes := int(_line(stream).partition(b";")[0], 16):
+        content += _exactly(stream, size_bytes)
+        if _line(stream):
+            raise ValueError("a chunk of the answer is longer than it says")
+    _fields(stream)
+    return content
+
+
+def _exactly(stream: BufferedIOBase, size_bytes: int) -> bytes:
+    if size_bytes < 0:
+        raise ValueError(f"an answer of {size_bytes} bytes")
+    content = b""
+    while len(content) < size_bytes:
+        more = stream.read(min(size_bytes - len(content), _CHUNK_BYTES))
+        if not more:
+            raise ValueError("the connection ended before the answer did")
+        content += more
+    return content
+
+
+def _line(stream: BufferedIOBase) -> bytes:
+    line = stream.readline(_LINE_BYTES_MAX)
+    if len(line) == _LINE_BYTES_MAX:
+        raise ValueError(f"the answer has a line of {_LINE_BYTES_MAX} bytes or more")
+    if not line.endswith(b"\n"):
+        raise ValueError("the connection ended before the answer did")
+    return line.rstrip(b"\r\n")

@@ -1,0 +1,122 @@
+"""What the client of JSON APIs makes of each way in which a server answers, or does not."""
+
+import socket
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pytest
+
+from labrys.control.systems.json_client import JsonClient
+from labrys.workloads.client import IndefiniteError, UnavailableError
+
+OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
+CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: Chunked\r\n\r\n"
+
+
+class Server:
+    """Answers each request with given bytes, in a thread."""
+
+    def __init__(self, listener: socket.socket, pool: ThreadPoolExecutor) -> None:
+        self.listener, self._pool = listener, pool
+        self.url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+
+    def serve(self, *answers: bytes):
+        """Take one connection, and close it after these answers; the result is the requests."""
+        return self._pool.submit(self._serve, answers)
+
+    def _serve(self, answers):
+        requests = []
+        with self.listener.accept()[0] as connection, suppress(ConnectionError):
+            for answer in answers:
+                requests.append(connection.recv(1 << 16))
+                connection.sendall(answer)
+        return requests
+
+
+@pytest.fixture
+def server() -> Iterator[Server]:
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor(1) as pool:
+        listener.settimeout(30)
+        yield Server(listener, pool)
+
+
+@pytest.fixture
+def client(server: Server) -> Iterator[JsonClient]:
+    made = JsonClient(server.url, 30)
+    made.open()
+    yield made
+    made.close()
+
+
+@pytest.mark.parametrize(
+    ("answer", "expected"),
+    [
+        (OK, (200, b"{}")),
+        (b"HTTP/1.1 503\r\ncontent-length:0\r\n\r\n", (503, b"")),
+        (b"HTTP/1.1 100 Continue\r\n\r\n" + OK, (200, b"{}")),
+        (b"HTTP/1.1 204 No Content\r\n\r\n", (204, b"")),
+        (b"HTTP/1.0 200 OK\nServer: old\n\nuntil the end", (200, b"until the end")),
+        (
+            CHUNKED + b"1;x=y\r\n[\r\nA\r\n1,2,3,4,5]\r\n0\r\nGrpc-Status: 0\r\n\r\n",
+            (200, b"[1,2,3,4,5]"),
+        ),
+    ],
+)
+def test_whole_answer_is_returned(server, client, answer, expected):
+    server.serve(answer)
+    assert client.send("POST", "/", None) == expected
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        b"",
+        OK[:20],
+        OK[:-1],
+        b"-ERR unknown command\r\n\r\n",
+        b"HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n",
+        b"HTTP/1.1 200 OK\r\nContent-Length: 99999999999999999999\r\n\r\n{}",
+        b"HTTP/1.1 200 OK\r\nX: " + b"x" * 70_000,
+        CHUNKED + b"2\r\n{}\r\n",
+        CHUNKED + b"1\r\n{}\r\n0\r\n\r\n",
+        CHUNKED + b"two\r\n{}\r\n0\r\n\r\n",
+    ],
+    ids=range(10),
+)
+def test_partial_or_malformed_answer_leaves_the_outcome_open(server, client, answer):
+    server.serve(answer)
+    with pytest.raises(IndefiniteError) as caught:
+        client.send("POST", "/", None)
+    assert caught.value.code == "broken-connection"
+
+
+def test_requests_share_a_connection_and_each_leaves_in_one_piece(server, client):
+    served = server.serve(OK, OK)
+    client.ask("/a b?c=ä", [1])
+    client.ask("/", 2)
+    first, second = served.result()
+    assert first.startswith(b"POST /a%20b?c=%C3%A4 HTTP/1.1\r\n")
+    assert first.endswith(b"Content-Length: 3\r\n\r\n[1]")
+    assert second.endswith(b"\r\n\r\n2")
+
+
+def test_connection_that_the_node_has_closed_takes_no_request(server, client):
+    served = server.serve(OK)
+    client.ask("/", 1)
+    served.result()
+    server.listener.close()
+    with pytest.raises(UnavailableError) as caught:
+        client.ask("/", 2)
+    assert caught.value.code == "no-connection"
+
+
+def test_late_answer_is_not_taken_for_the_next(server):
+    client = JsonClient(server.url, 0.05)
+    for _ in range(2):
+        with pytest.raises(IndefiniteError) as caught:
+            client.ask("/", 1)
+        assert caught.value.code == "timeout"
+        with server.listener.accept()[0] as connection:
+            assert connection.recv(1 << 16).endswith(b"\r\n\r\n1")
+            assert connection.recv(1) == b""
