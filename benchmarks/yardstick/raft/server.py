@@ -95,7 +95,8 @@ async def serve(name: str, addresses: dict[str, str], data: Path, flaw: str | No
     await loop.create_server(lambda: Lines(from_peer), addresses[name], PEER_PORT)
     await loop.create_server(lambda: Lines(from_client), addresses[name], CLIENT_PORT)
     while True:
-        await asyncio.sleep(raft.tick())
+        due_s = raft.tick()
+        await asyncio.sleep(due_s)
 
 
 if __name__ == "__main__":

@@ -24,4 +24,5 @@ operations:
 - {at_s: 1.8, worker: 6, f: write, key: k1, value: 12}
 - {at_s: 3.4, worker: 1, f: write, key: k0, value: 1}
 - {at_s: 3.4, worker: 2, f: write, key: k0, value: 2}
+- {at_s: 5.9, worker: 0, f: read, key: k0}
 - {at_s: 7.6, worker: 0, f: read, key: k0}

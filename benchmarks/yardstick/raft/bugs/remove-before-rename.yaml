@@ -11,8 +11,11 @@ fault_plan:
 # The nodes write their logs anew when they start. The flush of that is slow.
 - {at_s: 0.6, hold_s: 0.2, kind: kill, options: {targets: [all]}}
 - {at_s: 0.7, hold_s: 1.5, kind: disk, options: {targets: [all], modes: [slow], slow_ms: [500]}}
-# The removal waits for the first hang to end, the renaming for the second.
+# The removal waits for the first hang to end, the renaming for the second. Pauses keep the nodes
+# from going on between two of these faults.
+- {at_s: 2.15, hold_s: 0.1, kind: pause, options: {targets: [all]}}
 - {at_s: 2.2, hold_s: 0.4, kind: disk, options: {targets: [all], modes: [hang]}}
+- {at_s: 2.55, hold_s: 0.1, kind: pause, options: {targets: [all]}}
 - {at_s: 2.6, hold_s: 0.2, kind: disk, options: {targets: [all], modes: [hang]}}
 - {at_s: 2.7, hold_s: 0.2, kind: kill, options: {targets: [all]}}
 operations:
