@@ -77,14 +77,15 @@ class Labrys(NamedTuple):
             out, errors = Path(folder, "out"), Path(folder, "errors")
             command = self._command("hunt", "--system", str(system_file(store)), "--jobs", "1")
             command += ["--runs-dir", folder, *words]
-            counter = open_counter()
+            counter, own_ns = open_counter(), time.thread_time_ns()
             with out.open("w") as stdout, errors.open("w") as stderr:
                 process = subprocess.Popen(command, stdout=stdout, stderr=stderr)
             try:
                 while True:
                     time.sleep(_POLL_S)
                     has_ended = process.poll() is not None
-                    cpu_s = int.from_bytes(os.read(counter, 8), sys.byteorder) / 1e9
+                    all_ns = int.from_bytes(os.read(counter, 8), sys.byteorder)
+                    cpu_s = (all_ns - (time.thread_time_ns() - own_ns)) / 1e9
                     hunt = Hunt(_seeds(out.read_text()), cpu_s)
                     if has_ended or cpu_s >= budget_s or (hunt.is_found and budget_s < math.inf):
                         break

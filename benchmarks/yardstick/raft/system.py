@@ -31,10 +31,14 @@ class RaftStore(ProcessSystem):
     offers = frozenset({"get", "put", "cas", "append", "add"})
     option_defaults: ClassVar = {"flaw": None}
 
+    @classmethod
+    def check_options(cls, options: Mapping[str, Any]) -> None:
+        flaws = sorted(script.stem for script in HERE.glob("bugs/*.yaml"))
+        # The copy of this file in a stored run has no scripts beside it.
+        if flaws and options["flaw"] and options["flaw"] not in flaws:
+            raise UsageError(f"flaw={options['flaw']}: must be one of {', '.join(flaws)}")
+
     def install(self, node: str) -> None:
-        flaw = self.options["flaw"]
-        if flaw and not (HERE / "bugs" / f"{flaw}.yaml").exists():
-            raise UsageError(f"flaw={flaw}: no such bug; see the files in {HERE / 'bugs'}")
         self.upload(node, {name: (HERE / name).read_bytes() for name in PROGRAM})
 
     def command(self, node: str) -> Sequence[str]:
