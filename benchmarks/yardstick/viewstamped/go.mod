@@ -1,0 +1,3 @@
+module viewstamped
+
+go 1.21
