@@ -10,6 +10,8 @@ from labrys.checkers.run.errors import _is_mistake
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
 _OF_LEADER: Final = frozenset({"leader", "minority-with-leader", "minority-without-leader"})
+_GUESSED: Final = "fastest acknowledgements"
+"""The `leader_by` of a plan whose leader is only a guess."""
 _MISSED_MAX: Final = 3
 """If so many faults found no leader, and none ever did, the system does not name its leaders."""
 
@@ -62,6 +64,8 @@ class FaultCoverage:
         told = ", ".join(f"{kind} {_times(kinds[kind]['bit'])}" for kind in evidence.planned_faults)
         if aims.missed:
             told += f"; {_times(len(aims.missed))} no leader was known to aim at"
+        if aims.guessed:
+            told += f"; {_times(aims.guessed)} the leader was guessed, since several nodes write"
         failed = next((f"a {kind} fault had an error: {errors[kind]}" for kind in errors), None)
         hint = aims.hint() or failed
         return CheckResult(Verdict.VALID, f"took effect: {told}", hint=hint, data=data)
@@ -73,6 +77,9 @@ class _Aims:
     def __init__(self, faults: Sequence[FaultEvent]) -> None:
         aimed = [event for event in faults if str(event.plan.get("targets")) in _OF_LEADER]
         self.missed = {event.id: event for event in aimed if event.plan.get("no_leader")}
+        hit = [event for event in aimed if event.id not in self.missed]
+        self.guessed = sum(event.plan.get("leader_by") == _GUESSED for event in hit)
+        self._is_observed = any("leader_by" in event.plan for event in aimed)
         raised = [event.plan["raised"] for event in faults if "raised" in event.plan]
         mistakes = [text for name, text in raised if _is_mistake(name)]
         self._error = next(iter(mistakes or [text for _, text in raised]), None)
@@ -87,6 +94,8 @@ class _Aims:
     def hint(self) -> str | None:
         if self._error is not None:
             return f"leaders() raised an error: {self._error}"
+        if self.is_blind and self._is_observed:
+            return "no write was acknowledged before them; try --fault-rounds, or define leaders()"
         return "see that leaders() of the system names the leader" if self.is_blind else None
 
 

@@ -98,6 +98,14 @@ _OPTIONS: Final = (
         help="How many kinds of faults run at once.  [default: all if there are at most 4]",
     ),
     click.option(
+        "--fault-rounds",
+        type=int,
+        metavar="N",
+        help="End the run after N faults, or at the time limit. Their times follow the election "
+        "time that is observed, and each waits for a few acknowledged writes.  "
+        "[default: fixed times]",
+    ),
+    click.option(
         "--fault-plan",
         metavar="FILE|RUN",
         help="Inject faults at fixed times: those of an earlier run, or a YAML list with at_s, "
@@ -119,6 +127,13 @@ _OPTIONS: Final = (
         "--rate", type=float, help="Operations per second, of all clients together.  [default: 200]"
     ),
     click.option("--concurrency", type=int, help="Number of concurrent clients.  [default: 10]"),
+    click.option(
+        "--follow-leader",
+        is_flag=True,
+        default=None,
+        help="Clients mostly go to the nodes that serve them, and faults also aim at the leader of "
+        "a system that does not name it.",
+    ),
     click.option(
         "--op-timeout",
         type=float,

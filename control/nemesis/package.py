@@ -20,6 +20,7 @@ from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.errors import LabrysError, UsageError
 from labrys.control.nemesis import targets
 from labrys.control.nemesis.down import DownNodes
+from labrys.control.systems._observed_leader import ObservedLeader
 from labrys.control.systems.base import KnowsLeaders, System, lacking
 from labrys.control.systems.own_file import in_words
 
@@ -111,7 +112,7 @@ class FaultPackage(ABC):
     system_capability: ClassVar[type | None] = None
     """The interface that a system needs in addition to `System`: `HandsOver`, ..."""
     leader_choices: ClassVar[Mapping[str, frozenset[str]]] = {}
-    """By option: the choices that need a system that reports its leaders (`KnowsLeaders`)."""
+    """By option: the choices that need to know the leader."""
     needs_process: ClassVar[bool] = False
     """Whether it needs the database as a process of the node, not in a container of its own."""
     nodes_min: ClassVar[int] = 1
@@ -157,10 +158,7 @@ class FaultPackage(ABC):
 
     @classmethod
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
-        """Return why a system class does not support this fault with the options `given`, or None.
-
-        Choices that need a leader are refused only if they were named; defaults leave them out.
-        """
+        """Return why a system class cannot have this fault with the options `given`, or None."""
         if cls.needs_process and getattr(system, "image", None) is not None:
             return f"{system.__name__} runs from an image, in a container of its own"
         missing = () if cls.system_capability is None else lacking(system, cls.system_capability)
@@ -169,14 +167,16 @@ class FaultPackage(ABC):
         only = getattr(system, "only_nodes", None)  # Only a `ProcessSystem` says so.
         if only is not None and only < cls.nodes_min:
             return f"it needs {cls.nodes_min} nodes, and {system.__name__} has {only}"
-        if issubclass(system, KnowsLeaders):
-            return None
-        for option, choices in cls.leader_choices.items():
-            named = given.get(option, ())
-            for word in named if isinstance(named, list | tuple) else ():
-                if isinstance(word, str) and word in choices:
-                    return f"{word}: {system.__name__} has no leaders"
         return None
+
+    @classmethod
+    def _names_leader(cls, given: Mapping[str, Any]) -> bool:
+        """Whether these options, which have been checked, name the leader as a target."""
+        return any(
+            isinstance(word, str) and word in choices
+            for option, choices in cls.leader_choices.items()
+            for word in given.get(option, ())
+        )
 
     @classmethod
     def not_in_all(cls, system: type) -> str | None:
@@ -185,8 +185,12 @@ class FaultPackage(ABC):
 
     @property
     def knows_leaders(self) -> bool:
-        """Whether the system reports its leaders."""
-        return isinstance(self.system, KnowsLeaders)
+        """Whether the system reports its leaders, or they are observed."""
+        return isinstance(self.system, KnowsLeaders) or self._observed_leader is not None
+
+    @property
+    def _observed_leader(self) -> ObservedLeader | None:
+        return getattr(self.system, "_observed_leader", None)  # only a `ProcessSystem` has it
 
     def environ(self, node: str) -> Mapping[str, str]:
         """Return the environment variables that the database on `node` needs for this fault.
@@ -252,6 +256,9 @@ class FaultPackage(ABC):
         """Return the plan with its nodes; see `targets.settle`."""
         if not targets.needs_leader(plan):
             return dict(plan)
+        if self._observed_leader is not None:
+            leaders, known_by = self._observed_leader.find()
+            return targets.settle(plan, leaders) | {"leader_by": known_by}
         return targets.settle(plan, self.leaders()) | self._why_no_leader()
 
     def _why_no_leader(self) -> dict[str, Any]:

@@ -45,6 +45,8 @@ class Timetable(msgspec.Struct, frozen=True):
     at_once: int | None = None
     """How many kinds of faults take part in a round; None: see `kinds_at_once`."""
     time_limit_s: float = 60.0
+    rounds: int | None = None
+    """With a number the times follow the cluster instead; see `_rounds`."""
 
     def round_s(self, interval_s: float | None) -> float:
         """Return the length of a round, for a kind that may have its own interval."""
@@ -57,7 +59,7 @@ class Timetable(msgspec.Struct, frozen=True):
             raise UsageError(f"--faults-at-once {self.at_once}: must be at least 1")
         if self.quiet_s is not None and not 0 <= self.quiet_s < math.inf:
             raise UsageError(f"--fault-quiet {self.quiet_s:g}: must be 0 or more seconds")
-        for kind, given in options.items():
+        for kind, given in options.items() if self.rounds is None else ():
             round_s = self.round_s(given.interval_s)
             if given.hold_s is not None and given.hold_s >= round_s:
                 raise UsageError(

@@ -1,0 +1,306 @@
+"""Schedules faults by what the cluster does, for runs that are short and still full of them.
+
+A fixed timetable (see `schedule`) is too fast for a store whose elections take seconds, so that
+nothing is ever written, and wastes its time on one that needs milliseconds. Here a round is one
+fault and then a few acknowledged writes, which give the next fault something to lose. Some faults
+are undone after a moment; the others last until those writes have come, and may stay while the next
+fault strikes. If the writes do not come, everything is undone.
+
+All times are multiples of the election time. At first that is the time from the start of the nodes
+to the first write. It is measured whenever writes stay away during a fault, and then come back.
+
+Kinds and plans depend on the seed alone, and times also on the history. So a simulated run repeats
+exactly, and so does the list of its faults.
+"""
+
+import random
+import statistics
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any, Final
+
+import msgspec
+
+from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.checkers.run.errors import ANSWERS, error_code
+from labrys.checkers.run.stats import OK_MIN
+from labrys.control.nemesis.package import FaultPackage
+from labrys.control.nemesis.schedule import Rounds, Timetable
+from labrys.workloads.generator import MARKS, NEVER, Generator, Pending, Step, assign, template
+from labrys.workloads.generator.context import Context
+
+_SECOND_NS: Final = 1_000_000_000
+_WRITES: Final = (1, 2, 4, 8)
+"""How many acknowledged writes end a round."""
+_AT_ONCE: Final = 2
+"""How many faults may be in force together, unless the timetable says."""
+_BRIEF: Final = 0.5
+"""How often a fault that stops processes is undone without waiting for writes."""
+_KEPT: Final = 0.5
+"""How often the faults in force stay for the next round."""
+_HOLD: Final = (0.0, 1.5)
+_BRIEF_HOLD: Final = (0.0, 1.5)
+_OVERLAP: Final = (0.0, 1.5)
+_PAUSE: Final = (0.0, 0.5)
+_PATIENCE: Final = 3
+"""The least time of a fault, the time before the next one, and the longest wait for a write: all in
+election times."""
+_ELECTION_MIN_NS: Final = _SECOND_NS // 10
+_LONG_WAIT_NS: Final = 10 * _SECOND_NS
+"""How long a write is awaited without a fault; also for the first failover, since a cluster may
+start much faster than it elects."""
+_EXTRA_ROUNDS: Final = 4
+"""How many more rounds a kind of fault gets, if it has not taken effect."""
+_STOPPING: Final = frozenset({"kill", "power", "pause", "freeze"})
+_ISOLATING: Final = frozenset({"isolate-leader"})
+
+_Steps = Iterator[Op | Pending]
+
+
+class Progress:
+    """What the clients have achieved so far."""
+
+    def __init__(self, is_write: Callable[[Op], bool], started_ns: int) -> None:
+        """`started_ns`: when the nodes were started."""
+        self.started_ns = started_ns
+        self.oks = 0
+        self.asked: Counter[str | None] = Counter()
+        """How many operations have ended, by node."""
+        self.is_answered: dict[str, bool] = {}
+        """By function that was tried: whether it ever got an answer."""
+        self.writes: list[int] = []
+        """When writes were acknowledged that began after the last `mark`."""
+        self._is_write = is_write
+        self._writing: set[int | str] = set()
+
+    def mark(self) -> None:
+        """Count writes anew."""
+        self.writes = []
+        self._writing.clear()
+
+    def see(self, op: Op) -> None:
+        """Take the next op of a client."""
+        if op.type is OpType.INVOKE:
+            self.is_answered.setdefault(op.f, False)
+            if self._is_write(op):
+                self._writing.add(op.process)
+            return
+        is_ok = op.type is OpType.OK
+        self.oks += is_ok
+        self.asked[op.node] += 1
+        self.is_answered[op.f] |= is_ok or error_code(op) in ANSWERS
+        if is_ok and op.process in self._writing:
+            self.writes.append(op.time)
+        self._writing.discard(op.process)
+
+
+class Script:
+    """The rounds of one run, step by step; see `InRounds`."""
+
+    def __init__(
+        self, packages: Sequence[FaultPackage], timetable: Timetable, seed: str, progress: Progress
+    ) -> None:
+        self._packages = {package.kind: package for package in packages}
+        self._timetable = timetable
+        self._seed = seed
+        self._progress = progress
+        self._rng = random.Random(f"{seed}/script")
+        self._now_ns = 0
+        self._completion: Op | None = None
+        """Of the last op of the nemesis."""
+        self._in_force: list[FaultPackage] = []
+        self._turns: Counter[str] = Counter()
+        self._effective: set[str] = set()
+        self._elections_ns: list[int] = []
+        self._awaits_failover = True
+        self._steps = self._all_steps()
+
+    def next(self, now_ns: int) -> Op | Pending | None:
+        """Return what the nemesis does now; None after the last round."""
+        self._now_ns = now_ns
+        return next(self._steps, None)
+
+    def see(self, op: Op) -> None:
+        """Take the next op of the history."""
+        if op.is_client:
+            self._progress.see(op)
+        elif op.f not in MARKS:
+            self._completion = op
+
+    def _all_steps(self) -> _Steps:
+        progress = self._progress
+        yield from self._await(lambda: bool(progress.writes), _LONG_WAIT_NS)
+        first_ns = progress.writes[0] if progress.writes else self._now_ns
+        self._elections_ns.append(first_ns - progress.started_ns)
+        yield from self._await(self._has_met_all_nodes, self._patience_ns)
+        for package in self._kinds():
+            yield from self._round(package)
+        yield from self._undo(self._in_force)
+        yield from self._await_writes(self._rng.choice(_WRITES), self._long_wait_ns)
+        yield from self._await(self._has_evidence, self._long_wait_ns)
+
+    def _kinds(self) -> Iterator[FaultPackage]:
+        """Yield the kind of fault of each round."""
+        if not self._packages:
+            return
+        weights = {kind: package.weight for kind, package in self._packages.items()}
+        rounds = Rounds(weights, 1, self._seed)
+        for number in range(self._timetable.rounds or 0):
+            kind = next(k for k in weights if rounds.of_turn(k, self._turns[k]) == number)
+            yield self._packages[kind]
+        for kind in list(weights) * _EXTRA_ROUNDS:
+            if kind not in self._effective:
+                yield self._packages[kind]
+
+    def _round(self, package: FaultPackage) -> _Steps:
+        rng, progress = self._rng, self._progress
+        owed = rng.choice(_WRITES)
+        yield from self._strike(package)
+        began_ns = self._now_ns
+        is_failover = self._in_force == [package] and _loses_minority(package, self._done)
+        if (brief_ns := self._brief_ns(package)) is not None:
+            is_failover = False
+            yield from self._sleep(brief_ns)
+            yield from self._undo([package])
+        elif len(self._in_force) > 1:
+            yield from self._await_writes(1, self._span_ns(_OVERLAP))
+            if not progress.writes:
+                yield from self._undo(self._in_force[:-1])
+        is_patient = not self._in_force or (is_failover and self._awaits_failover)
+        yield from self._await_writes(owed, self._long_wait_ns if is_patient else self._patience_ns)
+        if is_failover:
+            self._note_failover(began_ns)
+        if len(progress.writes) < owed and self._in_force:
+            yield from self._undo(self._in_force)
+            yield from self._await_writes(owed, self._long_wait_ns)
+        elif self._in_force:
+            yield from self._sleep(began_ns + self._span_ns(_HOLD) - self._now_ns)
+            if rng.random() >= _KEPT:
+                yield from self._undo(self._in_force)
+        yield from self._sleep(self._span_ns(_PAUSE))
+
+    def _brief_ns(self, package: FaultPackage) -> int | None:
+        """Return how long the fault that has just struck lasts, unless it waits for writes."""
+        if (own_s := package.hold_s or package.interval_s) is not None:
+            return round(own_s * _SECOND_NS)
+        if package.kind not in _STOPPING:
+            return None
+        if _loses_minority(package, self._done) and self._rng.random() >= _BRIEF:
+            return None
+        return self._span_ns(_BRIEF_HOLD)
+
+    def _note_failover(self, began_ns: int) -> None:
+        """Learn from how long writes stayed away after the cluster lost a minority."""
+        writes = self._progress.writes
+        if not writes:
+            self._awaits_failover = False  # perhaps it never fails over
+        elif writes[0] - began_ns > self._election_ns // 2:  # otherwise the leader was not hit
+            if self._awaits_failover:
+                self._elections_ns.clear()
+            self._elections_ns.append(writes[0] - began_ns)
+            self._awaits_failover = False
+
+    # ---- steps ----
+
+    def _strike(self, package: FaultPackage) -> _Steps:
+        """Apply the next fault of a kind, in place of its last one and of those too many."""
+        others = [each for each in reversed(self._in_force) if each is not package]
+        kept = others[: (self._timetable.at_once or _AT_ONCE) - 1]
+        yield from self._undo([each for each in self._in_force if each not in kept])
+        plan = package.plan(self._turns[package.kind], f"{self._seed}/{package.kind}")
+        self._turns[package.kind] += 1
+        self._in_force.append(package)
+        yield from self._do(package, template(package.start_f, plan))
+
+    def _undo(self, packages: Sequence[FaultPackage]) -> _Steps:
+        for package in tuple(packages):
+            self._in_force.remove(package)
+            yield from self._do(package, template(package.stop_f))
+
+    def _do(self, package: FaultPackage, op: Op) -> _Steps:
+        yield msgspec.structs.replace(op, process=NEMESIS)
+        self._progress.mark()
+        if self._done.get("bit") and not self._done.get("no_leader"):
+            self._effective.add(package.kind)
+
+    def _await_writes(self, count: int, patience_ns: int) -> _Steps:
+        """Wait for so many writes since the last op of the nemesis, for each at most so long."""
+        progress = self._progress
+        while (had := len(progress.writes)) < count:
+            yield from self._await(lambda: len(progress.writes) > had, patience_ns)
+            if len(progress.writes) == had:
+                return
+
+    def _await(self, has_come: Callable[[], bool], patience_ns: int) -> _Steps:
+        until_ns = self._now_ns + patience_ns
+        while self._now_ns < until_ns and not has_come():
+            yield Pending(until_ns)
+
+    def _sleep(self, length_ns: int) -> _Steps:
+        return self._await(lambda: False, length_ns)
+
+    # ---- what is known ----
+
+    @property
+    def _done(self) -> Mapping[str, Any]:
+        """What the nemesis did last."""
+        return (self._completion and self._completion.value) or {}
+
+    @property
+    def _election_ns(self) -> int:
+        return max(_ELECTION_MIN_NS, statistics.median_low(self._elections_ns))
+
+    @property
+    def _patience_ns(self) -> int:
+        return _PATIENCE * self._election_ns
+
+    @property
+    def _long_wait_ns(self) -> int:
+        return max(_LONG_WAIT_NS, self._patience_ns)
+
+    def _span_ns(self, elections: tuple[float, float]) -> int:
+        return round(self._election_ns * self._rng.uniform(*elections))
+
+    def _has_met_all_nodes(self) -> bool:
+        """Whether it is known how the nodes answer without a fault."""
+        return self._progress.asked.total() >= OK_MIN
+
+    def _has_evidence(self) -> bool:
+        """Whether enough has succeeded for a verdict; see `Stats`."""
+        return self._progress.oks >= OK_MIN and all(self._progress.is_answered.values())
+
+
+class InRounds(Generator, frozen=True):
+    """The ops of `clients` and the faults of `script`, until its last round is over.
+
+    Unlike other generators it can be played only once, for the script changes.
+    """
+
+    clients: Generator
+    script: Script
+
+    def op(self, ctx: Context) -> Step | None:
+        """Return the next op of the nemesis if one is due, otherwise one of a client."""
+        until = NEVER
+        if ctx.free & ctx.bit_of(NEMESIS):
+            fault = self.script.next(ctx.time)
+            if fault is None:
+                return None
+            if type(fault) is not Pending:
+                return assign(ctx, fault), self
+            until = fault.until
+        op, clients = self.clients.op(ctx) or (Pending(), self.clients)
+        if type(op) is Pending:
+            op = Pending(min(until, op.until))
+        return op, InRounds(clients, self.script)
+
+    def update(self, ctx: Context, event: Op) -> Generator:
+        """Show the op to both."""
+        self.script.see(event)
+        return InRounds(self.clients.update(ctx, event), self.script)
+
+
+def _loses_minority(package: FaultPackage, done: Mapping[str, Any]) -> bool:
+    """Whether a fault takes some nodes away altogether, and leaves a majority."""
+    is_loss = package.kind in _STOPPING or done.get("shape") in _ISOLATING
+    return is_loss and 0 < 2 * len(done.get("nodes", ())) < len(package.env.nodes)
