@@ -45,7 +45,8 @@ def answered(operation: Operation, what: str) -> str:
 
 def on_node(operation: Operation) -> str:
     """Return ` on n3`, or nothing where the node is unknown."""
-    return "" if operation.invoke.node is None else f" on {operation.invoke.node}"
+    node = node_of(operation)
+    return "" if node is None else f" on {node}"
 
 
 def place(operation: Operation) -> str:

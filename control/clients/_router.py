@@ -13,7 +13,7 @@ serving once an answer is overdue, long before the operation times out.
 """
 
 import random
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -48,6 +48,7 @@ class Router:
 
     def __init__(self, nodes: Sequence[str], workload: Workload[Any], rng: random.Random) -> None:
         self._nodes = tuple(nodes)
+        self._workload = workload
         self._is_read = workload.has_no_effect
         self._rng = rng
         is_ours = WORKLOADS.get(workload.name) is workload
@@ -56,9 +57,19 @@ class Router:
         moves only after an operation that was not served."""
         self._reads = {node: _Service() for node in nodes}
         self._writes = {node: _Service() for node in nodes}
+        self._first_reads: dict[str, bool] = {}
+        """By node: whether it was served."""
         self._latency_ns: int | None = None
         self._served_at: dict[int, str] = {}
         """By worker: the node that served its last operation, if one did."""
+
+    def for_final_reads(self, without: Collection[str]) -> "Router | None":
+        """Return a new router if only some nodes served reads from the start. Otherwise each node
+        has to answer its own share of the final reads."""
+        if len({*self._first_reads.values()}) < 2:
+            return None
+        nodes = [node for node in self._nodes if node not in without]
+        return Router(nodes, self._workload, self._rng)
 
     def node_for(self, op: Op, worker: int) -> str:
         """Return the node for an operation that a worker begins now."""
@@ -73,7 +84,10 @@ class Router:
         node = str(invocation.node)
         service = self._services(invocation)[node]
         service.silent_since_ns = None
-        if completion.type is not OpType.OK and error_code(completion) not in _ABOUT_DATA:
+        is_served = completion.type is OpType.OK or error_code(completion) in _ABOUT_DATA
+        if self._is_read(invocation):
+            self._first_reads.setdefault(node, is_served)
+        if not is_served:
             service.has_failed = True
             self._served_at.pop(worker, None)
             return

@@ -12,6 +12,7 @@ import msgspec
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.wording import node_of
 from labrys.control.report.labels import grudge_text
 
 _NAMED_MAX: Final = 3
@@ -113,7 +114,7 @@ def _place(
         end_ns = (operation.completion or operation.invoke).time
         named = [operations[op] for op in finding.ops if op in operations]
         seen_ns = max([end_ns, *((one.completion or one.invoke).time for one in named)])
-        return operation.invoke.node, operation.invoke.time, end_ns, seen_ns
+        return node_of(operation), operation.invoke.time, end_ns, seen_ns
     node, line = finding.data.get("node"), finding.data.get("line")
     if isinstance(node, str) and isinstance(line, int):
         at_ns = line_time(node, line)

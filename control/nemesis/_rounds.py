@@ -14,8 +14,7 @@ exactly, and so does the list of its faults.
 """
 
 import random
-import statistics
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
@@ -26,6 +25,7 @@ from labrys.checkers.run.errors import ANSWERS, error_code
 from labrys.checkers.run.stats import OK_MIN
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.schedule import Rounds, Timetable
+from labrys.control.nemesis.targets import LEADER
 from labrys.workloads.generator import MARKS, NEVER, Generator, Pending, Step, assign, template
 from labrys.workloads.generator.context import Context
 
@@ -36,6 +36,8 @@ _AT_ONCE: Final = 2
 """How many faults may be in force together, unless the timetable says."""
 _BRIEF: Final = 0.5
 """How often a fault that stops processes is undone without waiting for writes."""
+_AT_LEADER: Final = 0.5
+"""How often a fault is aimed at the leader if it can be, besides its turn for that."""
 _KEPT: Final = 0.5
 """How often the faults in force stay for the next round."""
 _HOLD: Final = (0.0, 1.5)
@@ -46,9 +48,13 @@ _PATIENCE: Final = 3
 """The least time of a fault, the time before the next one, and the longest wait for a write: all in
 election times."""
 _ELECTION_MIN_NS: Final = _SECOND_NS // 10
+_ELECTIONS_KEPT: Final = 3
+"""The longest of the last so many counts."""
 _LONG_WAIT_NS: Final = 10 * _SECOND_NS
 """How long a write is awaited without a fault; also for the first failover, since a cluster may
 start much faster than it elects."""
+_DRAWS: Final = 8
+"""Among so many plans of a kind, each group of its targets comes up."""
 _EXTRA_ROUNDS: Final = 4
 """How many more rounds a kind of fault gets, if it has not taken effect."""
 _STOPPING: Final = frozenset({"kill", "power", "pause", "freeze"})
@@ -64,8 +70,7 @@ class Progress:
         """`started_ns`: when the nodes were started."""
         self.started_ns = started_ns
         self.oks = 0
-        self.asked: Counter[str | None] = Counter()
-        """How many operations have ended, by node."""
+        self.ended = 0
         self.is_answered: dict[str, bool] = {}
         """By function that was tried: whether it ever got an answer."""
         self.writes: list[int] = []
@@ -87,7 +92,7 @@ class Progress:
             return
         is_ok = op.type is OpType.OK
         self.oks += is_ok
-        self.asked[op.node] += 1
+        self.ended += 1
         self.is_answered[op.f] |= is_ok or error_code(op) in ANSWERS
         if is_ok and op.process in self._writing:
             self.writes.append(op.time)
@@ -111,7 +116,7 @@ class Script:
         self._in_force: list[FaultPackage] = []
         self._turns: Counter[str] = Counter()
         self._effective: set[str] = set()
-        self._elections_ns: list[int] = []
+        self._elections_ns: deque[int] = deque(maxlen=_ELECTIONS_KEPT)
         self._awaits_failover = True
         self._steps = self._all_steps()
 
@@ -132,7 +137,8 @@ class Script:
         yield from self._await(lambda: bool(progress.writes), _LONG_WAIT_NS)
         first_ns = progress.writes[0] if progress.writes else self._now_ns
         self._elections_ns.append(first_ns - progress.started_ns)
-        yield from self._await(self._has_met_all_nodes, self._patience_ns)
+        # How nodes answer without a fault tells a follower from a broken node; see `AfterHeal`.
+        yield from self._await(lambda: progress.ended >= OK_MIN, _LONG_WAIT_NS)
         for package in self._kinds():
             yield from self._round(package)
         yield from self._undo(self._in_force)
@@ -169,7 +175,7 @@ class Script:
         is_patient = not self._in_force or (is_failover and self._awaits_failover)
         yield from self._await_writes(owed, self._long_wait_ns if is_patient else self._patience_ns)
         if is_failover:
-            self._note_failover(began_ns)
+            self._note_failover(began_ns, was_leader=self._done.get("targets") == LEADER)
         if len(progress.writes) < owed and self._in_force:
             yield from self._undo(self._in_force)
             yield from self._await_writes(owed, self._long_wait_ns)
@@ -178,6 +184,14 @@ class Script:
             if rng.random() >= _KEPT:
                 yield from self._undo(self._in_force)
         yield from self._sleep(self._span_ns(_PAUSE))
+
+    def _plan(self, package: FaultPackage) -> dict[str, Any]:
+        kind, turn = package.kind, self._turns[package.kind]
+        if self._rng.random() < _AT_LEADER:
+            drawn = (package.plan(n, f"{self._seed}/{kind}/{turn}") for n in range(_DRAWS))
+            if aimed := next((plan for plan in drawn if plan.get("targets") == LEADER), None):
+                return aimed
+        return package.plan(turn, f"{self._seed}/{kind}")
 
     def _brief_ns(self, package: FaultPackage) -> int | None:
         """Return how long the fault that has just struck lasts, unless it waits for writes."""
@@ -189,16 +203,14 @@ class Script:
             return None
         return self._span_ns(_BRIEF_HOLD)
 
-    def _note_failover(self, began_ns: int) -> None:
+    def _note_failover(self, began_ns: int, *, was_leader: bool) -> None:
         """Learn from how long writes stayed away after the cluster lost a minority."""
-        writes = self._progress.writes
-        if not writes:
+        if not self._progress.writes:
             self._awaits_failover = False  # perhaps it never fails over
-        elif writes[0] - began_ns > self._election_ns // 2:  # otherwise the leader was not hit
-            if self._awaits_failover:
-                self._elections_ns.clear()
-            self._elections_ns.append(writes[0] - began_ns)
-            self._awaits_failover = False
+            return
+        taken_ns = self._progress.writes[0] - began_ns
+        if was_leader or taken_ns > self._election_ns:
+            self._elections_ns.append(taken_ns)
 
     # ---- steps ----
 
@@ -207,7 +219,7 @@ class Script:
         others = [each for each in reversed(self._in_force) if each is not package]
         kept = others[: (self._timetable.at_once or _AT_ONCE) - 1]
         yield from self._undo([each for each in self._in_force if each not in kept])
-        plan = package.plan(self._turns[package.kind], f"{self._seed}/{package.kind}")
+        plan = self._plan(package)
         self._turns[package.kind] += 1
         self._in_force.append(package)
         yield from self._do(package, template(package.start_f, plan))
@@ -248,7 +260,7 @@ class Script:
 
     @property
     def _election_ns(self) -> int:
-        return max(_ELECTION_MIN_NS, statistics.median_low(self._elections_ns))
+        return max(_ELECTION_MIN_NS, *self._elections_ns)
 
     @property
     def _patience_ns(self) -> int:
@@ -260,10 +272,6 @@ class Script:
 
     def _span_ns(self, elections: tuple[float, float]) -> int:
         return round(self._election_ns * self._rng.uniform(*elections))
-
-    def _has_met_all_nodes(self) -> bool:
-        """Whether it is known how the nodes answer without a fault."""
-        return self._progress.asked.total() >= OK_MIN
 
     def _has_evidence(self) -> bool:
         """Whether enough has succeeded for a verdict; see `Stats`."""

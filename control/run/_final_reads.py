@@ -7,6 +7,7 @@ from labrys.checkers.history import History
 from labrys.checkers.live.long_history import LongHistory, paired
 from labrys.checkers.op import Op
 from labrys.checkers.run._after_heal import AfterHeal
+from labrys.control.clients._router import Router
 from labrys.control.clients.interpreter import Summary
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.spec.spec import Spec
@@ -22,7 +23,12 @@ class Play(Protocol):
     """Plays and records operations; see `Interpreter.run`."""
 
     def __call__(
-        self, source: Generator, *, without: Collection[str] = (), by_node: bool = False
+        self,
+        source: Generator,
+        *,
+        without: Collection[str] = (),
+        by_node: bool = False,
+        router: Router | None = None,
     ) -> Summary: ...
 
 
@@ -47,8 +53,13 @@ class FinalReads:
         self._play = play
         self._recorded = recorded
 
-    def read(self, left_s: Callable[[], float], without: Collection[str]) -> AfterHeal | None:
-        """Read while time is left. Returns what the clients learned, or None if nothing failed."""
+    def read(
+        self, left_s: Callable[[], float], without: Collection[str], router: Router | None = None
+    ) -> AfterHeal | None:
+        """Read while time is left. Returns what the clients learned, or None if nothing failed.
+
+        With a new `router` each node is asked, but the clients of one that refuses soon move on.
+        """
         spec = self._spec
         reads: Source = self._workload.final_generator(
             self._options, spec.concurrency, self._recorded().ops
@@ -58,7 +69,7 @@ class FinalReads:
             summary = self._play(generator.clients(reads), without=without, by_node=True)
             return self._after_heal() if summary.fail else None
         reads = generator.time_limit(max(left_s(), FINAL_RETRY_S), generator.clients(reads))
-        summary = self._play(reads, without=without)
+        summary = self._play(reads, without=without, router=router)
         return self._ask_silent_nodes(left_s) if summary.fail or summary.info else None
 
     def _ask_silent_nodes(self, left_s: Callable[[], float]) -> AfterHeal:

@@ -77,13 +77,12 @@ class ObservedLeader:
 
     def _see_write(self, completion: Op, began_ns: int) -> None:
         node, writes = str(completion.node), dict(self._writes)
+        last_ns, earlier = writes.get(node, (began_ns, ()))
         if completion.type is OpType.OK:
-            last_ns, earlier = writes.get(node, (began_ns, ()))
             latencies_ns = (completion.time - began_ns, *earlier)[:_LATENCIES_KEPT]
             writes[node] = _Writes(max(last_ns, began_ns), latencies_ns)
-        elif node in writes and error_code(completion) not in ANSWERS:
-            if writes[node].last_ns <= began_ns:  # otherwise it has served a later one
-                del writes[node]
+        elif error_code(completion) not in ANSWERS and last_ns <= began_ns:
+            writes.pop(node, None)
         self._writes = writes
         if not self._had_fault:
             self._do_several_acknowledge = len(writes) > 1
