@@ -1,9 +1,18 @@
 """The fault event: one line of the fault ledger, `faults.jsonl`."""
 
+from collections.abc import Mapping
 from enum import StrEnum
-from typing import Any
+from typing import Any, Final
 
 import msgspec
+
+_EVENT_WORDS: Final = {
+    "ack": "right after {node} acknowledged a {place}",
+    "log": 'right after {node} logged "{place}"',
+    "file": "with {node} {place}",
+    "unflushed": "after {node} sent {place} unflushed",
+    "stall": "with a thread of {node} stalled: {place}",
+}
 
 
 class FaultStage(StrEnum):
@@ -37,3 +46,14 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     bit: bool | None = None
     """On evidence: whether the fault was seen to take effect. None: nobody looked."""
     error: str | None = None
+    at: dict[str, Any] = {}
+    """On applied, if the fault waited for an event: `event` and `waited_s`; and if it came, `node`
+    and `place`."""
+
+
+def _event_text(at: Mapping[str, Any]) -> str:
+    """Return `FaultEvent.at` in words that continue "killed"."""
+    if "place" not in at:
+        return f"after waiting in vain for the event {at.get('event')}"
+    words = _EVENT_WORDS.get(str(at.get("event")), "at an event of {node}: {place}")
+    return words.format(node=at.get("node"), place=at["place"])

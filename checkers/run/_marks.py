@@ -22,6 +22,8 @@ UNKNOWN_CALL: Final = "labrys: unknown system call"
 INEXACT: Final = "labrys: not decided by the seed"
 OF_CLIENTS: Final = ", in the clients"
 """Ends one of these two lines of the simulation if it is not about the node."""
+TOO_EARLY: Final = "labrys: nearly always"
+"""Begins a line of the simulation about what a node sent before its flushes."""
 ASSERTIONS: Final = "properties-"
 """How the names of those files begin."""
 

@@ -13,6 +13,12 @@ from labrys.control.disks.volume import CAPACITY_BYTES, Directory, File, Link, N
 from labrys.control.disks.wire import Op, Request, attributes, name_in
 
 FALLOC_KEEP_SIZE = 1
+_NAMINGS: dict[int, tuple[str, int]] = {
+    Op.CREATE: ("create", 16), Op.MKNOD: ("create", 16), Op.MKDIR: ("create", 8),
+    Op.LINK: ("create", 8), Op.SYMLINK: ("create", 0), Op.UNLINK: ("remove", 0),
+    Op.RMDIR: ("remove", 0), Op.RENAME: ("rename", 8), Op.RENAME2: ("rename", wire.RENAME2_IN.size),
+}  # fmt: skip
+"""By request: its verb, and where the name begins in its body."""
 
 
 class FileSystem:
@@ -61,6 +67,31 @@ class FileSystem:
         """Whether the request is about a file without unflushed changes."""
         node = self._nodes.get(request.number)
         return isinstance(node, File) and not node.is_dirty
+
+    def operation(self, request: Request) -> tuple[str, str] | None:
+        """Return the verb and the file's name, if a request changes or flushes something.
+
+        Not for the writes of mapped files: a process cannot end before they are answered.
+        """
+        opcode, body = request.opcode, request.body
+        if opcode in _NAMINGS:
+            verb, offset = _NAMINGS[opcode]
+            return verb, name_in(body[offset:]).decode(errors="replace")
+        if opcode == Op.WRITE and not wire.WRITE_IN.unpack_from(body)[3] & wire.WRITE_CACHE:
+            return "write", self._name(request.number)
+        if opcode == Op.SETATTR and wire.U32.unpack_from(body)[0] & wire.SET_SIZE:
+            return "truncate", self._name(request.number)
+        return ("flush", self._name(request.number)) if opcode in (Op.FSYNC, Op.FSYNCDIR) else None
+
+    def _name(self, number: int) -> str:
+        directories = [self._volume.root]
+        for directory in directories:
+            for name, node in directory.names.items():
+                if node.number == number:
+                    return name.decode(errors="replace")
+                if isinstance(node, Directory):
+                    directories.append(node)
+        return "the data folder" if number == 1 else "a removed file"
 
     def _node(self, number: int) -> Node:
         try:

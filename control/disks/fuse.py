@@ -20,6 +20,8 @@ the directory, and ends with the file system.
     {"do": "cut"}                                      power off: all requests wait
     {"do": "restore", "unsynced": HOW, "seed": SEED}   power on, see `Volume.power_failure`
     {"do": "lie", "writeback_s": S}                    ignore flushes; write everything back each S
+    {"do": "watch", "within_s": S, ...}                stop before some operation, see `Places`
+    {"do": "unwatch"}                                  go on
 
 Requests that have to wait (for a hung or slow disk, or one without power) are answered later, from
 a heap. A signal ends the wait with EINTR, so that a process on a hung disk can still be killed.
@@ -43,6 +45,7 @@ import time
 from typing import Any, NamedTuple
 
 from labrys.control.disks import wire
+from labrys.control.disks._places import Places, Steps
 from labrys.control.disks.filesystem import FileSystem
 from labrys.control.disks.volume import CAPACITY_BYTES, LOSE, WRITEBACK_S, Volume
 from labrys.control.disks.wire import CONTROL_NUMBER, Op, Request
@@ -122,6 +125,10 @@ class Server:
         """By open control file: the rest of the answer."""
         self._last_handle = 0
         self._has_ended = False
+        self._places, self._steps = Places(), Steps()
+        self._watched_since: float | None = None
+        self._stopped: tuple[int, str] | None = None
+        """The request before which the disk has stopped for a fault, and its place."""
         self._let_write_back()
 
     def serve(self) -> None:
@@ -156,6 +163,8 @@ class Server:
         elif _is_control_looked_up(request):
             entry = wire.ENTRY.pack(CONTROL_NUMBER, 0, 0, 0, 0, 0)
             self._reply(request.unique, entry + wire.control_attributes())
+        elif self._watched_since is not None and self._stops_at(request):
+            self._hold(request, _NEVER)
         elif not (self._is_cut or self._condition is not None) or not self._is_hit(request):
             self._answer(request)
 
@@ -180,6 +189,16 @@ class Server:
             os.write(self._device, wire.OUT.pack(wire.OUT.size, -number, unique))
 
     # ---- faults -------------------------------------------------------------------------------
+
+    def _stops_at(self, request: Request) -> bool:
+        """Whether a request waits for a fault at an operation: the chosen one, and all after it."""
+        assert self._watched_since is not None
+        operation = None if self._is_cut else self._files.operation(request)
+        if operation is not None and self._stopped is None:
+            place = self._steps.before(*operation)
+            if self._places.chooses(place, time.monotonic() - self._watched_since):
+                self._stopped = request.unique, place
+        return operation is not None and self._stopped is not None
 
     def _is_hit(self, request: Request) -> bool:
         """Make the request fail or wait if the fault affects it, and return whether it does."""
@@ -255,7 +274,7 @@ class Server:
         request = self._held.pop(unique, None)
         if request is not None:
             self._interrupted += 1
-            if self._is_cut:
+            if self._is_cut and self._stopped is None:
                 self._in_flight.append(request)
             self._reply_error(unique, errno.EINTR)
 
@@ -333,10 +352,22 @@ class Server:
                 return {}
             case "restore":
                 return self._restore(wish.get("unsynced", LOSE), wish.get("seed", ""))
+            case "watch":
+                self._places.begin(wish["within_s"], wish["matching"], wish["seed"])
+                self._watched_since, self._steps = time.monotonic(), Steps()
+                return {}
+            case "unwatch":
+                return self._unwatch()
             case "lie":
                 self._writeback_s = wish["writeback_s"]
                 return {}
         raise ValueError(f"unknown disk command {wish['do']!r}")
+
+    def _unwatch(self) -> dict[str, Any]:
+        stopped, self._stopped, self._watched_since = self._stopped, None, None
+        for unique in [each for each in self._held if stopped and each >= stopped[0]]:
+            self._take(self._held.pop(unique))
+        return {}
 
     def _let_write_back(self) -> None:
         """Write old unflushed changes back, unless the disk refuses writes."""
@@ -354,6 +385,7 @@ class Server:
             "waiting": len(self._held),
             "mode": self._condition and self._condition.mode,
             "is_cut": self._is_cut,
+            "stopped": self._stopped and self._stopped[1],
             "used_bytes": self._volume.used_bytes,
         }
 

@@ -1,4 +1,4 @@
-"""What the native kernel could not do, beside the verdict."""
+"""What the simulation has noticed or could not do, beside the verdict."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -6,23 +6,29 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.run import _liveness
-from labrys.checkers.run._marks import INEXACT, UNKNOWN_CALL, without_time
+from labrys.checkers.run._marks import INEXACT, TOO_EARLY, UNKNOWN_CALL, without_time
 from labrys.checkers.run.logs import _AFTER_UNKNOWN_CALLS, LogPatterns
 from labrys.checkers.verdict import CheckResult, Verdict
 
 NAME: Final = "simulation"
+_FLUSHES: Final = "flushes"
 _OURS: Final = "labrys: "
 
 
 def with_simulation(
     results: dict[str, CheckResult], logs: Mapping[str, Sequence[str]]
 ) -> dict[str, CheckResult]:
-    """Add the unknown system calls and what the seed did not decide, if the logs have any."""
+    """Add unknown system calls, what the seed did not decide, and sends before flushes."""
     notes: dict[str, dict[str, None]] = {}
+    habits: dict[str, list[str]] = {}
     for node, lines in logs.items():
         for line in (without_time(line) for line in lines if _OURS in line):
             if line.startswith((UNKNOWN_CALL, INEXACT)):
                 notes.setdefault(line.removeprefix(_OURS).strip(), {})[node] = None
+            elif line.startswith(TOO_EARLY):
+                habits.setdefault(line.removeprefix(TOO_EARLY).strip(), []).append(node)
+    if habits:
+        results = {**results, _FLUSHES: _of_flushes(habits)}
     if not notes:
         return results
     data = {"notes": {note: [*nodes] for note, nodes in notes.items()}}
@@ -37,3 +43,15 @@ def with_simulation(
             findings=(),
         )
     return results
+
+
+def _of_flushes(habits: Mapping[str, list[str]]) -> CheckResult:
+    """A hint, never a verdict: only a write that is lost shows a bug."""
+    habit = min(habits)
+    return CheckResult(
+        Verdict.VALID,
+        f"{', '.join(habits[habit])} nearly always {habit}",
+        hint="if that promises them, a power failure loses them: "
+        "--faults '{power: {at: [unflushed], targets: [all]}}'",
+        data={"unflushed": dict(habits)},
+    )

@@ -90,9 +90,11 @@ def judge_run(
     what a stored run said of itself.
     """
     from labrys.checkers.run import _evidence, _liveness
+    from labrys.checkers.run.coverage import FaultCoverage
     from labrys.checkers.run.damage import damage_hint
     from labrys.checkers.run.power import power_hint
     from labrys.control.judging._causes import with_cause_of_failures, with_proven_names
+    from labrys.control.judging._events import with_events
     from labrys.control.judging._simulation import with_simulation
 
     evidence = Evidence(
@@ -118,6 +120,8 @@ def judge_run(
     if results[_liveness.NAME].verdict is Verdict.VALID and not results[_liveness.NAME].data:
         del results[_liveness.NAME]  # it has nothing to say
     results = with_simulation(results, logs)
+    coverage = FaultCoverage.name
+    results[coverage] = with_events(results[coverage], spec.fault_options, faults)
     if spec.regression:
         results = as_regression(results, spec)
     main = checkers[0].name

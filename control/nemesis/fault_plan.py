@@ -9,7 +9,9 @@ import msgspec
 from labrys.checkers.history import HEAL, MAIN, PHASE
 from labrys.checkers.op import NEMESIS, Op
 from labrys.control.errors import UsageError
+from labrys.control.nemesis import _events
 from labrys.control.nemesis.package import FaultPackage
+from labrys.control.nemesis.process._crash import CrashFault
 from labrys.workloads.booleans import as_boolean
 from labrys.workloads.generator import MARKS, Generator, Pending, Step, assign, template
 from labrys.workloads.generator.context import Context
@@ -57,6 +59,10 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
             )
         if fault.options and fault.plan is not None:
             raise UsageError(f"{where}: give options or a plan, not both")
+        try:
+            msgspec.convert(_events.options_in(fault.plan or {}), _events.EventOptions).check(None)
+        except (UsageError, msgspec.ValidationError) as error:
+            raise UsageError(f"{where}: plan: {error}") from error
     for number, fault in sorted(enumerate(faults, start=1), key=lambda entry: entry[1].at_s):
         if fault.kind in last and fault.at_s < last[fault.kind][1].until_s:
             raise UsageError(
@@ -64,6 +70,17 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
                 f"{last[fault.kind][0]} of the same kind ends, at {last[fault.kind][1].until_s:g} s"
             )
         last[fault.kind] = (number, fault)
+
+
+def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
+    """Return the kinds of a list, each with the events that its faults ask for."""
+    options: dict[str, dict[str, Any]] = {fault.kind: {} for fault in faults}
+    for fault in faults:
+        plan = fault.plan or {}
+        given = {} if plan.get("optional") else fault.options or _events.options_in(plan)
+        for event in _events.asked(given):
+            options[fault.kind].setdefault("at", []).append(event)
+    return options
 
 
 def faults_of(
@@ -158,7 +175,8 @@ def play(faults: Sequence[PlannedFault], plans: Sequence[FaultPackage], seed: st
 def _check_plan(number: int, kind: str, plan: Mapping[str, Any], package: FaultPackage) -> None:
     where = f"fault_plan: fault {number} ({kind})"
     drawn = [package.plan(turn, "") for turn in range(DRAWS)]
-    if set(plan) not in [set(one) for one in drawn]:
+    of_event = _events.PLAN_FIELDS if isinstance(package, CrashFault) else ()
+    if plan.keys() - of_event not in [set(one) for one in drawn]:
         example = msgspec.json.encode(drawn[0]).decode()
         raise UsageError(f"{where}: this is not a plan for {kind}; an example: {example}")
     named = set(re.findall(r'"(n[0-9]+)"', msgspec.json.encode(plan).decode()))

@@ -76,6 +76,7 @@ class Ledger:
         observed: Mapping[str, Any] | None = None,
         bit: bool | None = None,
         error: str | None = None,
+        at: Mapping[str, Any] | None = None,
     ) -> FaultEvent:
         """Write one event with the current time, flush it to disk and return it.
 
@@ -96,6 +97,7 @@ class Ledger:
                 observed=dict(observed or {}),
                 bit=bit,
                 error=error,
+                at=dict(at or {}),
             )
             self._append(msgspec.json.encode(event) + b"\n")
             self._is_new = False

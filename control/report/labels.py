@@ -12,7 +12,7 @@ VALUE_CHARS_MAX: Final = 160
 
 _NAMES_ITSELF: Final = ("shape", "target", "targets", "mode")
 """Parameters of a fault whose value needs no name in front: `halves`, `minority`, `jump`."""
-_TOLD_ELSEWHERE: Final = ("grudge", "nodes", "mechanism", "fallback")
+_TOLD_ELSEWHERE: Final = ("grudge", "nodes", "mechanism", "fallback", "draw", "optional")
 """Parameters that stand beside the plan, or that say how rather than what."""
 SHORT_NAMES: Final = {"read": "r", "write": "w"}
 """Functions that are common enough to be one letter in a label."""

@@ -25,6 +25,8 @@ class Hold(Enum):
     """The last step is not over yet."""
     DISK = auto()
     """It waits for the disk."""
+    EVENT = auto()
+    """It has come to an event at which a fault may fall."""
 
 
 class Stoppable(Protocol):

@@ -16,7 +16,7 @@ from labrys.control.nemesis.aimed import TargetedFault
 from labrys.control.nemesis.nemesis import ALL, PACKAGES
 from labrys.control.spec.yaml_file import yaml_value
 
-_OPTIONS_OF_WORDS: Final = ("targets", "modes")
+_OPTIONS_OF_WORDS: Final = ("targets", "modes", "at")
 
 # The C version is six times as fast, which matters for lists of thousands of operations.
 _SafeDumper: Any = getattr(yaml, "CSafeDumper", yaml.SafeDumper)

@@ -1,10 +1,11 @@
 """Kills: the process is gone at once, the machine and its disk stay."""
 
+from labrys.control.environments.base import on_nodes
 from labrys.control.environments.process import State
-from labrys.control.nemesis.process.processes import ProcessFault
+from labrys.control.nemesis.process._crash import CrashFault
 
 
-class Kill(ProcessFault):
+class Kill(CrashFault):
     """Kills the database of the targets; the undo starts it on all nodes."""
 
     kind = "kill"
@@ -28,7 +29,11 @@ class Kill(ProcessFault):
         return self.start(node)
 
     def set_up(self) -> None:
-        """Nothing to prepare."""
+        """Mount faulty disks if kills are to fall at file operations. Raises MachineError."""
+        if self._has_disks():
+            on_nodes(self.env.nodes, self._disks().mount)
 
     def tear_down(self) -> None:
-        """Nothing to clean up."""
+        """Unmount those disks."""
+        if self._has_disks():
+            on_nodes(self.env.nodes, self._disks().leave)

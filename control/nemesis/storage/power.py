@@ -16,13 +16,13 @@ from labrys.control.disks.layer import Layer
 from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis._events import EventOptions
 from labrys.control.nemesis.package import Outcome, Planned, each
-from labrys.control.nemesis.process.processes import ProcessFault
+from labrys.control.nemesis.process._crash import CrashFault
 from labrys.control.systems.base import DataSystem, KeepsData
 
 
-class PowerOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+class PowerOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """Options of `faults: {power: ...}`."""
 
     unsynced: tuple[str, ...] = (volume.LOSE, volume.TEAR)
@@ -58,7 +58,7 @@ class PowerOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             )
 
 
-class Power(ProcessFault):
+class Power(CrashFault):
     """Cuts the power of some nodes; the undo restores it on all and starts the database."""
 
     kind = "power"

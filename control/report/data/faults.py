@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.fault import FaultEvent, FaultStage, _event_text
 from labrys.control.report.labels import plan_text, value_text
 from labrys.control.report.schema import FaultData
 
@@ -37,6 +37,8 @@ class _Life:
         self.at.setdefault(event.stage, event.time // 1000)
         if event.plan and self.plan is None:
             self.plan = plan_text(event.plan, nodes)
+        if event.at:
+            self.plan = f"{self.plan}: {_event_text(event.at)}"
         if event.targets and not self.targets:
             self.targets = list(event.targets)
         if event.bit is not None:

@@ -6,9 +6,12 @@ from labrys.control.disks import volume
 from labrys.control.disks.layer import Layer
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
+from labrys.control.nemesis._events import ACK, FILE, TIME, UNFLUSHED
+from labrys.control.nemesis._watches import Watch
 from labrys.control.nemesis.storage.disk import Disk, DiskOptions
 from labrys.control.nemesis.storage.power import Power, PowerOptions
 from labrys.control.sim.base_environment import simulated
+from labrys.control.sim.faults._events import watches
 from labrys.control.systems.base import DataSystem
 
 
@@ -80,6 +83,7 @@ class SimPower(Power):
 
     mechanism = "the process and its unflushed writes are lost"
     default_names = volume.POSIX
+    _mix = (TIME, FILE, ACK, UNFLUSHED)
 
     def __init__(self, env: Environment, system: DataSystem, options: PowerOptions) -> None:
         if options.expire_s is not None:
@@ -106,3 +110,6 @@ class SimPower(Power):
         """
         for machine in self._as_real:
             machine._flush_names()
+
+    def _make_watches(self) -> dict[str, Watch]:
+        return watches(self.env, self.system)

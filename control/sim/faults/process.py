@@ -4,6 +4,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from labrys.control.environments.base import Environment
+from labrys.control.nemesis._events import ACK, FILE, STALL, TIME
+from labrys.control.nemesis._watches import Watch
 from labrys.control.nemesis.down import DownNodes
 from labrys.control.nemesis.helper import Helper
 from labrys.control.nemesis.process.freeze import Freeze
@@ -13,6 +15,7 @@ from labrys.control.nemesis.process.pause import Pause
 from labrys.control.nemesis.process.slow_cpu import SlowCpu
 from labrys.control.nemesis.process.storm import RestartStorm, Storm
 from labrys.control.sim.base_environment import simulated
+from labrys.control.sim.faults._events import watches
 from labrys.control.sim.simulator import SECOND_NS, Signal, World
 from labrys.control.systems.base import System
 
@@ -23,6 +26,13 @@ class SimKill(Kill):
     """Kills the process and drops its unflushed writes, as in a power failure."""
 
     mechanism = MECHANISM
+    _mix = (TIME, TIME, FILE, FILE, ACK, STALL)
+
+    def _make_watches(self) -> dict[str, Watch]:
+        return watches(self.env, self.system)
+
+    def _has_disks(self) -> bool:
+        return False
 
 
 class SimPause(Pause):

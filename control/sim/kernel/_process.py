@@ -10,6 +10,7 @@ import marshal
 import os
 import signal
 from abc import ABC, abstractmethod
+from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from errno import EIO
@@ -21,10 +22,12 @@ from labrys.control.sim.base_machine import Hold
 from labrys.control.sim.clock import Clock
 from labrys.control.sim.cpu import Cpu
 from labrys.control.sim.disk_fault import Crash
+from labrys.control.sim.kernel._observer import Observer
+from labrys.control.sim.kernel._unflushed import Unflushed
 from labrys.control.sim.kernel.disk_condition import FLUSH, OPERATIONS, DiskCondition
 from labrys.control.sim.kernel.files import Files
 from labrys.control.sim.kernel.sockets import Sockets
-from labrys.control.sim.kernel.tcp import Host, OwnNetwork
+from labrys.control.sim.kernel.tcp import CLIENTS, Host, OwnNetwork
 from labrys.control.sim.simulator import MS_NS, World
 
 START_NS: Final = (50 * MS_NS, 250 * MS_NS)
@@ -36,6 +39,9 @@ NEVER_NS: Final = 1 << 63
 _TURN_ENDS: Final = ord("T")
 _READ_BYTES: Final = 1 << 16
 _CODES: Final = 256
+_SENDS: Final = ("send", "send_datagram")
+_DONE_ALREADY: Final = ("change", "sync", "digest")
+"""Requests that tell what has happened, so a program that is stopped cannot take them back."""
 
 
 class Machine(Host, Protocol):
@@ -50,6 +56,7 @@ class Machine(Host, Protocol):
     home: Path
     inside: str
     files: Files
+    unflushed: Unflushed
     data_dir: str
     condition: DiskCondition | None
     has_no_power: bool
@@ -92,6 +99,11 @@ class GuestProcess(ABC):
         """Until when it waits, and when the next `_wake` is planned: not later."""
         self._postponed: Callable[[], None] | None = None
         """What happens once the process is no longer held."""
+        self._requests: deque[tuple[Any, ...]] = deque()
+        """What is left of its last turn, because it was stopped at an event."""
+        self._observer: Observer | None = None
+        self._stalled_flushes: list[Callable[[], None]] | None = None
+        """The ends of flushes that wait for a fault; None: flushes take their usual time."""
         taken_ns = self._rng.randrange(*START_NS)
         if machine.cpu is not None:
             taken_ns = round(taken_ns / machine.cpu.share)
@@ -133,11 +145,35 @@ class GuestProcess(ABC):
         """Remove this reason, and let it continue if no other is left."""
         self.holds.discard(hold)
         if not self.holds and self.is_alive:
+            if self._requests:
+                self._world.call_soon(self._resume)
             postponed, self._postponed = self._postponed, None
             if postponed is not None:
                 # As an event: its errors end the run, not the fault that lets it continue.
                 self._world.call_soon(self._unless_held, postponed)
             self._plan()
+
+    def observe(self, observer: Observer | None) -> None:
+        """Tell an observer what it does from now on; None: nobody, and it goes on as before."""
+        self._observer = observer
+        self.add_event(
+            "watch", int(observer is not None), int(bool(observer and observer.wants_calls))
+        )
+        self.tell_of_disk()
+        if observer is None:
+            flushes, self._stalled_flushes = self._stalled_flushes or [], None
+            for flushed in flushes:
+                flushed()
+            self.release(Hold.EVENT)
+
+    def stall_flushes(self) -> None:
+        """Let no flush end as long as it is observed."""
+        self._stalled_flushes = self._stalled_flushes or []
+
+    def tell_of_disk(self) -> None:
+        """Let the guest know whether it has to ask about each operation on its data."""
+        asks = self._machine.condition is not None or self._observer is not None
+        self.add_event("disk", int(asks))
 
     def kill(self) -> None:
         """End it, and return when it is gone, so that its files no longer change."""
@@ -152,6 +188,7 @@ class GuestProcess(ABC):
                 pass
         os.close(self._file)
         self._machine.files._end_life()
+        self._machine.unflushed.writes.clear()
         self.sockets.abandon(has_power=not self._machine.has_no_power)
 
     def _unless_held(self, call: Callable[[], None]) -> None:
@@ -167,7 +204,7 @@ class GuestProcess(ABC):
 
     def _take_turn(self) -> None:
         self._is_planned = False
-        if self.is_alive and not self.holds:
+        if self.is_alive and not self.holds and not self._requests:
             clock = self._machine.clock
             news = clock.now_ns(), clock.wall_ms() * MS_NS, self._events
             told = marshal.dumps(news, self._marshal_version)
@@ -208,8 +245,8 @@ class GuestProcess(ABC):
             return
         assert frame[0] == _TURN_ENDS, f"a frame of the kind {frame[0]}"
         until_ns, requests = marshal.loads(frame[1:])
-        for word, *args in requests:
-            (getattr(self.sockets, word, None) or getattr(self, f"_on_{word}"))(*args)
+        self._requests.extend(requests)
+        self._carry_out()
         self._due_ns = NEVER_NS
         if until_ns >= 0:
             clock = self._machine.clock
@@ -217,6 +254,39 @@ class GuestProcess(ABC):
             self._due_ns = self._world.now_ns + max(left_ns, _LEAST_WAIT_NS)
             self._plan_wake()
         self._plan()
+
+    def _carry_out(self) -> None:
+        """Carry out its requests in order, up to an event at which it is stopped."""
+        requests, holds, writes = self._requests, self.holds, self._machine.unflushed.writes
+        while requests and self.is_alive:
+            if holds and Hold.EVENT in holds:
+                for request in [each for each in requests if each[0] in _DONE_ALREADY]:
+                    requests.remove(request)
+                    getattr(self, f"_on_{request[0]}")(*request[1:])
+                return
+            word, *args = requests.popleft()
+            (getattr(self.sockets, word, None) or getattr(self, f"_on_{word}"))(*args)
+            if (writes or self._observer) and word in _SENDS:
+                self._has_sent(self._target(word, *args))
+
+    def _resume(self) -> None:
+        self._carry_out()
+        self._plan()
+
+    def _target(self, word: str, *args: Any) -> str | None:
+        """Return the other machine that a send goes to."""
+        if word == "send":
+            connection = self.sockets.connections.get(args[0])
+            names = [sockets.name for sockets, _ in connection.ends] if connection else []
+        else:
+            names = [name for name, host in self._machine.hosts.items() if host == args[1]]
+        return next((name for name in names if name != self.name), None)
+
+    def _has_sent(self, target: str | None) -> None:
+        if target is not None:
+            unflushed = self._machine.unflushed.sent(to_client=target == CLIENTS)
+            if self._observer is not None:
+                self._observer.has_sent(self, target, unflushed)
 
     def _send(self, data: bytes) -> None:
         while data:
@@ -244,7 +314,10 @@ class GuestProcess(ABC):
         """Write a line to the log of its node."""
         self._machine.write_text(line)
 
-    _on_log = log
+    def _on_log(self, line: str) -> None:
+        self.log(line)
+        if self._observer is not None:
+            self._observer.has_logged(self, line)
 
     def _on_exit(self, code: int) -> None:
         self.kill()
@@ -253,12 +326,31 @@ class GuestProcess(ABC):
     def _on_answer(self, call: int, answer: bytes) -> None:
         self._machine.take_answer(call, answer)
 
+    def _on_passed(self, place: int, words: str) -> None:
+        if self._observer is not None:
+            self._observer.has_passed(self, place, words)
+
+    def _on_stalled(self, thread: int, place: int) -> None:
+        if self._observer is None:
+            self.add_event("operated", thread, 0)
+        else:
+            self._observer.has_stalled(self, thread, place)
+
     # ---- the disk -----------------------------------------------------------------------------
 
     def _on_change(self, inode: int, size: int, at: int, written: int, old: bytes) -> None:
         self._machine.files._change(inode, size, at, written, old)
 
+    def _on_wrote(self, inode: int, path: bytes) -> None:
+        self._machine.unflushed.wrote(inode, _name(path))
+
+    def _on_operation(self, thread: int, verb: str, path: bytes) -> None:
+        if self._observer is not None:
+            self._observer.will_operate(self, verb, _name(path))
+        self.add_event("operated", thread, 0)
+
     def _on_sync(self) -> None:
+        self._machine.unflushed.writes.clear()
         if not self._machine.files.ignores_flushes:
             self._machine.files.flush_all()
 
@@ -269,9 +361,13 @@ class GuestProcess(ABC):
         """
         files, condition = self._machine.files, self._machine.condition
         operation, last = OPERATIONS[letter], files._last
+        last_write = self._machine.unflushed.number
 
         def flushed() -> None:
-            if self.is_alive:
+            if self._stalled_flushes is not None:
+                self._stalled_flushes.append(flushed)
+            elif self.is_alive:
+                self._machine.unflushed.flushed(inode, last_write)
                 files._end_flush(inode, last)
                 self.add_event("operated", thread, 0)
 
@@ -326,3 +422,7 @@ class GuestProcess(ABC):
     @abstractmethod
     def _report_busy(self) -> NoReturn:
         """End the run, because it computes and never waits."""
+
+
+def _name(path: bytes) -> str:
+    return os.path.basename(path).decode(errors="replace")

@@ -11,6 +11,7 @@ What was installed counts as flushed, and so does what a script changes while no
 import random
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from labrys.control.disks import volume
@@ -37,6 +38,8 @@ class Files:
         self._rule: str | None = None
         """What makes names durable; None: no power failure is planned, so nobody looks."""
         self._names: Names | None = None
+        self._paths: dict[int, Path] = {}
+        """By inode, as `_exists` last saw them."""
 
     def upload(self, files: Mapping[str, bytes]) -> None:
         """Write files, by path below the home; they are durable."""
@@ -146,6 +149,14 @@ class Files:
 
     def _is_dirty(self, inode: int) -> bool:
         return inode in self._changes and self._changes[inode].is_dirty
+
+    def _exists(self, inode: int) -> bool:
+        """Whether a file has a name."""
+        with suppress(KeyError, OSError):
+            if self._paths[inode].stat().st_ino == inode:
+                return True
+        self._paths = dict(_files(self._home))
+        return inode in self._paths
 
     def _has_failed(self) -> bool:
         """Whether a failed flush has lost data that can still be read."""

@@ -122,7 +122,7 @@ class NativeProcess(GuestProcess):
     def _on_output(self, data: bytes) -> None:
         *lines, self._unfinished = (self._unfinished + data).split(b"\n")
         for line in lines:
-            self.log(line.decode(errors="replace"))
+            self._on_log(line.decode(errors="replace"))
 
     def _on_missing(self, number: int) -> None:
         self.log(f"{UNKNOWN_CALL} {_host.call_in_words(number)}")

@@ -10,10 +10,14 @@
 #include "disk.h"
 #include "calls.h"
 #include "memory.h"
+#include "watch.h"
 
 #define ZEROS_BYTES (64 * KIB)
 
 long operate_disk(const char *letter, const File *file, long growth) {
+    if (same_text(letter, DISK_NAME)) {
+        report_naming();
+    }
     request("operate", "ntnnn", (long)current->tid, letter, file ? file->inode->real_number : 0,
             growth, (long)(!file || file->is_data));
     return suspend(NULL, NULL, NEVER, false);
@@ -50,6 +54,7 @@ static void tell_change(File *file, long offset, long written, long end) {
 
 void tell_write(File *file, long offset, long size) {
     tell_change(file, offset, size, offset + size);
+    report_write(file);
 }
 
 /* Only a hole follows. etcd reserves 64 MB for its log, and truncates that at each start. */
@@ -69,6 +74,7 @@ static long end_of_data(const File *file) {
 
 long truncate_file(File *file, long size) {
     if (file->is_tracked) {
+        report_operation("truncate", file);
         tell_change(file, size, 0, end_of_data(file));
     }
     return HOST(ftruncate, file->real, size);
@@ -84,6 +90,7 @@ long flush_file(File *file) {
     if (!is_in_place(file->inode)) {
         return 0;
     }
+    report_operation("flush", file);
     note_flush();
     long outcome = operate_disk(DISK_FLUSH, file, 0);
     return MIN(outcome, 0);
@@ -125,6 +132,7 @@ static long write_real(File *file, Transfer *transfer) {
     if (!file->is_tracked || !transfer->size) {
         return HOST(pwritev2, file->real, transfer->parts, transfer->part_count, transfer->offset);
     }
+    report_operation("write", file);
     long size = meets_fault(file) ? admitted_size(file, transfer) : transfer->size;
     if (size < 0) {
         return size;

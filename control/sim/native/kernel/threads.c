@@ -12,6 +12,7 @@
 #include "files.h"
 #include "memory.h"
 #include "signals.h"
+#include "watch.h"
 #include <linux/futex.h>
 
 #define SLICE_CALLS 400
@@ -197,6 +198,7 @@ long await(Condition *condition, void *argument, long until_ns) {
 
 /* Before each call: maybe another thread runs first, or this one loses its core for a while. */
 void maybe_preempt(void) {
+    watch_call();
     u64 chance = draw(FOR_SCHEDULE);
     u32 for_stall = chance;
     u32 for_rest = chance >> 32;

@@ -6,6 +6,7 @@
 #include "turns.h"
 #include "sockets.h"
 #include "threads.h"
+#include "watch.h"
 #include <poll.h>
 
 #define CALLS_PER_DIGEST 1024
@@ -84,7 +85,8 @@ static const struct {
     {"tick", on_tick},   {"received", on_received}, {"operated", on_operated},
     {"room", on_room},   {"accepted", on_accepted}, {"connected", on_connected},
     {"ended", on_ended}, {"broken", on_broken},     {"call", on_client_call},
-    {"disk", on_disk},   {"report", on_report},
+    {"disk", on_disk},   {"report", on_report},     {"watch", on_watch},
+    {"stall", on_stall},
 };
 
 static void take_event(void) {

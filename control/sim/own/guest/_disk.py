@@ -3,18 +3,39 @@
 `guest.c` sees them, also those of C code, and calls `_operate`. So what the program has sent before
 leaves before. Other threads run meanwhile only if the call came from `os`: all threads are one real
 thread, so a lock of C code, such as SQLite's, would not keep them out.
+
+While a fault waits for an event, each change or flush of the data is reported before it begins.
 """
 
 import ctypes
 import os
+import sys
 from collections.abc import Callable
 from typing import Any, Final
 
-from labrys.control.sim.own.guest import kernel, threads
+from labrys.control.sim.own.guest import _stalls, kernel, threads
 from labrys.control.sim.own.guest.clock import facts
 
 _HOLD_NO_LOCK: Final = ("fsync", "fdatasync", "write", "writev", "pwrite", "pwritev")
 """Functions of `os` that may flush."""
+_VERBS: Final = {b"W": "write", b"F": "flush"}
+"""By the letters of `guest.c` for operations on an open file."""
+_NAMINGS: Final = {
+    **{"os.rename": "rename", "os.remove": "remove", "os.rmdir": "remove"},
+    **{"os.mkdir": "create", "open": "create"},
+}
+"""By Python's audit events."""
+_fstat, _readlink = os.fstat, os.readlink  # `system_calls` replaces them
+
+
+class _State:
+    home = ""
+    has_failed = False
+    """Whether a flush has failed, so that labrys has to see the bytes of each write."""
+    is_watched = was_watched = False
+    naming: tuple[str, bytes, bool] | None = None
+    """What Python is about to do with a name: verb, path, and whether it truncates."""
+
 
 _waits: dict[int, threads.Wait] = {}
 _answers: dict[int, int] = {}
@@ -41,9 +62,54 @@ class _LetsOthersRun:
 
 def _operate(letter: bytes, file: int, more: int, at: int) -> int:
     """Return the answer of labrys; see `OwnProcess._on_disk`."""
+    if letter == b"C":
+        kernel.requests.append(("wrote", _fstat(file).st_ino, _path(file)))
+        if not _State.has_failed:
+            return 0
+    elif _State.is_watched and (operation := _operation(letter, file, more)):
+        _ask("operation", *operation)
+    answer = _ask("disk", letter.decode(), file, more, at)
+    _State.has_failed |= letter == b"F" and answer < 0
+    return answer
+
+
+def _operation(letter: bytes, file: int, more: int) -> tuple[str, bytes] | None:
+    """Return verb and path of a change or flush of the data."""
+    if letter == b"W" or (letter == b"F" and more):
+        return _VERBS[letter], _path(file)
+    (verb, path, truncates), _State.naming = _State.naming or ("change", b"a name", False), None
+    if letter == b"N":
+        return verb, path
+    return ("truncate", path) if letter == b"O" and truncates else None
+
+
+def _path(file: int) -> bytes:
+    return _readlink(b"/proc/self/fd/%d" % file)
+
+
+def _audit(event: str, args: tuple[Any, ...]) -> None:
+    if _State.is_watched and event in _NAMINGS and not isinstance(args[0], int):
+        flags = args[2] if event == "open" else os.O_CREAT
+        path = os.path.abspath(os.fsencode(args[0]))
+        is_change = flags & (os.O_CREAT | os.O_TRUNC) and path.startswith(facts.data)
+        _State.naming = (_NAMINGS[event], path, bool(flags & os.O_TRUNC)) if is_change else None
+
+
+def _watch(files: int, calls: int) -> None:
+    if not _State.was_watched:
+        sys.addaudithook(_audit)  # it cannot be removed, so only a watched process gets it
+    _State.is_watched, _State.was_watched, _State.naming = bool(files), True, None
+    if calls:
+        _stalls.watch(_State.home, lambda place: _ask("stalled", place, lets_others_run=True))
+    else:
+        _stalls.unwatch()
+
+
+def _ask(word: str, *args: Any, lets_others_run: bool = False) -> int:
+    """Send a request for this thread, and wait for the event `operated`."""
     thread = threads.get_ident()
-    kernel.requests.append(("disk", thread, letter.decode(), file, more, at))
-    if thread in _in_os:
+    kernel.requests.append((word, thread, *args))
+    if lets_others_run or thread in _in_os:
         threads._hand_over()  # a flush does not cover what other threads write next
         if thread not in _answers:
             _waits[thread] = threads.Wait()
@@ -62,10 +128,17 @@ def _has_operated(thread: int, answer: int) -> None:
 _callback = ctypes.CFUNCTYPE(ctypes.c_int64, ctypes.c_char, *[ctypes.c_int64] * 3)(_operate)
 
 
+def begin(wish: dict[str, Any]) -> None:
+    """Take the disk of a new process."""
+    facts.asks, facts.data = wish["asks"], wish["data"].encode()
+    facts.tells = bool(wish["data"])
+    _State.home, _State.has_failed = wish["home"], wish["tells"]
+
+
 def install() -> None:
     """Let `guest.c` and `os` ask labrys."""
     facts.operate = ctypes.cast(_callback, ctypes.c_void_p).value or 0
-    kernel.handlers["operated"] = _has_operated
+    kernel.handlers |= {"operated": _has_operated, "watch": _watch}
     for name in _HOLD_NO_LOCK:
         if hasattr(os, name):
             setattr(os, name, _LetsOthersRun(getattr(os, name)))

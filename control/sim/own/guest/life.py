@@ -8,7 +8,7 @@ import traceback
 from types import TracebackType
 from typing import Any, Final, NoReturn
 
-from labrys.control.sim.own.guest import escapes, kernel, output, threads
+from labrys.control.sim.own.guest import _disk, escapes, kernel, output, threads
 from labrys.control.sim.own.guest.clock import facts
 from labrys.control.sim.own.guest.sockets import Host
 
@@ -21,7 +21,7 @@ def live(wish: dict[str, Any]) -> NoReturn:
     Host.name, Host.address, Host.by_name = wish["node"], wish["host"], wish["hosts"]
     kernel.requests.clear()  # what modules did when they were imported
     facts.random, facts.mono_ns, facts.wall_ns = wish["random"], wish["mono_ns"], wish["wall_ns"]
-    facts.asks, facts.tells, facts.data = wish["asks"], wish["tells"], wish["data"].encode()
+    _disk.begin(wish)
     os.environ.clear()
     os.environ.update(wish["environ"])
     os.chdir(wish["home"])

@@ -1,0 +1,100 @@
+"""Events at which a kill or a power failure falls: the options, and their part of a plan.
+
+    {"targets": "one", "nodes": ["n2"], "at": "file", "within_s": 2.0, "draw": "5f0c/kill/3"}
+
+A plan without `at` falls at once. One that is `optional` was drawn without being asked for: a run
+owes no evidence of it, and it falls at once where its event cannot be seen.
+"""
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from labrys.control.choices import check_choice
+from labrys.control.disks import layer
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis.package import deal
+
+TIME, ACK, LOG, FILE, UNFLUSHED, STALL = "time", "ack", "log", "file", "unflushed", "stall"
+EVENTS: Final = (TIME, ACK, LOG, FILE, UNFLUSHED, STALL)
+OF_FILES: Final = (FILE, UNFLUSHED, STALL)
+"""The events that need to know the data folder."""
+PLAN_FIELDS: Final = ("at", "within_s", "matching", "draw", "optional")
+
+_WITHIN_S: Final = 2.0
+_OPTIONAL_WITHIN_S: Final = 0.5
+_WITHIN_MAX_S: Final = 20
+"""The nemesis is given up on after a minute, and does nothing else while it waits."""
+
+
+class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """Options of faults that can fall at an event."""
+
+    at: tuple[str, ...] | None = None
+    """The events to draw from: `ack`, `log`, `file`, `unflushed`, `stall`, or `time` for none. By
+    default `time`; for a simulated program other than raftkv, a mix."""
+    within_s: float | None = None
+    """How long a fault waits for its event before it falls without it: 2 s; in the mix 0.5 s."""
+    matching: str | None = None
+    """A regular expression: the fault falls at the first event whose place matches, such as a line
+    of the log."""
+
+    def check(self, nodes: Sequence[str] | None) -> None:
+        """Raise UsageError for invalid values."""
+        super().check(nodes)
+        if self.at == ():
+            raise UsageError(f"at: give at least one of {', '.join(EVENTS)}")
+        for event in self.at or ():
+            check_choice("event", event, EVENTS, where="at")
+        for name in ("within_s", "matching"):
+            if getattr(self, name) is not None and not asked({"at": self.at}):
+                raise UsageError(f"{name}: has no effect without an event; add at: [{LOG}], say")
+        if self.within_s is not None and not 0 < self.within_s <= _WITHIN_MAX_S:
+            raise UsageError(
+                f"within_s: must be above 0 and at most {_WITHIN_MAX_S}, not {self.within_s:g}"
+            )
+        try:
+            re.compile(self.matching or "")
+        except re.error as error:
+            raise UsageError(f"matching: not a regular expression: {error}") from error
+
+
+def asked(options: Mapping[str, Any] | None) -> tuple[str, ...]:
+    """Return the events that the options of a fault name, as given: perhaps not checked yet."""
+    events = (options or {}).get("at")
+    events = events if isinstance(events, list | tuple) else ()
+    return tuple(event for event in events if event in EVENTS and event != TIME)
+
+
+def obstacle(event: str, environment: str, *, is_raftkv: bool) -> str | None:
+    """Return why an event cannot be seen in `environment`, or None."""
+    if event not in OF_FILES:
+        return None
+    if environment == "sim":
+        return f"for raftkv it has only {ACK} and {LOG}" if is_raftkv else None
+    if event == FILE:
+        return layer.obstacle(environment)
+    return f"only --env sim sees it; here there are {ACK}, {LOG} and {FILE}"
+
+
+def options_in(plan: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options that ask for the event of a plan."""
+    options = {name: plan[name] for name in ("within_s", "matching") if name in plan}
+    return options | ({"at": [plan["at"]]} if "at" in plan else {})
+
+
+def draw(options: EventOptions, mix: Sequence[str], turn: int, seed: str) -> dict[str, Any]:
+    """Return the fields of a plan for its event; one of `mix` if the options name none."""
+    event = deal([(each,) for each in options.at or mix], turn, f"{seed}/at")
+    if event == TIME:
+        return {}
+    plan = {"at": event, "within_s": options.within_s or _WITHIN_S, "draw": f"{seed}/{turn}"}
+    if options.at is None:
+        return plan | {"within_s": _OPTIONAL_WITHIN_S, "optional": True}
+    return plan | ({} if options.matching is None else {"matching": options.matching})
+
+
+def within_s(plan: Mapping[str, Any]) -> float:
+    """Return how long the fault of a plan waits at most."""
+    return float(plan.get("within_s") or _WITHIN_S)

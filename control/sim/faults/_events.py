@@ -1,0 +1,23 @@
+"""The events at which faults can fall in the simulation."""
+
+from typing import Protocol, runtime_checkable
+
+from labrys.control.environments.base import Environment
+from labrys.control.nemesis._events import ACK, LOG
+from labrys.control.nemesis._watches import AckWatch, LogWatch, Watch
+from labrys.control.systems.base import KeepsData, System
+
+
+@runtime_checkable
+class _RunsPrograms(Protocol):
+    """An environment for programs that were not written for the simulation."""
+
+    def _watches(self, *, has_data: bool) -> dict[str, Watch]:
+        """Return what waits for their events, by event."""
+
+
+def watches(env: Environment, system: System) -> dict[str, Watch]:
+    """Return a watch for each event that can be seen on these nodes."""
+    if isinstance(env, _RunsPrograms):
+        return env._watches(has_data=isinstance(system, KeepsData))
+    return {ACK: AckWatch(system), LOG: LogWatch(env, system)}

@@ -1,0 +1,189 @@
+"""Waits for events of simulated programs; see `labrys.control.nemesis._watches`.
+
+While a fault waits, the guests of its targets report each operation on their data before it begins.
+So a program that is stopped at an event has done nothing that comes after it.
+"""
+
+import random
+from collections import Counter, defaultdict
+from collections.abc import Mapping
+from typing import Final
+
+from labrys.checkers.op import Op
+from labrys.control.disks._places import Places, Steps
+from labrys.control.nemesis._events import ACK, FILE, LOG, OF_FILES, STALL, UNFLUSHED
+from labrys.control.nemesis._watches import Sighting, Watch, Wish, is_the_line
+from labrys.control.sim.base_machine import Hold
+from labrys.control.sim.kernel._observer import Observer
+from labrys.control.sim.kernel._process import GuestProcess
+from labrys.control.sim.kernel.tcp import CLIENTS
+from labrys.control.sim.own.machine import OwnMachine
+from labrys.control.sim.simulator import MS_NS, SECOND_NS, Signal, World
+
+_ANSWER_NS: Final = 2 * MS_NS
+"""How long an answer may need to reach its client."""
+_SPREAD_NS: Final = (MS_NS, 8 * MS_NS)
+"""How long the others get to act on what was sent too early."""
+_STALL_NS: Final = 200 * MS_NS
+_LOOK_NS: Final = 100 * MS_NS
+"""How long places are collected before the first is chosen."""
+_CHOICE_NS: Final = 30 * MS_NS
+"""If no chosen place is passed for so long, one more is chosen."""
+_TIME_OF_DAY: Final = "time of day"
+"""In the places of the native kernel. Runtimes rarely read it, so these are the program's own."""
+
+
+def watches(
+    world: World, machines: Mapping[str, OwnMachine], *, has_data: bool
+) -> dict[str, Watch]:
+    """Return a watch for each event that can be seen."""
+    kinds = {ACK: _Ack, LOG: _Log, FILE: _File, UNFLUSHED: _Unflushed, STALL: _Stall}
+    return {
+        event: kind(world, machines)
+        for event, kind in kinds.items()
+        if has_data or event not in OF_FILES
+    }
+
+
+class _Watch(Watch, Observer):
+    def __init__(self, world: World, machines: Mapping[str, OwnMachine]) -> None:
+        self._world = world
+        self._machines = machines
+        self._places = Places()
+
+    def wait(self, wish: Wish) -> Sighting | None:
+        self._wish, self._rng, self._began_ns = wish, random.Random(wish.seed), self._world.now_ns
+        self._news = Signal()
+        self._seen: Sighting | None = None
+        self._places.begin(wish.within_s, wish.matching, wish.seed)
+        self._processes = [each for node in wish.nodes if (each := self._machines[node].process)]
+        for process in self._processes:
+            process.observe(self)
+        self._wait(wish.within_s * SECOND_NS)
+        return self._seen
+
+    def end(self) -> None:
+        for process in self._processes:
+            process.observe(None)
+
+    def _wait(self, within_ns: float) -> None:
+        self._world.wait(self._news, within_ns)
+
+    @property
+    def _waited_s(self) -> float:
+        return (self._world.now_ns - self._began_ns) / SECOND_NS
+
+    def _see(self, node: str, place: str) -> None:
+        self._seen = self._seen or Sighting(node, place)
+        self._world.set(self._news)
+
+
+class _Ack(_Watch):
+    """Only the client knows what an answer means, so its sender stands still until it is there."""
+
+    def has_sent(self, process: GuestProcess, target: str, unflushed: list[str]) -> None:
+        if target == CLIENTS:
+            process.hold(Hold.EVENT)
+            self._world.call_at(self._world.now_ns + _ANSWER_NS, process.release, Hold.EVENT)
+
+    def acknowledged(self, op: Op) -> None:
+        if self._wish.takes_ack(op, self._waited_s):
+            self._see(str(op.node), op.f)
+
+
+class _Log(_Watch):
+    def has_logged(self, process: GuestProcess, line: str) -> None:
+        if self._seen is None and is_the_line(line, self._wish, self._places, self._waited_s):
+            process.hold(Hold.EVENT)
+            self._see(process.name, line)
+
+
+class _File(_Watch):
+    def _wait(self, within_ns: float) -> None:
+        self._steps: defaultdict[str, Steps] = defaultdict(Steps)
+        super()._wait(within_ns)
+
+    def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
+        place = self._steps[process.name].before(verb, name)
+        if self._seen is None and self._places.chooses(place, self._waited_s):
+            process.hold(Hold.EVENT)
+            self._see(process.name, place)
+
+
+class _Unflushed(_Watch):
+    """The flushes of each target that sends too early take until the fault, as on a slow disk."""
+
+    def _wait(self, within_ns: float) -> None:
+        if self._world.wait(self._news, within_ns):
+            self._world.wait(Signal(), self._rng.randrange(*_SPREAD_NS))
+
+    def has_sent(self, process: GuestProcess, target: str, unflushed: list[str]) -> None:
+        place = f"to {'a client' if target == CLIENTS else 'a peer'}, with {', '.join(unflushed)}"
+        if unflushed and self._wish.matches(place):
+            process.stall_flushes()
+            self._see(process.name, place)
+
+
+class _Stall(_Watch):
+    """Stalls one thread after the other, until the rest of a program changes files meanwhile."""
+
+    wants_calls = True
+
+    def __init__(self, world: World, machines: Mapping[str, OwnMachine]) -> None:
+        super().__init__(world, machines)
+        self._stalls: Counter[int] = Counter()
+        """By place, in the whole run."""
+
+    def _wait(self, within_ns: float) -> None:
+        self._words: dict[int, str] = {}
+        self._passed: list[tuple[GuestProcess, int]] = []
+        """The places that were not chosen yet."""
+        self._stalled: tuple[GuestProcess, int, int] | None = None
+        self._has_written = False
+        until_ns = self._world.now_ns + within_ns
+        self._world.wait(self._news, min(_LOOK_NS, within_ns / 2))
+        while self._seen is None and self._world.now_ns < until_ns:
+            self._choose()
+            if self._world.wait(self._news, _CHOICE_NS):
+                self._stall()
+
+    def _choose(self) -> None:
+        among = self._passed
+        if self._rng.random() < 0.5:
+            among = [each for each in among if _TIME_OF_DAY in self._words[each[1]]] or among
+        if among:
+            fewest = min(self._stalls[place] for _, place in among)
+            chosen = self._rng.choice([each for each in among if self._stalls[each[1]] == fewest])
+            self._passed.remove(chosen)
+            chosen[0].add_event("stall", chosen[1])
+
+    def _stall(self) -> None:
+        assert self._stalled is not None
+        process, thread, place = self._stalled
+        self._stalls[place] += 1
+        self._world.wait(Signal(), _STALL_NS)
+        if self._has_written and process.is_alive:
+            self._see(process.name, self._words[place])
+        else:
+            process.add_event("operated", thread, 0)
+            self._stalled, self._news = None, Signal()
+
+    def has_passed(self, process: GuestProcess, place: int, words: str) -> None:
+        if self._wish.matches(words):
+            self._words[place] = words
+            self._passed.append((process, place))
+
+    def has_stalled(self, process: GuestProcess, thread: int, place: int) -> None:
+        if self._stalled is None and place in self._words:
+            self._stalled, self._has_written = (process, thread, place), False
+            self._world.set(self._news)
+        else:
+            process.add_event("operated", thread, 0)
+
+    def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
+        self._has_written |= self._stalled is not None and self._stalled[0] is process
+
+    def end(self) -> None:
+        if self._stalled is not None:
+            self._stalled[0].add_event("operated", self._stalled[1], 0)
+        super().end()
