@@ -26,7 +26,7 @@ class SimKill(Kill):
     """Kills the process and drops its unflushed writes, as in a power failure."""
 
     mechanism = MECHANISM
-    _mix = (TIME, TIME, FILE, FILE, ACK, STALL)
+    _mix = (TIME, FILE, FILE, FILE, ACK, STALL)
 
     def _make_watches(self) -> dict[str, Watch]:
         return watches(self.env, self.system)
