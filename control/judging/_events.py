@@ -10,6 +10,7 @@ from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.nemesis._events import asked
 from labrys.control.nemesis.nemesis import Faults
+from labrys.workloads.booleans import as_boolean
 
 
 def with_events(coverage: CheckResult, faults: Faults, ledger: Sequence[FaultEvent]) -> CheckResult:
@@ -18,7 +19,8 @@ def with_events(coverage: CheckResult, faults: Faults, ledger: Sequence[FaultEve
     waits = Counter((each.kind, each.at["event"]) for each in waited)
     came = Counter((each.kind, each.at["event"]) for each in waited if "place" in each.at)
     given = faults if isinstance(faults, Mapping) else {}
-    wanted = [(kind, event) for kind in given for event in asked(given[kind])]
+    owing = [kind for kind in given if not as_boolean((given[kind] or {}).get("optional"))]
+    wanted = [(kind, event) for kind in owing for event in asked(given[kind])]
     if not waits and not wanted:
         return coverage
     counts = [

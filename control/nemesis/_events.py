@@ -2,8 +2,8 @@
 
     {"targets": "one", "nodes": ["n2"], "at": "file", "within_s": 2.0, "draw": "5f0c/kill/3"}
 
-A plan without `at` falls at once. One that is `optional` was drawn without being asked for: a run
-owes no evidence of it, and it falls at once where its event cannot be seen.
+A plan without `at` falls at once. Of one that is `optional` a run owes no evidence, and it falls
+at once where its event cannot be seen.
 """
 
 import re
@@ -39,6 +39,8 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     matching: str | None = None
     """A regular expression: the fault falls at the first event whose place matches, such as a line
     of the log."""
+    optional: bool = False
+    """Whether the run may be valid although an event of `at` never came."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for invalid values."""
@@ -47,8 +49,8 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             raise UsageError(f"at: give at least one of {', '.join(EVENTS)}")
         for event in self.at or ():
             check_choice("event", event, EVENTS, where="at")
-        for name in ("within_s", "matching"):
-            if getattr(self, name) is not None and not asked({"at": self.at}):
+        for name in ("within_s", "matching", "optional"):
+            if getattr(self, name) and not asked({"at": self.at}):
                 raise UsageError(f"{name}: has no effect without an event; add at: [{LOG}], say")
         if self.within_s is not None and not 0 < self.within_s <= _WITHIN_MAX_S:
             raise UsageError(
@@ -92,7 +94,8 @@ def draw(options: EventOptions, mix: Sequence[str], turn: int, seed: str) -> dic
     plan = {"at": event, "within_s": options.within_s or _WITHIN_S, "draw": f"{seed}/{turn}"}
     if options.at is None:
         return plan | {"within_s": _OPTIONAL_WITHIN_S, "optional": True}
-    return plan | ({} if options.matching is None else {"matching": options.matching})
+    more = {"matching": options.matching, "optional": options.optional}
+    return plan | {name: value for name, value in more.items() if value}
 
 
 def within_s(plan: Mapping[str, Any]) -> float:

@@ -77,9 +77,9 @@ def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
     options: dict[str, dict[str, Any]] = {fault.kind: {} for fault in faults}
     for fault in faults:
         plan = fault.plan or {}
-        given = {} if plan.get("optional") else fault.options or _events.options_in(plan)
-        for event in _events.asked(given):
-            options[fault.kind].setdefault("at", []).append(event)
+        if not as_boolean((plan or fault.options).get("optional")):
+            for event in _events.asked(fault.options or _events.options_in(plan)):
+                options[fault.kind].setdefault("at", []).append(event)
     return options
 
 

@@ -31,6 +31,8 @@ _CHOICE_NS: Final = 30 * MS_NS
 """If no chosen place is passed for so long, one more is chosen."""
 _TIME_OF_DAY: Final = "time of day"
 """In the places of the native kernel. Runtimes rarely read it, so these are the program's own."""
+_OWN_SHARE: Final = 0.8
+"""Of the stalls. Most other places are in the scheduler of a runtime."""
 
 
 def watches(
@@ -149,7 +151,7 @@ class _Stall(_Watch):
 
     def _choose(self) -> None:
         among = self._passed
-        if self._rng.random() < 0.5:
+        if self._rng.random() < _OWN_SHARE:
             among = [each for each in among if _TIME_OF_DAY in self._words[each[1]]] or among
         if among:
             fewest = min(self._stalls[place] for _, place in among)
