@@ -6,6 +6,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import HEAL, MAIN, PHASE
 from labrys.checkers.op import NEMESIS, Op
 from labrys.control.errors import UsageError
@@ -120,6 +121,29 @@ def faults_of(
         hold_ns = next(ends, end_ns) - op.time
         at_s, hold_s = round((op.time - main_ns) / 1e9, 9), round(max(hold_ns, 1000) / 1e9, 9)
         found.append(PlannedFault(at_s=at_s, hold_s=hold_s, kind=kind, plan=dict(op.value or {})))
+    return found
+
+
+def _at_their_places(
+    faults: Sequence[PlannedFault], ledger: Iterable[FaultEvent]
+) -> list[PlannedFault]:
+    """Return all faults of a run, so that each falls where it fell, also if others are left out.
+
+    One that waited in vain falls at the time at which it did; the others wait for their place.
+    """
+    waits = (event.at for event in ledger if event.at)
+    found = []
+    for fault in faults:
+        at = next(waits, {}) if fault.plan and "at" in fault.plan else {}
+        plan = {k: v for k, v in (fault.plan or {}).items() if k not in _events.PLAN_FIELDS}
+        if "place" in at:
+            plan = {**(fault.plan or {}), "matching": re.escape(at["place"])}
+            fault = msgspec.structs.replace(fault, plan=plan)
+        elif at:
+            at_s = min(round(fault.at_s + at["waited_s"], 9), round(fault.until_s - 1e-6, 9))
+            hold_s = round(fault.until_s - at_s, 9)
+            fault = msgspec.structs.replace(fault, at_s=at_s, hold_s=hold_s, plan=plan)
+        found.append(fault)
     return found
 
 
