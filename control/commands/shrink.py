@@ -20,22 +20,32 @@ from labrys.control.commands.options import (
 @click.option(
     "--tries",
     type=click.IntRange(min=1),
-    default=20,
-    show_default=True,
-    help="Number of seeds to try before a smaller test is considered to pass.",
+    help="Number of seeds to try before a smaller test is considered to pass.  "
+    "[default: 20, for a simulated program 3]",
 )
 @click.option(
     "--time",
     "seconds",
     type=click.FloatRange(min=0, min_open=True),
     metavar="S",
-    help="Start no run after this time, in seconds.  [default: 120, on real nodes 600]",
+    help="Start no run after this time, in seconds.  [default: 50, on real nodes 600]",
+)
+@click.option(
+    "--failure",
+    metavar="NAME",
+    help="Which failure of the run to keep, as labrys hunt names it.  [default: the first]",
 )
 @JOBS
 @RUNS_DIR
 @JSON
 def shrink(
-    run: str, tries: int, seconds: float | None, jobs: int | None, runs_dir: Path, as_json: bool
+    run: str,
+    tries: int | None,
+    seconds: float | None,
+    failure: str | None,
+    jobs: int | None,
+    runs_dir: Path,
+    as_json: bool,
 ) -> int:
     """Find the smallest test that fails like a stored run.
 
@@ -57,5 +67,11 @@ def shrink(
     from labrys.control.shrinking.command import shrink_and_print
 
     return shrink_and_print(
-        run, runs_dir, tries=tries, seconds=seconds, jobs=jobs or core_count(), as_json=as_json
+        run,
+        runs_dir,
+        tries=tries,
+        seconds=seconds,
+        jobs=jobs or core_count(),
+        as_json=as_json,
+        failure_name=failure,
     )

@@ -20,7 +20,14 @@ class SimulatedRuns:
     """
 
     def __init__(
-        self, failure: Failure, runs_dir: Path, begun: Path, *, jobs: int, stop: Event
+        self,
+        failure: Failure,
+        runs_dir: Path,
+        begun: Path,
+        *,
+        jobs: int,
+        stop: Event,
+        to_the_end: bool,
     ) -> None:
         """`begun` is the folder of `unfinished_runs`."""
         self._failure = failure
@@ -28,6 +35,7 @@ class SimulatedRuns:
         self._begun = begun
         self._failed = begun / "failed"
         self._stop = stop
+        self._to_the_end = to_the_end
         self._pool = _Pool(self.attempt, jobs)
         self.errors: list[str] = []
         """What ended each try whose process died."""
@@ -35,7 +43,8 @@ class SimulatedRuns:
     def attempt(self, spec: Spec) -> Sighting | None:
         """Run a test in this process; return the failure if it is the same."""
         with told_by_line():
-            return _simulate(self._failure, self._runs_dir, spec, self._link(spec))
+            link = self._link(spec)
+            return _simulate(self._failure, self._runs_dir, spec, link, to_the_end=self._to_the_end)
 
     def attempt_all(self, specs: Sequence[Spec]) -> list[Sighting | None]:
         """Do so in the workers, for tests with different seeds. Raises Over when stopped."""

@@ -1,49 +1,40 @@
 """Delta debugging: finds a small part of a list that still fails.
 
-Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input (2002), section 3: try
-parts of the list, then the list without each of them. Continue with any that fails; if none does,
-use parts of half the size.
+After Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input (2002), section 3:
+try the list without each of its parts, then without parts of half the size. Unlike there, no part
+is tried alone, and a success does not start the round again: a try costs a whole run.
 """
 
 from collections.abc import Callable, Sequence
-from itertools import pairwise
 from typing import TypeVar
 
 T = TypeVar("T")
 
 
-def ddmin(items: Sequence[T], fails: Callable[[list[T]], bool]) -> list[T]:
+def ddmin(
+    items: Sequence[T], fails: Callable[[list[T]], bool], *, parts_max: int | None = None
+) -> list[T]:
     """Return a part of `items` that fails, in the same order; `items` themselves are known to fail.
 
     If `fails` always gives the same answer for the same list, no single item of the result can be
-    left out. Later parts are tried first, and earlier ones left out first: the relevant ones are
-    near the failure.
+    left out, unless the search ends early because there are more than `parts_max` parts. Earlier
+    parts are left out first: the relevant ones are near the failure.
     """
-    rest, count = list(items), 2
+    rest = list(items)
     if rest and fails([]):
         return []
+    size = len(rest)
     while len(rest) > 1:
-        parts = _split(rest, count)
-        part = next((part for part in reversed(parts) if fails(part)), None)
-        if part is not None:
-            rest, count = part, 2
-            continue
-        without = (_joined(parts, but=place) for place in range(count) if count > 2)
-        smaller = next((part for part in without if fails(part)), None)
-        if smaller is not None:
-            rest, count = smaller, count - 1
-        elif count < len(rest):
-            count = min(2 * count, len(rest))
-        else:
+        size = (min(size, len(rest)) + 1) // 2
+        if parts_max is not None and len(rest) > size * parts_max:
+            break
+        before, start = len(rest), 0
+        while start < len(rest):
+            without = rest[:start] + rest[start + size :]
+            if without and fails(without):
+                rest = without
+            else:
+                start += size
+        if size == 1 and len(rest) == before:
             break
     return rest
-
-
-def _split(items: list[T], count: int) -> list[list[T]]:
-    """Divide into `count` non-empty pieces of about the same size."""
-    bounds = [len(items) * place // count for place in range(count + 1)]
-    return [items[low:high] for low, high in pairwise(bounds)]
-
-
-def _joined(parts: list[list[T]], but: int) -> list[T]:
-    return [item for place, part in enumerate(parts) if place != but for item in part]

@@ -154,7 +154,7 @@ def test_nothing_overtakes_anything_when_time_is_taken_out(
     resolve(msgspec.to_builtins(short))
     before = sorted(range(len(moments)), key=lambda place: at(spec)[place])
     assert [at(short)[place] for place in before] == sorted(at(short))
-    assert all(new <= round(old, 3) for old, new in zip(at(spec), at(short), strict=True))
+    assert all(new <= round(old, 9) for old, new in zip(at(spec), at(short), strict=True))
 
 
 def test_a_smaller_cluster_has_other_names_and_no_faults_of_nobody() -> None:
@@ -299,6 +299,44 @@ def test_the_search_can_end_at_any_time_with_the_smallest_so_far() -> None:
     assert sizes == sorted(sizes, reverse=True)
 
 
+def test_the_last_fault_alone_is_found_in_few_tries_though_another_node_leads_then() -> None:
+    """Each kill of the leader makes the next node lead. It takes one, and a write after it."""
+
+    def attempt(spec: Spec) -> Sighting | None:
+        leader, killed_s = 0, None
+        for fault in spec.fault_plan:
+            if (fault.plan or {})["nodes"] == [spec.node_names[leader]]:
+                leader, killed_s = (leader + 1) % spec.nodes, fault.at_s
+        last = [each for each in smaller.operations_of(spec) if each.value == 99]
+        if spec.nodes < 3 or killed_s is None or not last or not 0 < last[0].at_s - killed_s < 1:
+            return None
+        return Sighting("it fails", "k0", last[0].at_s, evidence=(last[0],))
+
+    faults = [kill(turn, f"n{turn % 3 + 1}", hold_s=0.5) for turn in range(9)]
+    spec = spec_of(faults, [write(turn / 12, turn % 9, turn) for turn in range(110)], nodes=3)
+    sighting = attempt(spec)
+    assert sighting is not None
+    trials = Trials(attempt, is_over=lambda: trials.count >= 8)
+    search = Search(Found(spec, sighting), trials, tries_max=3)
+    with pytest.raises(Over):
+        search.run()
+    best = size_of_spec(search.best.spec)
+    assert (best.faults, best.operations) == (1, 1)
+    assert best.seconds < 1
+
+
+def test_a_failure_after_the_heal_needs_no_fault_after_its_cause() -> None:
+    def attempt(spec: Spec) -> Sighting | None:
+        is_same = spec.fault_plan[:3] == busy().fault_plan[:3] and spec.nodes == 5
+        return Sighting("no recovery", None, spec.time_limit + 30) if is_same else None
+
+    trials = Trials(attempt, is_over=lambda: trials.count >= 3)
+    search = Search(Found(busy(), Sighting("no recovery", None, 40)), trials, tries_max=3)
+    with pytest.raises(Over):
+        search.run()
+    assert search.best.spec == smaller.until(busy(), 5.05)
+
+
 # ---- Whole runs ----------------------------------------------------------------------------------
 
 
@@ -339,7 +377,7 @@ def test_a_failure_is_its_checker_and_its_kind(
     assert f"({broken.kind}): " in sighting.message  # the name of a promise
     assert 0 < sighting.ended_s < torn[1]["duration_s"]
     assert sighting_of(broken, *stale) is None
-    assert failure_of(stale[1]) == Failure("linearizable", "")
+    assert failure_of(stale[1]) == Failure("linearizable", "", "stale")
     seen = sighting_of(Failure("linearizable", ""), *stale)
     assert seen is not None
     assert seen.key is not None
@@ -391,7 +429,7 @@ def test_stale_reads_are_shrunk_to_few_operations_and_told_as_a_story(
     )
     assert code == 0
     lines = capsys.readouterr().out.splitlines()
-    assert lines[1] == "failure    linearizable"
+    assert lines[1] == "failure    linearizable: stale"
     assert lines[3].startswith("after      0 faults, ")
     spec_file = Path(next(line for line in lines if line.startswith("re-run")).split()[-1])
     spec = resolve(read_spec(spec_file))
@@ -422,6 +460,17 @@ def test_story_of_a_long_run_has_what_shows_the_failure_and_counts_the_rest(
         int(count) for count in re.findall(r"^\.\.\. (?:and )?(\d+) ", "\n".join(lines), re.M)
     ]
     assert told + sum(left_out) == len(operations)
+
+
+def test_story_counts_failed_operations_and_equal_final_reads(tmp_path: Path) -> None:
+    cas = {"at_s": 0.2, "worker": 1, "f": "cas", "key": "k0", "value": [7, 8]}
+    done, results = run(tmp_path, operations=[write(0.1, 0), cas], time_limit=0.3)
+    lines = story(done, results, Sighting("it fails", "k0", 0.1))
+    assert [line.split()[5] for line in lines if ": process " in line] == ["write", "read"]
+    assert lines[-2:] == [
+        "... and 1 operation that failed",
+        "... and 9 final reads with the same result",
+    ]
 
 
 @pytest.mark.slow
@@ -503,7 +552,8 @@ def test_tries_whose_processes_die_are_told(
     with pytest.raises(MachineError, match="no try came to a verdict"):
         shrink_and_print(str(torn[0].path), tmp_path, tries=6, seconds=600, jobs=2, as_json=False)
     told = capsys.readouterr().err
-    assert "6 tries without a verdict: the process of the run died: exit code 7" in told
+    tries = 6 + (env == "sim")  # there the first ends at the failure
+    assert f"{tries} tries without a verdict: the process of the run died: exit code 7" in told
     assert not [*tmp_path.glob("*/*Z-*")]
 
 
@@ -519,7 +569,7 @@ def test_a_run_that_does_not_fail_again_is_told(
     (other.path / "test.yaml").write_text(text.replace("bug: lose-tail", "bug: null"))
     code = shrink_and_print(str(other.path), tmp_path, tries=2, seconds=9, jobs=1, as_json=False)
     assert code == 3
-    assert "did not fail in this way again, with 2 tries" in capsys.readouterr().err
+    assert "did not fail in this way again, with 3 tries" in capsys.readouterr().err
 
 
 def test_what_cannot_be_shrunk_is_refused(tmp_path: Path) -> None:
