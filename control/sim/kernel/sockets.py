@@ -3,16 +3,20 @@
 A guest names its sockets by odd numbers, here called links; those that it accepts get even ones.
 """
 
-from errno import ECONNREFUSED, ETIMEDOUT
+from dataclasses import dataclass
+from errno import EADDRINUSE, ECONNREFUSED, ETIMEDOUT
 from typing import Any, Final, Protocol
 
 from labrys.control.sim.kernel._bound import Bound, is_loopback
+from labrys.control.sim.kernel._held_ports import HeldPort
 from labrys.control.sim.kernel._timeouts import Timeouts
 from labrys.control.sim.kernel.tcp import SYN_TRIES_MAX, Connection, Host, OwnNetwork
 from labrys.control.sim.simulator import SECOND_NS
 
 _LOOPBACK: Final = "127.0.0.1"
 _EVERYWHERE: Final = "0.0.0.0"
+_BACKLOG_MAX: Final = 4096
+"""`net.core.somaxconn`."""
 
 
 class Guest(Protocol):
@@ -25,6 +29,15 @@ class Guest(Protocol):
         """Tell it `connected`, `accepted`, `received`, `room`, `ended` or `broken`."""
 
 
+@dataclass(slots=True)
+class _Listener:
+    backlog: int
+    reuse: int
+    """See `HeldPort`."""
+    waiting: int = 0
+    """How many connections the program has not yet accepted."""
+
+
 class Sockets:
     """What the kernel does for the sockets of a guest."""
 
@@ -34,6 +47,7 @@ class Sockets:
         self.connections: dict[int, Connection] = {}
         """Open TCP connections, by link."""
         self._listeners = Bound()
+        self._listening: dict[int, _Listener] = {}
         self._takers = Bound()
         self._guest = guest
         self._machine = machine
@@ -53,9 +67,34 @@ class Sockets:
         """By port: a link that takes datagrams."""
         return self._takers.firsts()
 
-    def listen(self, link: int, port: int, host: str = _EVERYWHERE) -> None:
-        """Accept connections on a port of this address."""
+    def bind(self, thread: int, port: int, host: str, reuse: int) -> None:
+        """Tell a thread, by the event `operated`, whether a connection keeps it from a port."""
+        held = self._network._time_waits[self.name].ports(self._world.now_ns)
+        accepted = (each for link, each in self.connections.items() if not link % 2)
+        held += [each._port for each in accepted if not each.is_broken]
+        is_taken = any(each.excludes(host, port, reuse) for each in held)
+        self.add_event("operated", thread, -EADDRINUSE if is_taken else 0)
+
+    def keep_port(self, port: int, host: str, reuse: int) -> None:
+        """Begin TIME_WAIT for a connection within the guest."""
+        self._network._time_waits[self.name].add(HeldPort(host, port, reuse), self._world.now_ns)
+
+    def listen(
+        self,
+        link: int,
+        port: int,
+        host: str = _EVERYWHERE,
+        backlog: int = _BACKLOG_MAX,
+        reuse: int = 0,
+    ) -> None:
+        """Accept connections on a port of this address; a second call changes the backlog."""
         self._listeners.add(link, port, host)
+        listener = self._listening.setdefault(link, _Listener(backlog, reuse))
+        listener.backlog = backlog if 0 <= backlog < _BACKLOG_MAX else _BACKLOG_MAX
+
+    def accept(self, listener: int) -> None:
+        """Note that the program has taken a connection out of the backlog."""
+        self._listening[listener].waiting -= 1
 
     def take(self, link: int, port: int, host: str = _EVERYWHERE) -> None:
         """Take datagrams on a port of this address."""
@@ -88,12 +127,9 @@ class Sockets:
         target = self._target(host)
         if target and self._passes(self.name, target.name) and self._passes(target.name, self.name):
             due_ns = self._network.arrival_ns(self.name, target.name)
-            self._world.call_at(due_ns, self._meet, target, link, host, port, from_port)
-        elif tries < SYN_TRIES_MAX:
-            due_ns = self._world.now_ns + SECOND_NS
-            self._world.call_at(due_ns, self.connect, link, host, port, from_port, tries + 1)
+            self._world.call_at(due_ns, self._meet, target, link, host, port, from_port, tries)
         else:
-            self.add_event("connected", link, ETIMEDOUT)
+            self._connect_later(link, host, port, from_port, tries)
 
     def send(self, link: int, data: bytes) -> None:
         """Send bytes on a connection; more than a packet may arrive in parts."""
@@ -113,14 +149,20 @@ class Sockets:
             timeouts = Timeouts(idle_ns, interval_ns, probes, user_timeout_ns)
             self.connections[link]._set_timeouts((self, link), timeouts)
 
+    def set_buffers(self, link: int, send_bytes: int, receive_bytes: int) -> None:
+        """Set SO_SNDBUF and SO_RCVBUF of an open connection; the peer's room changes by `room`."""
+        if link in self.connections:
+            self.connections[link]._set_buffers((self, link), send_bytes, receive_bytes)
+
     def end(self, link: int) -> None:
         """Tell the other end that no more bytes come."""
         if link in self.connections:
-            self.connections[link].send((self, link), "ended")
+            self.connections[link]._end((self, link))
 
     def close(self, link: int) -> None:
         """Close a socket of any kind."""
         self._listeners.remove(link)
+        self._listening.pop(link, None)
         self._takers.remove(link)
         self._connecting.discard(link)
         if link in self.connections:
@@ -135,6 +177,8 @@ class Sockets:
         """Drop the connections of a dead guest. Without power the other ends are not told."""
         for link, connection in list(self.connections.items()):
             connection._leave((self, link), "ended" if has_power else None)
+        if not has_power:
+            self._network._time_waits.pop(self.name, None)
 
     def _passes(self, sender: str, target: str) -> bool:
         network = self._network
@@ -143,26 +187,43 @@ class Sockets:
     def _is_connecting(self, link: int) -> bool:
         return self._guest.is_alive and link in self._connecting
 
-    def _meet(self, target: Host, link: int, host: str, port: int, from_port: int) -> None:
+    def _connect_later(self, link: int, host: str, port: int, from_port: int, tries: int) -> None:
+        """Handle a first packet that gets no answer."""
+        if tries < SYN_TRIES_MAX:
+            due_ns = self._world.now_ns + SECOND_NS
+            self._world.call_at(due_ns, self.connect, link, host, port, from_port, tries + 1)
+        else:
+            self.add_event("connected", link, ETIMEDOUT)
+
+    def _meet(
+        self, target: Host, link: int, host: str, port: int, from_port: int, tries: int
+    ) -> None:
         """Answer the first packet of a handshake."""
         due_ns, other = self._network.arrival_ns(target.name, self.name), target.sockets
         is_open = other is not None and other._listeners.find(host, port, from_port) is not None
         listening = other if is_open else None
-        self._world.call_at(due_ns, self._complete, listening, link, host, port, from_port)
+        self._world.call_at(due_ns, self._complete, listening, link, host, port, from_port, tries)
 
     def _complete(
-        self, other: "Sockets | None", link: int, host: str, port: int, from_port: int
+        self, other: "Sockets | None", link: int, host: str, port: int, from_port: int, tries: int
     ) -> None:
         """End a handshake. Only now can the listener accept, so it sees no caller that gave up."""
         if not self._is_connecting(link):
             return
-        self._connecting.discard(link)
         listener = None if other is None else other._listeners.find(host, port, from_port)
         if other is None or not other._guest.is_alive or listener is None:
+            self._connecting.discard(link)
             self.add_event("connected", link, ECONNREFUSED)
             return
+        queue = other._listening[listener]
+        if queue.waiting > queue.backlog:  # Linux takes one more than it is told
+            self._connect_later(link, host, port, from_port, tries)
+            return
+        self._connecting.discard(link)
+        queue.waiting += 1
         other._accepted += 2
-        connection = Connection(self._network, (self, link), (other, other._accepted))
+        held = HeldPort(host, port, queue.reuse)
+        connection = Connection(self._network, (self, link), (other, other._accepted), held)
         self.connections[link] = other.connections[other._accepted] = connection
         self.add_event("connected", link, 0)
         peer = self._address_for(host), from_port

@@ -4,13 +4,14 @@ Latencies and faults are those of `labrys.control.sim.network`. Clients are outs
 as they are in other environments.
 """
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Mapping
 from errno import ECONNABORTED, ECONNRESET, ETIMEDOUT
 from functools import cached_property, partial
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from labrys.control.sim.kernel._held_ports import HeldPort, TimeWait
 from labrys.control.sim.kernel._timeouts import Timeouts
 from labrys.control.sim.network import BaseNetwork
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, Timer
@@ -34,10 +35,9 @@ _SEGMENT_BYTES: Final = 1448
 """How much data fits into a packet."""
 _BURST_BYTES: Final = 45 * _SEGMENT_BYTES
 """How much arrives together at most; on one machine that is a single packet."""
-_BUFFER_BYTES: Final = 256 << 10
-"""How much a guest sends that the program at the other end has not read."""
-_UNTOLD_BYTES: Final = 64 << 10
-"""A guest tells what its program has read once it is so much."""
+_BUFFER_BYTES: Final = 128 << 10
+"""The usual size of each buffer of a socket. A guest may send as much that is not yet read as its
+send buffer and its peer's receive buffer hold together."""
 
 
 class Host(Protocol):
@@ -61,6 +61,11 @@ class OwnNetwork(BaseNetwork):
     def _cuts(self) -> Random:
         """Decides in which parts data arrives."""
         return self.world.stream("network/cuts")
+
+    @cached_property
+    def _time_waits(self) -> dict[str, TimeWait]:
+        """By machine."""
+        return defaultdict(TimeWait)
 
     def drops(self, sender: str, target: str) -> bool:
         """See `BaseNetwork`."""
@@ -217,18 +222,32 @@ class _Side:
         """When something last came from the peer."""
         self.unread_bytes = 0
         """What has come, less what its guest has told to be read."""
+        self.send_bytes = self.receive_bytes = _BUFFER_BYTES
+        self.has_ended = False
+        """Whether it has said that no more bytes come."""
+        self.ends_second = False
+        """Whether it has heard that of its peer before."""
         self.full_ns = 0
         """When that last filled the buffer."""
         self.probes = 0
         """How many in a row had no answer."""
         self.next_probe: Timer | None = None
 
+    @property
+    def has_unread(self) -> bool:
+        """Whether that is certain: a guest tells what was read once it is half its buffer."""
+        return self.unread_bytes >= self.receive_bytes // 2
+
 
 class Connection:
     """A TCP connection."""
 
-    def __init__(self, network: OwnNetwork, near: End, far: End) -> None:
+    def __init__(
+        self, network: OwnNetwork, near: End, far: End, _port: HeldPort | None = None
+    ) -> None:
+        """`far` was accepted, at `_port`."""
         self.ends = near, far
+        self._port = _port or HeldPort("", 0, 0)
         self.is_broken = False
         self._network = network
         self._world = network.world
@@ -266,6 +285,16 @@ class Connection:
         self._sides[reader].unread_bytes -= size_bytes
         self.send(reader, "room", size_bytes)
 
+    def _set_buffers(self, end: End, send_bytes: int, receive_bytes: int) -> None:
+        side = self._sides[end]
+        if receive_bytes != side.receive_bytes:
+            self.send(end, "room", receive_bytes - side.receive_bytes)
+        side.send_bytes, side.receive_bytes = send_bytes, receive_bytes
+
+    def _end(self, sender: End) -> None:
+        self._sides[sender].has_ended = True
+        self.send(sender, "ended")
+
     def _leave(self, end: End, word: str | None) -> None:
         """Drop an end, with this last word to its peer.
 
@@ -273,10 +302,13 @@ class Connection:
         for ever; on Linux it keeps asking, and gets a reset even from a machine that has restarted.
         """
         del end[0].connections[end[1]]
-        if self._sides[end].unread_bytes >= _UNTOLD_BYTES:
-            word = "reset"
-        if word is not None:
-            self.send(end, word)
+        side = self._sides[end]
+        if side.has_unread or word == "reset":
+            self.send(end, "reset")
+        elif word is not None:
+            self._end(end)
+            if end == self.ends[1] and not side.ends_second and not self.is_broken:
+                self._network._time_waits[end[0].name].add(self._port, self._world.now_ns)
 
     def _set_timeouts(self, end: End, timeouts: Timeouts) -> None:
         side = self._sides[end]
@@ -292,6 +324,8 @@ class Connection:
         if not self._is_open(target):
             if word == "received":
                 self._refuse(sender, target)
+            if word in ("received", "reset") and target == self.ends[1]:
+                self._port.until_ns = 0  # a reset, in either direction, frees it
             return
         if word == "reset":
             self._fail(target, ECONNRESET)
@@ -302,9 +336,16 @@ class Connection:
         if word == "received":
             side.unread_bytes += len(data[0])
             patience_ns = self._sides[sender].timeouts.user_timeout_ns
-            if patience_ns and side.unread_bytes >= _BUFFER_BYTES:
+            if patience_ns and self._is_full(sender):
                 side.full_ns = now_ns
                 self._world.call_at(now_ns + patience_ns, self._look_for_room, sender, now_ns)
+        elif word == "ended" and not side.has_ended:
+            side.ends_second = True
+
+    def _is_full(self, sender: End) -> bool:
+        writer = self._sides[sender]
+        reader = self._sides[writer.peer]
+        return reader.unread_bytes >= writer.send_bytes + reader.receive_bytes
 
     def _refuse(self, sender: End, target: End) -> None:
         """Answer data for an end that is gone, after what that end has sent, unless it is stuck."""
@@ -315,7 +356,7 @@ class Connection:
 
     def _look_for_room(self, sender: End, full_ns: int) -> None:
         reader = self._sides[self._sides[sender].peer]
-        if reader.unread_bytes >= _BUFFER_BYTES and reader.full_ns == full_ns:
+        if self._is_full(sender) and reader.full_ns == full_ns:
             self._fail(sender, ETIMEDOUT)
 
     def _fail(self, end: End, error: int) -> None:
@@ -328,7 +369,7 @@ class Connection:
     def _give_up(self, end: End) -> None:
         side = self._sides[end]
         has_room = any(word == "room" for word, *_ in side.outward._dropped)
-        if has_room or side.unread_bytes >= _UNTOLD_BYTES:
+        if has_room or side.has_unread:
             self._fail(side.peer, ETIMEDOUT)  # it may wait for room, and has asked in vain
         self._fail(end, ETIMEDOUT)
 

@@ -1,15 +1,18 @@
 """Chooses what runs a program: the Python guest where it can, otherwise the native kernel."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, NoReturn, Protocol
+from typing import Any, Final, NoReturn, Protocol
 
 from labrys.control.environments.supervisor import Launch
 from labrys.control.errors import MachineError
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.own.process import OwnProcess
 from labrys.control.systems._start_command import python_call
+
+_BEARABLE: Final = "flushes in C code"
+"""Begins a refusal that only hides some bugs, so that the program may continue."""
 
 
 class Native(Protocol):
@@ -41,7 +44,7 @@ class Guests:
     @property
     def needs_native(self) -> bool:
         """Whether the Python guest has refused a program that the native kernel could try."""
-        return self._was_refused and self.native is not None and self.native.obstacle() is None
+        return self._was_refused and self._has_native()
 
     def assert_can_start(self, argv: Sequence[str]) -> None:
         """Raise MachineError if this machine cannot run this program of a node."""
@@ -70,10 +73,10 @@ class Guests:
     def _start_on_guest(
         self, machine: OwnMachine, args: Sequence[str], environ: Mapping[str, str]
     ) -> None:
-        machine.start(args, environ, partial(_WatchedProcess, self._note_refusal))
+        machine.start(args, environ, partial(_WatchedProcess, self))
 
-    def _note_refusal(self) -> None:
-        self._was_refused = True
+    def _has_native(self) -> bool:
+        return self.native is not None and self.native.obstacle() is None
 
     def _working(self, what: str) -> Native:
         obstacle = "this run was made without it" if self.native is None else self.native.obstacle()
@@ -88,14 +91,17 @@ class Guests:
 class _WatchedProcess(OwnProcess):
     """Says when the Python guest refuses its program."""
 
-    def __init__(self, note_refusal: Callable[[], None], *args: Any) -> None:
-        self._note_refusal = note_refusal
+    def __init__(self, guests: Guests, *args: Any) -> None:
+        self._guests = guests
         super().__init__(*args)
 
     def _on_escape(self, what: str, lines: Iterable[tuple[str, int]]) -> None:
-        self._note_refusal()
+        if what.startswith(_BEARABLE) and not self._guests._has_native():
+            self.log(f"labrys: the program {what}; only the native kernel lets that thread run")
+            return
+        self._guests._was_refused = True
         super()._on_escape(what, lines)
 
     def _report_busy(self) -> NoReturn:
-        self._note_refusal()
+        self._guests._was_refused = True
         super()._report_busy()

@@ -8,6 +8,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <pthread.h>
 #include <signal.h>
@@ -18,6 +19,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -41,7 +43,10 @@ struct {
     int64_t (*operate)(char kind, int64_t file, int64_t more, int64_t at); /* in guest/_disk.py */
 } labrys_sim = {1000000000000LL, 946684800000000000LL, 88172645463325252ULL, -1, 0, "", 0, NULL};
 
+static int64_t cpu_ns; /* only readings take time of the CPU */
+
 static int64_t read_clock(const int64_t *clock) {
+    cpu_ns += READING_NS;
     labrys_sim.mono_ns += READING_NS;
     labrys_sim.wall_ns += READING_NS;
     return *clock;
@@ -49,7 +54,12 @@ static int64_t read_clock(const int64_t *clock) {
 
 int clock_gettime(clockid_t clock, struct timespec *into) {
     int is_wall = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE || clock == CLOCK_TAI;
-    int64_t now = read_clock(is_wall ? &labrys_sim.wall_ns : &labrys_sim.mono_ns);
+    int is_cpu = clock == CLOCK_PROCESS_CPUTIME_ID || clock == CLOCK_THREAD_CPUTIME_ID || clock < 0;
+    if (clock > CLOCK_TAI) {
+        errno = EINVAL;
+        return -1;
+    }
+    int64_t now = read_clock(is_wall ? &labrys_sim.wall_ns : is_cpu ? &cpu_ns : &labrys_sim.mono_ns);
     into->tv_sec = now / 1000000000;
     into->tv_nsec = now % 1000000000;
     return 0;
@@ -178,8 +188,13 @@ static int may_read(int file) {
     return !labrys_sim.asks || !is_data_file(file) || ask('R', file, 0) >= 0;
 }
 
-static int may_name(const char *path) {
-    return !labrys_sim.asks || !is_data(path) || ask('N', -1, 0) >= 0;
+/* The same for a path that may be relative to an open folder. */
+static int is_data_at(int folder, const char *path) {
+    return folder == AT_FDCWD || path[0] == '/' ? is_data(path) : is_data_file(folder);
+}
+
+static int may_name(int folder, const char *path) {
+    return !labrys_sim.asks || !is_data_at(folder, path) || ask('N', -1, 0) >= 0;
 }
 
 /* Return how much of a write fits on the disk, or -1. */
@@ -219,24 +234,62 @@ ssize_t pread64(int file, void *into, size_t size, off64_t at) {
     return may_read(file) ? syscall(SYS_pread64, file, into, size, at) : -1;
 }
 
-int rename(const char *from, const char *to) {
-    return may_name(from) ? renameat(AT_FDCWD, from, AT_FDCWD, to) : -1;
+static struct timespec wall_time(void) {
+    return (struct timespec){labrys_sim.wall_ns / 1000000000, labrys_sim.wall_ns % 1000000000};
 }
 
-int unlink(const char *path) { return may_name(path) ? unlinkat(AT_FDCWD, path, 0) : -1; }
-int rmdir(const char *path) { return may_name(path) ? unlinkat(AT_FDCWD, path, AT_REMOVEDIR) : -1; }
-int mkdir(const char *path, mode_t mode) {
-    return may_name(path) ? mkdirat(AT_FDCWD, path, mode) : -1;
-}
-
-/* Real changes have real times, which differ between runs. */
-static void date(int file) {
-    struct timespec now = {labrys_sim.wall_ns / 1000000000, labrys_sim.wall_ns % 1000000000};
-    struct timespec times[2] = {now, now};
+/* Real changes have real times, which differ between runs. Without a path `file` itself is meant. */
+static void date_at(int file, const char *path) {
+    struct timespec times[] = {wall_time(), wall_time()};
     int error = errno;
-    if (labrys_sim.kernel >= 0 && file != labrys_sim.kernel) futimens(file, times);
+    if (labrys_sim.kernel >= 0 && file != labrys_sim.kernel)
+        syscall(SYS_utimensat, file, path, times, path ? AT_SYMLINK_NOFOLLOW : 0);
     errno = error;
 }
+
+static void date(int file) { date_at(file, NULL); }
+
+/* Date the folder in which a call has changed a name, unless it has failed; return its result. */
+static int named(int folder, const char *path, int result) {
+    char copy[PATH_MAX] = "";
+    if (result >= 0) date_at(folder, dirname(strncat(copy, path, sizeof copy - 1)));
+    return result;
+}
+
+int renameat(int from_folder, const char *from, int folder, const char *to) {
+    if (!may_name(from_folder, from)) return -1;
+    int result = syscall(SYS_renameat2, from_folder, from, folder, to, 0L);
+    return named(from_folder, from, named(folder, to, result));
+}
+
+int linkat(int from_folder, const char *from, int folder, const char *to, int flags) {
+    if (!may_name(folder, to)) return -1;
+    return named(folder, to, syscall(SYS_linkat, from_folder, from, folder, to, flags));
+}
+
+int symlinkat(const char *from, int folder, const char *to) {
+    if (!may_name(folder, to) || syscall(SYS_symlinkat, from, folder, to)) return -1;
+    date_at(folder, to);
+    return named(folder, to, 0);
+}
+
+int unlinkat(int folder, const char *path, int flags) {
+    if (!may_name(folder, path)) return -1;
+    return named(folder, path, syscall(SYS_unlinkat, folder, path, flags));
+}
+
+int mkdirat(int folder, const char *path, mode_t mode) {
+    if (!may_name(folder, path) || syscall(SYS_mkdirat, folder, path, mode)) return -1;
+    date_at(folder, path);
+    return named(folder, path, 0);
+}
+
+int rename(const char *from, const char *to) { return renameat(AT_FDCWD, from, AT_FDCWD, to); }
+int link(const char *from, const char *to) { return linkat(AT_FDCWD, from, AT_FDCWD, to, 0); }
+int symlink(const char *from, const char *to) { return symlinkat(from, AT_FDCWD, to); }
+int unlink(const char *path) { return unlinkat(AT_FDCWD, path, 0); }
+int rmdir(const char *path) { return unlinkat(AT_FDCWD, path, AT_REMOVEDIR); }
+int mkdir(const char *path, mode_t mode) { return mkdirat(AT_FDCWD, path, mode); }
 
 /* A file that was opened with O_SYNC or O_DSYNC has flushed each write when it returns. */
 static ssize_t settled(int file, ssize_t written, off_t at) {
@@ -285,6 +338,24 @@ ssize_t pwritev64v2(int file, const struct iovec *pieces, int count, off64_t at,
     return written > 0 && flags & (RWF_DSYNC | RWF_SYNC) && flush(file) ? -1 : written;
 }
 
+/* A copy between files is a read and a write like any other. */
+ssize_t copy_file_range(int from, off64_t *from_at, int to, off64_t *to_at, size_t most,
+                        unsigned flags) {
+    char bytes[1 << 16];
+    off64_t start = from_at ? *from_at : lseek(from, 0, SEEK_CUR);
+    ssize_t size = pread64(from, bytes, most < sizeof bytes ? most : sizeof bytes, start);
+    if (size > 0) size = to_at ? pwrite64(to, bytes, size, *to_at) : write(to, bytes, size);
+    if (size <= 0) return size;
+    if (to_at) *to_at += size;
+    if (from_at) *from_at += size;
+    else lseek(from, start + size, SEEK_SET);
+    return size;
+}
+
+ssize_t sendfile64(int to, int from, off64_t *from_at, size_t most) {
+    return copy_file_range(from, from_at, to, NULL, most, 0);
+}
+
 /* Flush the file that is mapped there. */
 int msync(void *start, size_t size, int flags) {
     char line[PATH_MAX + 128], path[PATH_MAX];
@@ -297,6 +368,7 @@ int msync(void *start, size_t size, int flags) {
         if (!is_file || place < from || place >= to || path[0] != '/') continue;
         int file = syscall(SYS_openat, AT_FDCWD, path, O_RDONLY);
         if (file >= 0) {
+            date(file);
             error = flush(file);
             syscall(SYS_close, file);
         }
@@ -312,18 +384,53 @@ int ftruncate64(int file, off64_t size) {
     return error;
 }
 
+int truncate64(const char *path, off64_t size) {
+    int error = syscall(SYS_truncate, path, size);
+    if (!error) date_at(AT_FDCWD, path);
+    return error;
+}
+
+int posix_fallocate64(int file, off64_t at, off64_t size) {
+    if (syscall(SYS_fallocate, file, 0, at, size)) return errno;
+    date(file);
+    return 0;
+}
+
+int utimensat(int folder, const char *path, const struct timespec times[2], int flags) {
+    struct timespec both[] = {wall_time(), wall_time()};
+    return syscall(SYS_utimensat, folder, path, times ? times : both, flags);
+}
+
+int futimens(int file, const struct timespec times[2]) {
+    struct timespec both[] = {wall_time(), wall_time()};
+    return syscall(SYS_utimensat, file, NULL, times ? times : both, 0);
+}
+
+static int open_at(int folder, const char *path, int flags, va_list more) {
+    int mode = flags & (O_CREAT | O_TMPFILE) ? va_arg(more, int) : 0;
+    struct stat facts;
+    int is_new = flags & O_CREAT && fstatat(folder, path, &facts, 0);
+    if (is_new && !may_name(folder, path)) return -1;
+    int may_fail = !is_new && flags & O_ACCMODE && labrys_sim.asks && is_data_at(folder, path);
+    if (may_fail && ask('O', -1, 0) < 0) return -1;
+    int file = syscall(SYS_openat, folder, path, flags, mode);
+    if (file >= 0 && (is_new || flags & O_TRUNC)) date(file);
+    return is_new ? named(folder, path, file) : file;
+}
+
 int open64(const char *path, int flags, ...) {
     va_list more;
     va_start(more, flags);
-    int mode = flags & (O_CREAT | O_TMPFILE) ? va_arg(more, int) : 0;
+    int file = open_at(AT_FDCWD, path, flags, more);
     va_end(more);
-    struct stat facts;
-    int is_new = flags & O_CREAT && stat(path, &facts);
-    if (is_new && !may_name(path)) return -1;
-    if (!is_new && flags & O_ACCMODE && labrys_sim.asks && is_data(path) && ask('O', -1, 0) < 0)
-        return -1;
-    int file = syscall(SYS_openat, AT_FDCWD, path, flags, mode);
-    if (file >= 0 && (is_new || flags & O_TRUNC)) date(file);
+    return file;
+}
+
+int openat64(int folder, const char *path, int flags, ...) {
+    va_list more;
+    va_start(more, flags);
+    int file = open_at(folder, path, flags, more);
+    va_end(more);
     return file;
 }
 
@@ -331,7 +438,11 @@ int open64(const char *path, int flags, ...) {
 #define ALSO(old, name) __typeof(old) old __attribute__((alias(#name)))
 ALSO(fcntl, fcntl64);
 ALSO(open, open64);
+ALSO(openat, openat64);
 ALSO(pread, pread64);
 ALSO(pwrite, pwrite64);
 ALSO(pwritev, pwritev64);
 ALSO(ftruncate, ftruncate64);
+ALSO(truncate, truncate64);
+ALSO(sendfile, sendfile64);
+ALSO(posix_fallocate, posix_fallocate64);

@@ -41,6 +41,13 @@ void break_stream(File *file, int error) {
     }
 }
 
+/* Only an accepted twin has a backlog, that of its listener. */
+static void note_first_end(const File *file) {
+    if (is_internet(file) && file->socket.options[BACKLOG] >= 0 && !file->socket.is_at_end) {
+        keep_port(file);
+    }
+}
+
 static void stop_listening(File *listener) {
     while (listener->first) {
         File *file = listener->first->connection;
@@ -53,6 +60,7 @@ static void stop_listening(File *listener) {
     }
     listener->socket.link = 0;
     listener->socket.state = UNCONNECTED;
+    has_news = true; /* for those who wait for room in the backlog */
 }
 
 long shut_stream(File *file, int how) {
@@ -77,6 +85,7 @@ long shut_stream(File *file, int how) {
     if (how != SHUT_RD && !socket->is_shut) {
         socket->is_shut = true;
         if (socket->twin) {
+            note_first_end(file);
             socket->twin->socket.is_at_end = true;
             note_event(socket->twin);
         } else if (socket->link) {
@@ -102,9 +111,12 @@ void close_stream(File *file) {
     }
     twin->socket.twin = NULL;
     note_event(twin);
-    if (socket->family == AF_INET && resets) {
+    if (is_internet(file) && resets) {
         break_stream(twin, ECONNRESET);
-    } else if (socket->family == AF_INET) {
+    } else if (is_internet(file)) {
+        if (!socket->is_shut) {
+            note_first_end(file);
+        }
         twin->socket.is_at_end = true;
     } else {
         twin->socket.is_at_end = socket->type != SOCK_DGRAM;

@@ -13,7 +13,8 @@ void deliver_datagram(File *receiver, Chunk *chunk, const Endpoint *sender) {
     const Socket *socket = &receiver->socket;
     bool is_from_stranger = socket->state == CONNECTED &&
                             !same_bytes(&socket->peer.address, &sender->address, sizeof(Address));
-    bool is_full = socket->family == AF_INET && receiver->queued_bytes > SOCKET_BUFFER_BYTES;
+    bool is_full =
+        is_internet(receiver) && receiver->queued_bytes > socket->options[RECEIVE_BUFFER];
     if (is_from_stranger || is_full) {
         release(chunk);
     } else {
@@ -53,7 +54,7 @@ static long send_within_node(File *file, Endpoint *target, Chunk *chunk) {
     long error = find_receiver(file, target, &receiver);
     if (!error) {
         Endpoint sender = file->socket.local;
-        if (file->socket.family == AF_INET) {
+        if (is_internet(file)) {
             sender.address.host = source_host(file, target->address.host);
         }
         deliver_datagram(receiver, chunk, &sender);
@@ -73,11 +74,11 @@ static long send_within_node(File *file, Endpoint *target, Chunk *chunk) {
 
 static long write_datagram(File *file, Transfer *transfer) {
     Socket *socket = &file->socket;
-    bool is_udp = socket->family == AF_INET;
+    bool is_udp = is_internet(file);
     if (!transfer->peer && socket->state != CONNECTED) {
         return is_udp ? -EDESTADDRREQ : -ENOTCONN;
     }
-    if (transfer->size > (is_udp ? UDP_BYTES_MAX : SOCKET_BUFFER_BYTES)) {
+    if (transfer->size > (is_udp ? UDP_BYTES_MAX : socket->options[SEND_BUFFER])) {
         return -EMSGSIZE;
     }
     if (socket->error || socket->is_shut) {
@@ -85,8 +86,8 @@ static long write_datagram(File *file, Transfer *transfer) {
     }
     bind_implicitly(file);
     Endpoint target = transfer->peer ? *transfer->peer : socket->peer;
-    if (is_udp && target.address.host == ANY_HOST) {
-        target.address.host = LOOPBACK_HOST;
+    if (is_udp && route(file, &target.address.host)) {
+        return -ENETUNREACH;
     }
     Chunk *chunk = new_chunk(transfer->size);
     if (!gather(chunk->bytes, transfer, 0, chunk->size)) {

@@ -7,11 +7,13 @@
 
 #define FIRST_FREE_PORT 32768
 #define FREE_PORT_COUNT 28232
+#define HOST_NAME_BYTES 16
 #define NAME_AT offsetof(struct sockaddr_un, sun_path)
 
 typedef union {
     sa_family_t family;
     struct sockaddr_in internet;
+    struct sockaddr_in6 internet_6;
     struct sockaddr_un local;
     struct sockaddr_nl netlink;
 } AnyAddress;
@@ -21,11 +23,33 @@ static bool is_path_name(const Endpoint *endpoint) {
     return endpoint->name_size && endpoint->name[0];
 }
 
+/* `::ffff:a.b.c.d` stands for an address of IPv4. */
+#define MAPPED_WORD 0xffff0000
+#define LOOPBACK_WORD 0x01000000
+
+static u32 read_host_6(const struct in6_addr *address) {
+    const u32 *words = address->s6_addr32;
+    if (words[0] || words[1] || (words[2] && words[2] != MAPPED_WORD)) {
+        return FOREIGN_HOST_6;
+    }
+    return words[2]                    ? words[3]
+           : words[3] == LOOPBACK_WORD ? LOOPBACK_HOST_6
+           : words[3]                  ? FOREIGN_HOST_6
+                                       : ANY_HOST_6;
+}
+
+static struct in6_addr told_host_6(u32 host) {
+    return (struct in6_addr){.s6_addr32 = {0, 0, is_host_6(host) ? 0 : MAPPED_WORD,
+                                           host == LOOPBACK_HOST_6 ? LOOPBACK_WORD
+                                           : host == ANY_HOST_6    ? 0
+                                                                   : host}};
+}
+
 long read_endpoint(const File *file, const void *address, u32 size, Endpoint *endpoint) {
     AnyAddress given = {0};
     int family = file->socket.family;
     memset(endpoint, 0, sizeof *endpoint);
-    if (size < (family == AF_INET ? sizeof given.internet : NAME_AT) ||
+    if (size < (is_internet(file) ? sizeof given.internet : NAME_AT) ||
         size > sizeof(struct sockaddr_storage)) {
         return -EINVAL;
     }
@@ -33,10 +57,19 @@ long read_endpoint(const File *file, const void *address, u32 size, Endpoint *en
         return -EFAULT;
     }
     memcpy(&given, address, MIN(size, sizeof given));
-    if (given.family != family) {
-        return family == AF_INET ? -EAFNOSUPPORT : -EINVAL;
+    if (family == AF_INET6 && file->kind == &datagram_socket && given.family == AF_INET) {
+        family = AF_INET; /* UDP takes both forms */
     }
-    if (family == AF_INET) {
+    if (family == AF_INET6 && size < offsetof(struct sockaddr_in6, sin6_scope_id)) {
+        return -EINVAL;
+    }
+    if (given.family != family) {
+        return is_internet(file) ? -EAFNOSUPPORT : -EINVAL;
+    }
+    if (family == AF_INET6) {
+        endpoint->address = (Address){read_host_6(&given.internet_6.sin6_addr),
+                                      __builtin_bswap16(given.internet_6.sin6_port)};
+    } else if (family == AF_INET) {
         endpoint->address =
             (Address){given.internet.sin_addr.s_addr, __builtin_bswap16(given.internet.sin_port)};
     } else if (family == AF_UNIX) {
@@ -60,6 +93,10 @@ long tell_endpoint(const File *file, const Endpoint *endpoint, void *address, u3
     if (told.family == AF_INET) {
         told.internet.sin_addr.s_addr = endpoint->address.host;
         told.internet.sin_port = __builtin_bswap16(endpoint->address.port);
+    } else if (told.family == AF_INET6) {
+        told.internet_6.sin6_addr = told_host_6(endpoint->address.host);
+        told.internet_6.sin6_port = __builtin_bswap16(endpoint->address.port);
+        told_size = sizeof told.internet_6;
     } else if (told.family == AF_UNIX) {
         memcpy(told.local.sun_path, endpoint->name, endpoint->name_size);
         told_size = NAME_AT + endpoint->name_size;
@@ -75,17 +112,38 @@ long tell_endpoint(const File *file, const Endpoint *endpoint, void *address, u3
     return 0;
 }
 
+/* Whether a socket that is bound to `own` gets what is sent to `host`. */
+static bool covers(const File *file, u32 own, u32 host) {
+    if (own == ANY_HOST_6) {
+        return is_host_6(host) || !file->socket.options[ONLY_6];
+    }
+    return own == host || (own == ANY_HOST && !is_host_6(host));
+}
+
+bool is_reached_from_outside(const File *file, u32 host) {
+    return covers(file, host, setup.host);
+}
+
+long route(const File *file, u32 *host) {
+    u32 own = file->socket.local.address.host;
+    *host = *host == ANY_HOST ? LOOPBACK_HOST : *host == ANY_HOST_6 ? LOOPBACK_HOST_6 : *host;
+    bool is_of_its_kind =
+        own == ANY_HOST_6 ? covers(file, own, *host) : is_host_6(own) == is_host_6(*host);
+    return is_of_its_kind && *host != FOREIGN_HOST_6 ? 0 : -ENETUNREACH;
+}
+
 u32 source_host(const File *file, u32 target) {
-    if (file->socket.local.address.host != ANY_HOST) {
+    if (!is_any_host(file->socket.local.address.host)) {
         return file->socket.local.address.host;
     }
-    return is_loopback(target) ? LOOPBACK_HOST : setup.host;
+    return is_host_6(target) ? LOOPBACK_HOST_6 : is_loopback(target) ? LOOPBACK_HOST : setup.host;
 }
 
 /* ---- finding ---- */
 
 static bool are_alike(const File *one, const File *other) {
-    return one->socket.family == other->socket.family && one->socket.type == other->socket.type;
+    return one->socket.type == other->socket.type &&
+           (is_internet(one) ? is_internet(other) : one->socket.family == other->socket.family);
 }
 
 static bool has_endpoint(const File *file, const Endpoint *endpoint) {
@@ -93,9 +151,9 @@ static bool has_endpoint(const File *file, const Endpoint *endpoint) {
     if (!file->socket.is_bound) {
         return false;
     }
-    if (file->socket.family == AF_INET) {
+    if (is_internet(file)) {
         return own->address.port == endpoint->address.port &&
-               (own->address.host == ANY_HOST || own->address.host == endpoint->address.host);
+               covers(file, own->address.host, endpoint->address.host);
     }
     if (is_path_name(endpoint)) {
         return own->inode == endpoint->inode;
@@ -139,7 +197,7 @@ bool is_port_taken(const File *file, Address address) {
             continue;
         }
         bool overlaps =
-            held.host == address.host || held.host == ANY_HOST || address.host == ANY_HOST;
+            covers(other, held.host, address.host) || covers(file, address.host, held.host);
         bool is_shared = both_have(file, other, SO_REUSEPORT) ||
                          (both_have(file, other, SO_REUSEADDR) && other->socket.state != LISTENING);
         if (overlaps && !is_shared) {
@@ -170,16 +228,49 @@ static int free_port(void) {
     return port;
 }
 
+/* A host as labrys names it. */
+static const char *name_host(const File *file, u32 host, char name[HOST_NAME_BYTES]) {
+    if (is_host_6(host)) {
+        return covers(file, host, ANY_HOST) ? "::" : "::1";
+    }
+    const u8 *parts = (const u8 *)&host;
+    format(name, HOST_NAME_BYTES, "%d.%d.%d.%d", (long)parts[0], (long)parts[1], (long)parts[2],
+           (long)parts[3]);
+    return name;
+}
+
+void keep_port(const File *file) {
+    char name[HOST_NAME_BYTES];
+    Address address = file->socket.local.address;
+    request("keep_port", "ntn", (long)address.port, name_host(file, address.host, name),
+            reuse_of(file));
+}
+
+/* Only labrys knows closed connections, and those of earlier lives. */
+static long ask_for_port(const File *file, Address address) {
+    char name[HOST_NAME_BYTES];
+    request("bind", "nntn", (long)current->tid, (long)address.port,
+            name_host(file, address.host, name), reuse_of(file));
+    return suspend(NULL, NULL, NEVER, false);
+}
+
 static long claim_port(File *file, Address *address) {
     if (!is_own_host(address->host)) {
         return -EADDRNOTAVAIL;
+    }
+    if (file->socket.options[ONLY_6] && !is_host_6(address->host)) {
+        return -EINVAL;
+    }
+    long error = address->port && file->kind == &stream_socket ? ask_for_port(file, *address) : 0;
+    if (error) {
+        return error;
     }
     if (!address->port) {
         address->port = free_port();
     } else if (is_port_taken(file, *address)) {
         return -EADDRINUSE;
     }
-    if (file->kind == &datagram_socket && !is_loopback(address->host)) {
+    if (file->kind == &datagram_socket && is_reached_from_outside(file, address->host)) {
         request("take", "nn", new_link(file), (long)address->port);
     }
     return 0;
@@ -213,7 +304,7 @@ long bind_socket(File *file, Endpoint *endpoint) {
         return -EINVAL;
     }
     long error = 0;
-    if (file->socket.family == AF_INET) {
+    if (is_internet(file)) {
         error = claim_port(file, &endpoint->address);
     } else if (file->socket.family == AF_UNIX) {
         error = claim_name(file, endpoint);
@@ -228,6 +319,6 @@ long bind_socket(File *file, Endpoint *endpoint) {
 }
 
 long bind_implicitly(File *file) {
-    Endpoint any = {.address = {ANY_HOST, 0}};
+    Endpoint any = {.address = {file->socket.local.address.host, 0}};
     return file->socket.is_bound || file->socket.family == AF_UNIX ? 0 : bind_socket(file, &any);
 }

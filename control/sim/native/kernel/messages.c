@@ -1,5 +1,6 @@
 /* The calls that send and receive on a socket, with flags and addresses. */
 #include "calls.h"
+#include "clocks.h"
 #include "sockets.h"
 
 #define SEND_FLAGS (MSG_DONTWAIT | MSG_NOSIGNAL | MSG_MORE | MSG_EOR | MSG_CONFIRM | MSG_DONTROUTE)
@@ -108,11 +109,40 @@ static long sys_sendmmsg(File *file, struct mmsghdr *messages, u32 count, int fl
     return count;
 }
 
+/* As on Linux, the time is looked at only after each message. */
+static long sys_recvmmsg(File *file, struct mmsghdr *messages, u32 count, int flags,
+                         struct timespec *timeout) {
+    if (timeout && !is_valid_time(timeout)) {
+        return -EINVAL;
+    }
+    long until_ns = deadline_after(timeout);
+    long done = 0;
+    while (done < count && (!done || now_ns < until_ns)) {
+        int own_flags =
+            (flags & ~MSG_WAITFORONE) | (done && flags & MSG_WAITFORONE ? MSG_DONTWAIT : 0);
+        if (done && file->socket.error) {
+            break; /* it is left for the next call */
+        }
+        long size = can_write(&messages[done], sizeof *messages)
+                        ? sys_recvmsg(file, &messages[done].msg_hdr, own_flags)
+                        : -EFAULT;
+        if (size < 0) {
+            return done ? done : size;
+        }
+        messages[done++].msg_len = size;
+        if (timeout) {
+            *timeout = to_timespec(MAX(until_ns - now_ns, 0));
+        }
+    }
+    return done;
+}
+
 const Call message_calls[] = {
     CALL(sendto, sys_sendto, SOCKET),
     CALL(recvfrom, sys_recvfrom, SOCKET, VALUE, VALUE, VALUE, VALUE, OUT_OR_NULL(u32)),
     CALL(sendmsg, sys_sendmsg, SOCKET, IN(struct msghdr)),
     CALL(recvmsg, sys_recvmsg, SOCKET, OUT(struct msghdr)),
     CALL(sendmmsg, sys_sendmmsg, SOCKET),
+    CALL(recvmmsg, sys_recvmmsg, SOCKET, VALUE, VALUE, VALUE, OUT_OR_NULL(struct timespec)),
     END_OF_CALLS,
 };

@@ -5,6 +5,9 @@
 #include <netinet/tcp.h>
 
 #define LINUX_BUFFER_BYTES 212992
+#define SEND_BUFFER_BYTES_MIN 4608
+#define RECEIVE_BUFFER_BYTES_MIN 2304
+#define NO_LEVEL (-1)
 
 typedef struct {
     int level;
@@ -16,6 +19,11 @@ typedef struct {
 /* Options that are a number. The first group has an effect; the others only tune speed on Linux,
  * and are just kept. */
 static const Option known_options[] = {
+    [SEND_BUFFER] = {SOL_SOCKET, SO_SNDBUF, false, LINUX_BUFFER_BYTES},
+    [RECEIVE_BUFFER] = {SOL_SOCKET, SO_RCVBUF, false, LINUX_BUFFER_BYTES},
+    [LOW_WATER] = {SOL_SOCKET, SO_RCVLOWAT, false, 1},
+    [ONLY_6] = {IPPROTO_IPV6, IPV6_V6ONLY, true, 0},
+    [BACKLOG] = {NO_LEVEL, 0, false, -1}, /* set by listen */
     {SOL_SOCKET, SO_REUSEADDR, true, 0},
     {SOL_SOCKET, SO_REUSEPORT, true, 0},
     {SOL_SOCKET, SO_KEEPALIVE, true, 0},
@@ -26,10 +34,7 @@ static const Option known_options[] = {
 
     {SOL_SOCKET, SO_BROADCAST, true, 0},
     {SOL_SOCKET, SO_OOBINLINE, true, 0},
-    {SOL_SOCKET, SO_SNDBUF, false, LINUX_BUFFER_BYTES},
-    {SOL_SOCKET, SO_RCVBUF, false, LINUX_BUFFER_BYTES},
     {SOL_SOCKET, SO_PRIORITY, false, 0},
-    {SOL_SOCKET, SO_RCVLOWAT, false, 1}, /* only this value */
     {IPPROTO_TCP, TCP_NODELAY, true, 0},
     {IPPROTO_TCP, TCP_CORK, true, 0},
     {IPPROTO_TCP, TCP_QUICKACK, true, 1},
@@ -44,6 +49,14 @@ static const Option known_options[] = {
     {IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, true, 0},
     {IPPROTO_IP, IP_MULTICAST_ALL, true, 1},
     {IPPROTO_IP, IP_RECVERR, true, 0}, /* glibc's resolver sets it, and reads no error queue */
+    {IPPROTO_IP, IP_MULTICAST_LOOP, true, 1},
+    {IPPROTO_IP, IP_MULTICAST_TTL, false, 1},
+    {IPPROTO_IPV6, IPV6_TCLASS, false, 0},
+    {IPPROTO_IPV6, IPV6_UNICAST_HOPS, false, 64},
+    {IPPROTO_IPV6, IPV6_MULTICAST_HOPS, false, 1},
+    {IPPROTO_IPV6, IPV6_MULTICAST_ALL, true, 1},
+    {IPPROTO_IPV6, IPV6_MTU_DISCOVER, false, IPV6_PMTUDISC_WANT},
+    {IPPROTO_IPV6, IPV6_RECVERR, true, 0},
 };
 _Static_assert(COUNT(known_options) <= SOCKET_OPTIONS_MAX, "a socket keeps each option");
 
@@ -56,9 +69,17 @@ static int option_index(int level, int name) {
     return -1;
 }
 
+static bool is_tcp(const File *file) {
+    return is_internet(file) && file->socket.type == SOCK_STREAM;
+}
+
 void set_default_options(File *file) {
     for (int i = 0; i < COUNT(known_options); i++) {
         file->socket.options[i] = known_options[i].initial;
+    }
+    if (is_tcp(file)) {
+        file->socket.options[SEND_BUFFER] = TCP_BUFFER_BYTES;
+        file->socket.options[RECEIVE_BUFFER] = TCP_BUFFER_BYTES;
     }
 }
 
@@ -66,9 +87,30 @@ int option_of(const File *file, int level, int name) {
     return file->socket.options[option_index(level, name)];
 }
 
-void tell_timeouts(const File *file) {
-    if (file->kind != &stream_socket || !file->socket.link || file->socket.state != CONNECTED) {
+long reuse_of(const File *file) {
+    return option_of(file, SOL_SOCKET, SO_REUSEADDR) | option_of(file, SOL_SOCKET, SO_REUSEPORT)
+                                                           << 1;
+}
+
+static bool is_open_link(const File *file) {
+    return file->kind == &stream_socket && file->socket.link && file->socket.state == CONNECTED;
+}
+
+static void tell_buffers(File *file) {
+    if (is_open_link(file)) {
+        tell_consumed(file);
+        request("set_buffers", "nnn", file->socket.link, (long)file->socket.options[SEND_BUFFER],
+                (long)file->socket.options[RECEIVE_BUFFER]);
+    }
+}
+
+void tell_timeouts(File *file) {
+    if (!is_open_link(file)) {
         return;
+    }
+    const int *options = file->socket.options;
+    if (options[SEND_BUFFER] != TCP_BUFFER_BYTES || options[RECEIVE_BUFFER] != TCP_BUFFER_BYTES) {
+        tell_buffers(file);
     }
     long idle_ns = option_of(file, SOL_SOCKET, SO_KEEPALIVE)
                        ? option_of(file, IPPROTO_TCP, TCP_KEEPIDLE) * SECOND
@@ -79,15 +121,13 @@ void tell_timeouts(const File *file) {
             option_of(file, IPPROTO_TCP, TCP_USER_TIMEOUT) * MS);
 }
 
-static bool is_tcp(const File *file) {
-    return file->socket.family == AF_INET && file->socket.type == SOCK_STREAM;
-}
-
 static long check_level(const File *file, int level) {
     if (level != SOL_SOCKET && file->socket.family == AF_UNIX) {
         return -EOPNOTSUPP;
     }
-    return (level == IPPROTO_TCP && !is_tcp(file)) || level == IPPROTO_IPV6 ? -ENOPROTOOPT : 0;
+    bool is_foreign = level == NO_LEVEL || (level == IPPROTO_TCP && !is_tcp(file)) ||
+                      (level == IPPROTO_IPV6 && file->socket.family != AF_INET6);
+    return is_foreign ? -ENOPROTOOPT : 0;
 }
 
 static long refuse_option(int level, int name) {
@@ -116,16 +156,29 @@ static long set_number(File *file, int level, int name, int value) {
     }
     bool is_keep_alive_time = level == IPPROTO_TCP && name >= TCP_KEEPIDLE && name <= TCP_KEEPCNT;
     bool is_user_timeout = level == IPPROTO_TCP && name == TCP_USER_TIMEOUT;
-    if ((is_keep_alive_time && value < 1) || (is_user_timeout && value < 0)) {
+    if ((is_keep_alive_time && value < 1) || (is_user_timeout && value < 0) ||
+        (index == ONLY_6 && file->socket.is_bound)) {
         return -EINVAL;
     }
-    if (level == SOL_SOCKET && name == SO_RCVLOWAT && value > 1) {
+    int *options = file->socket.options;
+    bool is_buffer = index == SEND_BUFFER || index == RECEIVE_BUFFER;
+    if (is_buffer) {
+        int least = index == SEND_BUFFER ? SEND_BUFFER_BYTES_MIN : RECEIVE_BUFFER_BYTES_MIN;
+        value = MAX(2 * (int)MIN((u32)value, LINUX_BUFFER_BYTES), least);
+    }
+    /* More may never arrive; Linux would let the buffer grow. */
+    if (index == LOW_WATER && (u32)value > (is_tcp(file) ? (u32)options[RECEIVE_BUFFER] / 2 : 1)) {
         return refuse_option(level, name);
     }
-    if (level == SOL_SOCKET && (name == SO_SNDBUF || name == SO_RCVBUF)) {
-        value = 2 * MIN(value, LINUX_BUFFER_BYTES);
+    options[index] = known_options[index].is_switch ? value != 0 : value;
+    if (is_buffer) {
+        options[LOW_WATER] = MIN(options[LOW_WATER], options[RECEIVE_BUFFER] / 2);
+        tell_buffers(file);
     }
-    file->socket.options[index] = known_options[index].is_switch ? value != 0 : value;
+    if (is_buffer || index == LOW_WATER) { /* either end may be ready now */
+        note_event(file);
+        note_event(file->socket.twin ? file->socket.twin : file);
+    }
     if (is_keep_alive_time || is_user_timeout || (level == SOL_SOCKET && name == SO_KEEPALIVE)) {
         tell_timeouts(file);
     }
@@ -204,9 +257,9 @@ static long sys_getsockopt(File *file, int level, int name, void *to, u32 *room)
         return tell_number(to, room, socket->family);
     case SO_PROTOCOL:
         return tell_number(to, room,
-                           is_tcp(file)                ? IPPROTO_TCP
-                           : socket->family == AF_INET ? IPPROTO_UDP
-                                                       : 0);
+                           is_tcp(file)        ? IPPROTO_TCP
+                           : is_internet(file) ? IPPROTO_UDP
+                                               : 0);
     case SO_ACCEPTCONN:
         return tell_number(to, room, socket->state == LISTENING);
     case SO_LINGER:

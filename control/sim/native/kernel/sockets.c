@@ -1,9 +1,17 @@
-/* The calls that make and connect sockets. The machine has IPv4, but no IPv6. */
+/* The calls that make and connect sockets. */
 #include "sockets.h"
 #include "calls.h"
+#include "clocks.h"
 #include <linux/netlink.h>
 
 #define TYPE_FLAGS (SOCK_NONBLOCK | SOCK_CLOEXEC)
+#define BACKLOG_MAX 4096
+/* As in labrys: after so many tries, a second apart, a connection cannot be made. */
+#define SYN_TRIES_MAX 7
+
+static u32 any_host_of(int family) {
+    return family == AF_INET6 ? ANY_HOST_6 : ANY_HOST;
+}
 
 File *new_socket(int family, int type) {
     int plain_type = type & ~TYPE_FLAGS;
@@ -14,6 +22,7 @@ File *new_socket(int family, int type) {
     file->socket.family = family;
     file->socket.type = plain_type;
     file->socket.peer_pid = self->pid;
+    file->socket.local.address.host = any_host_of(family);
     set_default_options(file);
     return file;
 }
@@ -28,6 +37,7 @@ static long check_kind(int family, int type, int protocol) {
                    ? 0
                    : -ESOCKTNOSUPPORT;
     case AF_INET:
+    case AF_INET6:
         if (type != SOCK_STREAM && type != SOCK_DGRAM) {
             return type == SOCK_RAW ? -EPERM : -ESOCKTNOSUPPORT;
         }
@@ -65,27 +75,23 @@ static long sys_bind(File *file, const void *address, u32 size) {
     return error ? error : bind_socket(file, &endpoint);
 }
 
-/* The backlog has no limit. */
-static long sys_listen(File *file) {
+static long sys_listen(File *file, u32 backlog) {
     Socket *socket = &file->socket;
     if (file->kind != &stream_socket) {
         return -EOPNOTSUPP;
     }
-    if (socket->state == LISTENING) {
-        return 0;
-    }
     bind_implicitly(file);
-    if (socket->state != UNCONNECTED || !socket->is_bound) {
+    if ((socket->state != UNCONNECTED && socket->state != LISTENING) || !socket->is_bound) {
         return -EINVAL;
     }
-    if (socket->family == AF_INET) {
-        Address address = socket->local.address;
-        if (is_port_taken(file, address)) {
-            return -EADDRINUSE;
-        }
-        if (!is_loopback(address.host)) {
-            request("listen", "nn", new_link(file), (long)address.port);
-        }
+    Address address = socket->local.address;
+    if (is_internet(file) && socket->state != LISTENING && is_port_taken(file, address)) {
+        return -EADDRINUSE;
+    }
+    socket->options[BACKLOG] = MIN(backlog, BACKLOG_MAX);
+    if (is_internet(file) && is_reached_from_outside(file, address.host)) {
+        request("listen", "nnhnn", socket->link ? socket->link : new_link(file), (long)address.port,
+                (long)ANY_HOST, (long)socket->options[BACKLOG], reuse_of(file));
     }
     socket->state = LISTENING;
     return 0;
@@ -107,6 +113,10 @@ static long sys_accept4(File *listener, void *address, u32 *size, int flags) {
     long fd = error ? error : install_file(file, flags);
     if (fd >= 0) {
         file->flags |= flags & SOCK_NONBLOCK;
+        if (file->socket.link) {
+            request("accept", "n", listener->socket.link);
+        }
+        has_news = true; /* for those who wait for room in the backlog */
         dequeue(listener);
         drop_file(file);
     }
@@ -119,11 +129,20 @@ static long sys_accept(File *listener, void *address, u32 *size) {
 
 /* ---- connecting ---- */
 
+/* Linux takes one connection more than it is told. */
+static bool is_backlog_full(const File *listener) {
+    long count = 0;
+    for (const Chunk *chunk = listener->first; chunk; chunk = chunk->next) {
+        count++;
+    }
+    return count > listener->socket.options[BACKLOG];
+}
+
 static long connect_within_node(File *file) {
     File *listener;
     long error = find_receiver(file, &file->socket.peer, &listener);
-    if (error) {
-        return error;
+    if (error || is_backlog_full(listener)) {
+        return error ? error : -EAGAIN;
     }
     File *accepted = arrive_at(listener, file->socket.peer.address.host, &file->socket.local);
     accepted->socket.peer_pid = self->pid;
@@ -131,6 +150,40 @@ static long connect_within_node(File *file) {
     file->socket.peer_pid = listener->socket.peer_pid;
     join_twins(file, accepted);
     return 0;
+}
+
+void retry_connect(File *file) {
+    long error = connect_within_node(file);
+    file->due_ns = 0;
+    file->count++;
+    if (error == -EAGAIN && file->count < SYN_TRIES_MAX) {
+        file->due_ns = now_ns + SECOND;
+        expect_timer(file->due_ns);
+    } else if (error) {
+        break_stream(file, error == -EAGAIN ? ETIMEDOUT : ECONNREFUSED);
+    } else {
+        note_event(file);
+    }
+}
+
+/* Or whether the listener is gone. Its name was looked up by the first try. */
+static bool has_room_in_backlog(void *argument) {
+    File *file = argument;
+    File *listener;
+    return find_receiver(file, &file->socket.peer, &listener) || !is_backlog_full(listener);
+}
+
+static long connect_by_name(File *file) {
+    long timeout_ns = file->socket.send_timeout_ns;
+    long until_ns = file->flags & O_NONBLOCK ? 0 : timeout_ns ? now_ns + timeout_ns : NEVER;
+    long error;
+    while ((error = connect_within_node(file)) == -EAGAIN) {
+        long outcome = await(has_room_in_backlog, file, until_ns);
+        if (outcome) {
+            return outcome == -ETIMEDOUT ? -EAGAIN : timeout_ns ? outcome : restartable(outcome);
+        }
+    }
+    return error;
 }
 
 /* Tell how a connect has ended. After a failure the socket can connect again. */
@@ -156,18 +209,17 @@ static void begin_connect(File *file) {
     if (!is_own_host(peer.host)) {
         request("connect", "nhnn", new_link(file), (long)peer.host, (long)peer.port,
                 (long)socket->local.address.port);
-    } else if (connect_within_node(file)) {
-        break_stream(file, ECONNREFUSED);
+    } else {
+        file->count = 0;
+        retry_connect(file);
     }
 }
 
 static void aim_at(File *file, const Endpoint *peer) {
     file->socket.peer = *peer;
-    if (file->socket.family == AF_INET) {
-        u32 *host = &file->socket.peer.address.host;
-        *host = *host == ANY_HOST ? LOOPBACK_HOST : *host;
+    if (is_internet(file)) {
         bind_implicitly(file);
-        file->socket.local.address.host = source_host(file, *host);
+        file->socket.local.address.host = source_host(file, peer->address.host);
     }
     note_event(file);
 }
@@ -181,7 +233,7 @@ static long connect_stream(File *file, const Endpoint *peer) {
     if (is_new) {
         aim_at(file, peer);
         if (socket->family == AF_UNIX) {
-            return connect_within_node(file);
+            return connect_by_name(file);
         }
         begin_connect(file);
         if (file->flags & O_NONBLOCK) {
@@ -201,11 +253,14 @@ static long sys_connect(File *file, const sa_family_t *address, u32 size) {
             return not_simulated(-EAFNOSUPPORT, "family", AF_UNSPEC);
         }
         file->socket.state = UNCONNECTED;
-        file->socket.local.address.host = ANY_HOST;
+        file->socket.local.address.host = any_host_of(file->socket.family);
         return 0;
     }
     Endpoint peer;
     long error = read_endpoint(file, address, size, &peer);
+    if (!error && is_internet(file)) {
+        error = route(file, &peer.address.host);
+    }
     if (error) {
         return error;
     }

@@ -6,17 +6,36 @@
 
 #define ANY_HOST 0
 #define LOOPBACK_HOST 0x0100007f
-/* How much may be sent that the peer's program has not read. */
-#define SOCKET_BUFFER_BYTES (256 * KIB)
+/* Of IPv6 a node has only `::` and `::1`. They, and all others, get reserved addresses of IPv4. */
+#define ANY_HOST_6 0x000000f0
+#define LOOPBACK_HOST_6 0x010000f0
+#define FOREIGN_HOST_6 0x020000f0
+/* The usual size of each buffer of a TCP socket; as in labrys. */
+#define TCP_BUFFER_BYTES (128 * KIB)
+
+/* Places in `Socket.options` of those that are needed often. */
+enum { SEND_BUFFER, RECEIVE_BUFFER, LOW_WATER, ONLY_6, BACKLOG };
 
 extern const FileKind stream_socket, datagram_socket, netlink_socket;
 
+static inline bool is_host_6(u32 host) {
+    return host == ANY_HOST_6 || host == LOOPBACK_HOST_6 || host == FOREIGN_HOST_6;
+}
+
+static inline bool is_any_host(u32 host) {
+    return host == ANY_HOST || host == ANY_HOST_6;
+}
+
 static inline bool is_loopback(u32 host) {
-    return (u8)host == (u8)LOOPBACK_HOST;
+    return (u8)host == (u8)LOOPBACK_HOST || host == LOOPBACK_HOST_6;
 }
 
 static inline bool is_own_host(u32 host) {
-    return host == ANY_HOST || is_loopback(host) || host == setup.host;
+    return is_any_host(host) || is_loopback(host) || host == setup.host;
+}
+
+static inline bool is_internet(const File *file) {
+    return file->socket.family == AF_INET || file->socket.family == AF_INET6;
 }
 
 static inline bool is_pipe(const File *file) {
@@ -41,6 +60,12 @@ long bind_implicitly(File *file);
 bool is_port_taken(const File *file, Address address);
 /* Find the socket of this node that gets what `sender` sends there; or return the error. */
 long find_receiver(const File *sender, Endpoint *endpoint, File **receiver);
+/* Turn what a program gives as a target into the host that it means; or return the error. */
+long route(const File *file, u32 *host);
+/* Whether other machines can reach a socket that is bound to this host. */
+bool is_reached_from_outside(const File *file, u32 host);
+/* Let labrys keep the port of an accepted twin that closes first (TIME_WAIT). */
+void keep_port(const File *file);
 /* The node's own address, as that host sees it. */
 u32 source_host(const File *file, u32 target);
 
@@ -49,8 +74,12 @@ u32 source_host(const File *file, u32 target);
 File *new_socket(int family, int type);
 void set_default_options(File *file);
 int option_of(const File *file, int level, int name);
-/* Tell labrys the link's keep-alive and user timeout, if it has any. */
-void tell_timeouts(const File *file);
+/* A bit for SO_REUSEADDR and one for SO_REUSEPORT, as labrys takes them. */
+long reuse_of(const File *file);
+/* Tell labrys the options of a link that has connected: its timeouts, and its buffers. */
+void tell_timeouts(File *file);
+/* Try to connect to a listener of this node; while its backlog is full, again each second. */
+void retry_connect(File *file);
 long ask_interface(u32 command, void *argument);
 
 /* ---- connections.c ---- */
@@ -68,6 +97,8 @@ void close_stream(File *file);
 
 long read_stream(File *file, Transfer *transfer);
 long stream_room(const File *file);
+/* Tell labrys what has been read from a link. */
+void tell_consumed(File *file);
 /* Return how much a pipe holds, after making that `size` unless it is 0. */
 long size_pipe(File *file, long size);
 

@@ -1,8 +1,9 @@
 /* Reading and writing connections and pipes.
  *
  * Bytes wait in the queue of the end that reads them, and a sender has only so much room. On a link
- * it cannot see that queue: it counts what it has sent, and the reader tells it, in large steps,
- * what has been read. labrys cuts what is sent into pieces, so reads can be partial.
+ * it cannot see that queue: it counts what it has sent, and the reader tells it, in steps of half
+ * its buffer, what has been read, and by how much that buffer is unusual. labrys cuts what is sent
+ * into pieces, so reads can be partial.
  *
  * Invariant: a sender without room has more unread bytes than a reader keeps untold, so it gets
  * room again if the reader reads. Whoever is told less than it asked for gets an event when there
@@ -14,12 +15,9 @@
 #define PIPE_BYTES (64 * KIB)
 #define PIPE_BYTES_MAX MIB
 #define WHOLE_PIPE_WRITE_BYTES 4096 /* PIPE_BUF */
-#define TELL_AFTER_BYTES (64 * KIB)
 /* A new TCP socket of Linux takes so much at once; beyond that, a write may be partial. */
 #define WHOLE_SEND_BYTES (16 * KIB)
 #define PARTIAL_SEND_ODDS 4
-
-_Static_assert(TELL_AFTER_BYTES < SOCKET_BUFFER_BYTES, "a full sender must get room again");
 
 static bool keeps_borders(const File *file) {
     return file->socket.type == SOCK_DGRAM || file->socket.type == SOCK_SEQPACKET;
@@ -27,7 +25,10 @@ static bool keeps_borders(const File *file) {
 
 long stream_room(const File *file) {
     const Socket *socket = &file->socket;
-    long capacity = is_pipe(file) ? socket->pipe_bytes : SOCKET_BUFFER_BYTES;
+    long capacity = is_pipe(file) ? socket->pipe_bytes : socket->options[SEND_BUFFER];
+    if (is_internet(file)) {
+        capacity += socket->twin ? socket->twin->socket.options[RECEIVE_BUFFER] : TCP_BUFFER_BYTES;
+    }
     return capacity - (socket->twin ? socket->twin->queued_bytes : socket->unread_bytes);
 }
 
@@ -41,7 +42,10 @@ static u32 pipe_readiness(File *file) {
 
 static u32 stream_readiness(File *file) {
     const Socket *socket = &file->socket;
-    u32 events = (file->first ? POLLIN : 0) | (socket->error ? POLLERR : 0);
+    int least = socket->options[LOW_WATER];
+    bool has_enough =
+        least > 1 && socket->state == CONNECTED ? file->queued_bytes >= least : !!file->first;
+    u32 events = (has_enough ? POLLIN : 0) | (socket->error ? POLLERR : 0);
     switch (socket->state) {
     case UNCONNECTED:
         return POLLOUT | POLLHUP;
@@ -58,15 +62,19 @@ static u32 stream_readiness(File *file) {
 
 /* ---- reading ---- */
 
+void tell_consumed(File *file) {
+    request("consumed", "nn", file->socket.link, file->socket.untold_bytes);
+    file->socket.untold_bytes = 0;
+}
+
 static void note_consumed(File *file, long size) {
     Socket *socket = &file->socket;
     if (socket->twin && stream_room(socket->twin) - size < WHOLE_PIPE_WRITE_BYTES) {
         note_event(socket->twin);
     }
     socket->untold_bytes += size;
-    if (socket->link && socket->untold_bytes >= TELL_AFTER_BYTES) {
-        request("consumed", "nn", socket->link, socket->untold_bytes);
-        socket->untold_bytes = 0;
+    if (socket->link && 2 * socket->untold_bytes >= socket->options[RECEIVE_BUFFER]) {
+        tell_consumed(file);
     }
 }
 
@@ -130,8 +138,12 @@ static long peek_stream(File *file, const Transfer *transfer) {
 }
 
 static long read_some(File *file, Transfer *transfer, long done) {
-    long error = await_file(file, POLLIN, transfer->flags, file->socket.receive_timeout_ns);
-    if (error) {
+    /* With SO_RCVLOWAT a file that is not ready may have all that is asked for, or a part. */
+    bool has_all =
+        file->socket.options[LOW_WATER] > 1 && file->queued_bytes >= transfer->size - done;
+    long error =
+        has_all ? 0 : await_file(file, POLLIN, transfer->flags, file->socket.receive_timeout_ns);
+    if (error && !file->first) {
         return error;
     }
     if (!file->first) {
@@ -183,9 +195,7 @@ static long refusal_to_send(File *file, int flags) {
         return -ENOTCONN;
     }
     bool is_open = socket->state == CONNECTING || (socket->state == CONNECTED && !socket->is_shut);
-    long error = socket->error && socket->family == AF_INET ? take_error(file)
-                 : is_open                                  ? 0
-                                                            : -EPIPE;
+    long error = socket->error && is_internet(file) ? take_error(file) : is_open ? 0 : -EPIPE;
     if (error == -EPIPE && !(flags & MSG_NOSIGNAL) && !keeps_borders(file)) {
         post_signal(self, current, SIGPIPE, (Cause){SI_USER, self->pid, 0});
     }
@@ -227,7 +237,7 @@ static long send_some(File *file, Transfer *transfer, long done) {
 }
 
 static long write_stream(File *file, Transfer *transfer) {
-    if (keeps_borders(file) && transfer->size > SOCKET_BUFFER_BYTES) {
+    if (keeps_borders(file) && transfer->size > file->socket.options[SEND_BUFFER]) {
         return -EMSGSIZE;
     }
     bool may_block = !(file->flags & O_NONBLOCK || transfer->flags & MSG_DONTWAIT);
@@ -257,7 +267,8 @@ const FileKind stream_socket = {.type = S_IFSOCK,
                                 .readiness = stream_readiness,
                                 .read = read_stream,
                                 .write = write_stream,
-                                .close = close_stream};
+                                .close = close_stream,
+                                .expire = retry_connect};
 
 /* ---- pipes ---- */
 

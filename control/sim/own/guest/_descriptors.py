@@ -14,7 +14,7 @@ from termios import FIONREAD
 from typing import Any, Final
 
 from labrys.control.sim.own.guest import _transfer
-from labrys.control.sim.own.guest.endpoints import fail, files
+from labrys.control.sim.own.guest.endpoints import fail, files, inheritable
 from labrys.control.sim.own.guest.escapes import refuse
 from labrys.control.sim.own.guest.sockets import _twins, close_file
 
@@ -22,11 +22,14 @@ _TAKE_OBJECTS: Final = frozenset({"fcntl", "ioctl", "fsync"})
 """Functions for which an object with `fileno` is a file too."""
 
 
-def _pipe(flags: int = 0) -> tuple[int, int]:
+def _pipe(flags: int = os.O_CLOEXEC) -> tuple[int, int]:
     reader, writer = _twins()
     reader._pipe, writer._pipe = os.O_RDONLY, os.O_WRONLY
     reader._is_blocking = writer._is_blocking = not flags & os.O_NONBLOCK
-    return reader.add_file(), writer.add_file()
+    ends = reader.add_file(), writer.add_file()
+    if not flags & os.O_CLOEXEC:
+        inheritable.update(ends)
+    return ends
 
 
 def _read(file: int, size: int) -> bytes:
@@ -47,8 +50,22 @@ def _send_file(file: int, source: int, offset: int | None, count: int) -> int:
     return _write(file, data)
 
 
+def _name_of(raw: Any) -> int:
+    """Implements `name` below a buffered file, and notices when two threads meet in that file.
+
+    The second should wait. But its lock sees only one real thread, and raises an error, for whose
+    message it asks for the name.
+    """
+    file: int = -1 if raw.closed else raw.fileno()
+    if file in files and files[file].waits:
+        refuse("uses one buffered file of a socket or pipe in two threads at once")()
+    return file
+
+
 class _Raw(io.RawIOBase):
     """What `io.FileIO` is for a real file."""
+
+    name = property(_name_of)
 
     def __init__(self, file: int, mode: str, *, owns: bool) -> None:
         self._file, self.mode, self._owns = file, mode, owns
@@ -107,6 +124,10 @@ def _set_blocking(file: int, flag: bool) -> None:
     files[file]._is_blocking = bool(flag)
 
 
+def _set_inheritable(file: int, flag: bool) -> None:
+    (inheritable.add if flag else inheritable.discard)(file)
+
+
 def _control(file: int, what: int, value: int = 0) -> int:
     end = files[file]
     if what == fcntl.F_SETFL:
@@ -114,7 +135,11 @@ def _control(file: int, what: int, value: int = 0) -> int:
     elif what == fcntl.F_GETFL:
         access = os.O_RDWR if end._pipe is None else end._pipe
         return access | (0 if end._is_blocking else os.O_NONBLOCK)
-    elif what not in (fcntl.F_GETFD, fcntl.F_SETFD):
+    elif what == fcntl.F_SETFD:
+        _set_inheritable(file, not value & fcntl.FD_CLOEXEC)
+    elif what == fcntl.F_GETFD:
+        return 0 if file in inheritable else fcntl.FD_CLOEXEC
+    else:
         refuse(f"calls fcntl {what} on a socket or pipe")()
     return 0
 
@@ -152,6 +177,9 @@ class _Either:
 
 def install() -> None:
     """Replace them."""
+    import socket  # here, because it imports what has been replaced
+
+    socket.SocketIO.name = property(_name_of)  # type: ignore[assignment, method-assign]
     os.pipe = os.pipe2 = posix.pipe = posix.pipe2 = _pipe
     os.read = _Either(os.read, _read)
     os.readv = _Either(os.readv, _read_into)
@@ -169,7 +197,7 @@ def install() -> None:
     builtins.open = io.open = _Either(open, _open)  # os.fdopen uses it
     os.set_blocking = _Either(os.set_blocking, _set_blocking)
     os.get_blocking = _Either(os.get_blocking, lambda file: files[file]._is_blocking)
-    os.set_inheritable = _Either(os.set_inheritable, lambda file, flag: None)
-    os.get_inheritable = _Either(os.get_inheritable, lambda file: False)
+    os.set_inheritable = _Either(os.set_inheritable, _set_inheritable)
+    os.get_inheritable = _Either(os.get_inheritable, lambda file: file in inheritable)
     fcntl.fcntl = _Either(fcntl.fcntl, _control)
     fcntl.ioctl = _Either(fcntl.ioctl, _ask)

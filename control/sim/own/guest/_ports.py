@@ -1,8 +1,9 @@
 """Which socket has which port, and what labrys has to know of it."""
 
 import errno
+from typing import Final
 
-from labrys.control.sim.own.guest import _options, kernel
+from labrys.control.sim.own.guest import _options, kernel, threads
 from labrys.control.sim.own.guest._addresses import (
     EVERYWHERE,
     EVERYWHERE_6,
@@ -10,7 +11,10 @@ from labrys.control.sim.own.guest._addresses import (
     Host,
     is_loopback,
 )
+from labrys.control.sim.own.guest.clock import facts
 from labrys.control.sim.own.guest.endpoints import Endpoint, _bound, fail, free_port
+
+_NO_THREAD: Final = 0
 
 
 def bind(end: Endpoint, host: str, port: int) -> None:
@@ -19,6 +23,8 @@ def bind(end: Endpoint, host: str, port: int) -> None:
         fail(errno.EINVAL)
     if host not in (EVERYWHERE, EVERYWHERE_6, Host.address) and not is_loopback(host):
         fail(errno.EADDRNOTAVAIL)
+    if port and not end.takes_datagrams and facts.kernel >= 0:
+        _check_no_connection_has(end, host, port)
     port = port or free_port()
     _check_free(end, host, port)
     end.local = host, port
@@ -27,20 +33,37 @@ def bind(end: Endpoint, host: str, port: int) -> None:
         kernel.requests.append(("take", end.connect_to_labrys(), port, _reached_at(end, host)))
 
 
-def listen(end: Endpoint) -> None:
+def listen(end: Endpoint, backlog: int) -> None:
     """Let an endpoint accept connections."""
     if end.takes_datagrams:
         fail(errno.EOPNOTSUPP)
-    if end.state == "listening":
-        return
-    if end.state != "new":
+    if end.state not in ("new", "listening"):
         fail(errno.EINVAL)
     if not end.local[1]:
         bind(end, EVERYWHERE, 0)
     host, port = end.local
-    _check_free(end, host, port)
-    end.state = "listening"
-    kernel.requests.append(("listen", end.connect_to_labrys(), port, _reached_at(end, host)))
+    if end.state == "new":
+        _check_free(end, host, port)
+        end.state = "listening"
+        end.connect_to_labrys()
+    reuse = _options.reuse(end.options)
+    kernel.requests.append(("listen", end.link, port, _reached_at(end, host), backlog, reuse))
+
+
+def _check_no_connection_has(end: Endpoint, host: str, port: int) -> None:
+    """Ask labrys, which knows those of earlier lives too. No other thread runs meanwhile."""
+    kernel.requests.append(
+        ("bind", _NO_THREAD, port, _reached_at(end, host), _options.reuse(end.options))
+    )
+    error = None
+    while error is None:
+        for event in kernel.exchange(-1):
+            if event[:2] == ("operated", _NO_THREAD):
+                error = -event[2]
+            else:
+                threads._handle([event])
+    if error:
+        fail(error)
 
 
 def _reached_at(end: Endpoint, host: str) -> str:

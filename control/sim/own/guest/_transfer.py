@@ -13,11 +13,13 @@ from typing import Any, Final
 from labrys.control.sim.own.guest import _options, _ports, kernel
 from labrys.control.sim.own.guest._addresses import EVERYWHERE, is_loopback, route
 from labrys.control.sim.own.guest.clock import facts
-from labrys.control.sim.own.guest.endpoints import _ATOMIC_BYTES, _BUFFER_BYTES, Endpoint, fail
+from labrys.control.sim.own.guest.endpoints import _ATOMIC_BYTES, Endpoint, fail
 from labrys.control.sim.own.guest.escapes import refuse
 from labrys.control.sim.own.guest.threads import Wait, pause
 
 _DATAGRAM_BYTES_MAX: Final = 65_507
+_AT_ONCE_BYTES: Final = 256 << 10
+"""The most that a write takes which must not block."""
 _WHOLE_BYTES: Final = 16 << 10
 """The buffer with which Linux begins a connection; it grows. A larger write may be partial."""
 
@@ -78,7 +80,7 @@ def read(end: Endpoint, size: int, timeout: float | None = None, flags: int = 0)
 def write(end: Endpoint, buffer: Any, timeout: float | None = None, flags: int = 0) -> int:
     """Write as many bytes as there is room for, or all if the endpoint blocks; return how many."""
     blocks = _blocks(end, timeout, flags)
-    data = as_bytes(buffer, None if blocks else _BUFFER_BYTES)
+    data = as_bytes(buffer, None if blocks else _AT_ONCE_BYTES)
     if end.takes_datagrams:
         return write_datagram(end, data, end.peer or fail(errno.EDESTADDRREQ))
     _check(end, flags, os.O_RDONLY)
@@ -111,7 +113,7 @@ def read_datagram(
         return b"", (EVERYWHERE, 0)
     found: tuple[bytes, tuple[str, int]] = end.inbox[0]
     if not flags & real.MSG_PEEK:
-        end.inbox.popleft()
+        end._datagram_bytes -= len(end.inbox.popleft()[0])
     return found
 
 

@@ -16,16 +16,14 @@ if TYPE_CHECKING:
 _FIRST_FILE: Final = 1000
 """Simulated files have larger numbers than real ones."""
 _FREE_PORTS: Final = range(40_001, 61_000)
-_BUFFER_BYTES: Final = 256 << 10
-"""How much may be sent that the other end has not read; as in `labrys.control.sim.kernel.tcp`."""
-_UNTOLD_BYTES: Final = 64 << 10
-"""The sender is told of room once so much has been read."""
 _PIPE_BYTES: Final = 64 << 10
 _ATOMIC_BYTES: Final = 4096
 """A write to a pipe up to this size is never partial."""
 
 files: dict[int, "Endpoint"] = {}
 """The simulated files, by number. Several may be one endpoint, after `dup`."""
+inheritable: set[int] = set()
+"""Those without FD_CLOEXEC."""
 _by_link: dict[int, "Endpoint"] = {}
 """The endpoints that labrys knows, by the number of the connection in this process."""
 _bound: dict[int, list["Endpoint"]] = {}
@@ -57,7 +55,7 @@ class Endpoint:
         self.twin: Endpoint | None = None
         """The other end, if both are in this process and labrys does not know them."""
         self.waits: list[Wait] = []
-        self.polls: dict[Epoll, int] = {}
+        self.polls: dict[tuple[Epoll, int], None] = {}
         """Who wants to know when it changes, and by which number it knows it."""
         self._family: int = AF_INET
         self._pipe: int | None = None
@@ -69,10 +67,20 @@ class Endpoint:
         """Whether the next `connect` tells the outcome of the one before."""
         self._is_shut = False
         """Whether nothing more can be written."""
+        self._send_bytes = self._receive_bytes = _options.BUFFER_BYTES
+        """The sizes of its buffers."""
         self._unread_bytes = 0
-        """Of what it has written."""
+        """Of what it has written, less what its peer's buffer holds more than is usual."""
+        self._datagram_bytes = 0
+        """The size of the datagrams in its inbox."""
         self._untold_bytes = 0
         """What it has read since it last made room."""
+
+    def _take_linux_buffers(self) -> None:
+        """Give it the buffers of a socket that is not for TCP."""
+        for key in (_options.SEND_BUFFER, _options.RECEIVE_BUFFER):
+            self.options[key] = _options.LINUX_BUFFER_BYTES
+        self._apply_options()
 
     def connect_to_labrys(self) -> int:
         """Return the number by which labrys will know it."""
@@ -93,7 +101,7 @@ class Endpoint:
 
     def changed(self) -> None:
         """Let everybody look who waits for it."""
-        for poll, number in self.polls.items():
+        for poll, number in self.polls:
             poll.look_at(number)
         if self.waits:
             waits, self.waits = self.waits, []
@@ -117,7 +125,7 @@ class Endpoint:
             return (EPOLLOUT if self._room() >= _ATOMIC_BYTES else 0) | EPOLLERR * self._is_shut
         if self.state in ("listening", "connecting"):
             return found
-        if self._is_shut or self._room():
+        if self._is_shut or self._room() > 0:
             found |= EPOLLOUT
         if self.is_at_end:
             found |= EPOLLIN | EPOLLRDHUP | EPOLLHUP * self._is_shut
@@ -161,11 +169,13 @@ class Endpoint:
         return self.state == "open" and not self._is_shut
 
     def _room(self) -> int:
-        return (_BUFFER_BYTES if self._pipe is None else _PIPE_BYTES) - self._unread_bytes
+        if self.twin is None:
+            return self._send_bytes + _options.BUFFER_BYTES - self._unread_bytes
+        return (self._send_bytes if self._pipe is None else _PIPE_BYTES) - self._unread_bytes
 
     def _put(self, data: memoryview) -> int:
         """Send as much as there is room for; return how much."""
-        part = bytes(data[: self._room()])
+        part = bytes(data[: max(self._room(), 0)])
         self._unread_bytes += len(part)
         if part and self.twin is None:
             kernel.requests.append(("send", self.link, part))
@@ -185,10 +195,13 @@ class Endpoint:
         self._untold_bytes += len(data)
         if self.twin is not None:
             self.twin._make_room(len(data))
-        elif self._untold_bytes >= _UNTOLD_BYTES:
-            kernel.requests.append(("consumed", self.link, self._untold_bytes))
-            self._untold_bytes = 0
+        elif 2 * self._untold_bytes >= self._receive_bytes:
+            self._tell_consumed()
         return data
+
+    def _tell_consumed(self) -> None:
+        kernel.requests.append(("consumed", self.link, self._untold_bytes))
+        self._untold_bytes = 0
 
     def _make_room(self, size: int) -> None:
         was_full = self._room() < _ATOMIC_BYTES
@@ -196,9 +209,19 @@ class Endpoint:
         if was_full:
             self.changed()
 
-    def _tell_timeouts(self) -> None:
-        if self.state == "open" and not _options.OF_TIMEOUTS.isdisjoint(self.options):
-            kernel.requests.append(("set_timeouts", self.link, *_options.timeouts(self.options)))
+    def _apply_options(self) -> None:
+        """Let its options have their effect, after they have changed or it has connected."""
+        options, is_linked = self.options, self.state == "open" and self.twin is None
+        if is_linked and not _options.OF_TIMEOUTS.isdisjoint(options):
+            kernel.requests.append(("set_timeouts", self.link, *_options.timeouts(options)))
+        if _options.SEND_BUFFER in options or _options.RECEIVE_BUFFER in options:
+            self._send_bytes = _options.get(options, _options.SEND_BUFFER)
+            self._receive_bytes = _options.get(options, _options.RECEIVE_BUFFER)
+            if is_linked:
+                self._tell_consumed()
+                sizes = self._send_bytes, self._receive_bytes
+                kernel.requests.append(("set_buffers", self.link, *sizes))
+            self.changed()
 
 
 def free_port() -> int:
@@ -226,7 +249,7 @@ def _has_connected(link: int, error: int) -> None:
     elif link in _by_link:
         end = _by_link[link]
         end.state = "open"
-        end._tell_timeouts()
+        end._apply_options()
         end.changed()
 
 
@@ -238,7 +261,7 @@ def _has_accepted(listener: int, link: int, host: str, peer: tuple[str, int]) ->
     made, peer = Endpoint(), _exact(peer, takes_datagrams=False)
     made.state, made.link, made.peer, made.local = "open", link, peer, (host, end.local[1])
     made._family, made._caller, made.options = end._family, peer, dict(end.options)
-    made._tell_timeouts()
+    made._apply_options()
     _by_link[link] = made
     end.inbox.append(made)
     end.changed()
@@ -250,8 +273,9 @@ def _has_received(link: int, data: Any) -> None:
         return
     if end.takes_datagrams:
         data = data[0], _exact(data[1], takes_datagrams=True)
-        if end.peer not in (None, data[1]):
+        if end.peer not in (None, data[1]) or end._datagram_bytes > end._receive_bytes:
             return
+        end._datagram_bytes += len(data[0])
     end.inbox.append(data)
     end.changed()
 

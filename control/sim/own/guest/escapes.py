@@ -12,7 +12,7 @@ import os
 import signal
 import struct
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from types import FrameType
 from typing import Any, Final
 
@@ -35,6 +35,8 @@ _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS, _MODE_FILTER = 22, 38, 2
 _CURIOUS: Final = frozenset({"ctypes.util", "platform", "uuid"})
 """Modules that ask other programs about the machine, and do without an answer."""
 
+_said: set[str] = set()
+
 
 def refuse(what: str) -> Callable[..., Any]:
     """Return a function that ends the process and the run, because it cannot be simulated.
@@ -47,10 +49,20 @@ def refuse(what: str) -> Callable[..., Any]:
         frames = list(_frames(sys._getframe(1)))
         if facts.kernel < 0 or any(frame.f_globals.get("__name__") in _CURIOUS for frame in frames):
             raise OSError(errno.ENOSYS, f"{what}: not in a simulation")
-        lines = [(frame.f_code.co_filename, frame.f_lineno) for frame in frames]
-        kernel.end("escape", what, lines)
+        kernel.end("escape", what, _lines(frames))
 
     return refused
+
+
+def prefer_native(what: str) -> None:
+    """Like `refuse`, but without the native kernel labrys lets the program continue."""
+    if what not in _said:
+        _said.add(what)
+        kernel.requests.append(("escape", what, _lines(_frames(sys._getframe(1)))))
+
+
+def _lines(frames: Iterable[FrameType]) -> list[tuple[str, int]]:
+    return [(frame.f_code.co_filename, frame.f_lineno) for frame in frames]
 
 
 def _frames(frame: FrameType | None) -> Iterator[FrameType]:

@@ -30,6 +30,9 @@ def _number(file: Any) -> int:
 class Epoll:
     """Implements `select.epoll`."""
 
+    watches_open_files = True
+    """On Linux, as opposed to their numbers."""
+
     def __init__(self, sizehint: int = -1, flags: int = 0) -> None:
         self.closed = False
         self._asked: dict[int, int] = {}
@@ -63,7 +66,7 @@ class Epoll:
             refuse("waits for a real file, e.g. for standard input")()
         if number in self._asked:
             fail(errno.EEXIST)
-        files[number].polls[self] = number
+        files[number].polls[self, number] = None
         self._asked[number] = events
         self.look_at(number)
 
@@ -104,7 +107,7 @@ class Epoll:
     def forget(self, number: int, end: Endpoint | None) -> None:
         """Wait no longer for a file, which may be closed already."""
         if self._asked.pop(number, None) is not None and end is not None:
-            end.polls.pop(self, None)
+            end.polls.pop((self, number), None)
         self._hot.pop(number, None)
         self._spent.discard(number)
 
@@ -142,6 +145,8 @@ class Poll(Epoll):
 
     Unlike `epoll` it still knows a file that was closed.
     """
+
+    watches_open_files = False
 
     def __init__(self) -> None:
         super().__init__()
@@ -181,6 +186,7 @@ def _select(
         for each in those:
             asked[_number(each)] = asked.get(_number(each), 0) | event
     poll = Epoll()
+    poll.watches_open_files = False
     for number, events in asked.items():
         poll.register(number, events)
     found = dict(poll.poll(timeout))

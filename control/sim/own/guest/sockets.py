@@ -23,7 +23,7 @@ from labrys.control.sim.own.guest._addresses import (
 )
 from labrys.control.sim.own.guest._addresses import Host as Host
 from labrys.control.sim.own.guest.clock import facts
-from labrys.control.sim.own.guest.endpoints import Endpoint, fail, files, free_port
+from labrys.control.sim.own.guest.endpoints import Endpoint, fail, files, free_port, inheritable
 from labrys.control.sim.own.guest.escapes import refuse
 
 Address = tuple[Any, ...]
@@ -50,6 +50,8 @@ class Socket:
             if not is_internet or kind not in (real.SOCK_STREAM, real.SOCK_DGRAM):
                 refuse("opens a socket of the file system, or of another kind than TCP and UDP")()
             end = Endpoint(takes_datagrams=kind == real.SOCK_DGRAM)
+            if end.takes_datagrams:
+                end._take_linux_buffers()
             end._family, fileno = family, end.add_file()
         elif fileno not in files:
             refuse("makes a socket of a real file")()
@@ -103,10 +105,11 @@ class Socket:
         end, key = self._end, (int(level), int(option))
         if key == _options.MULTICAST:
             refuse("joins a multicast group")()
-        if not _options.put(end.options, key, value):
+        self._check_option(*key)
+        if (key == _options.ONLY_6 and end.local[1]) or not _options.put(end.options, key, value):
             fail(errno.EINVAL)
-        if key in _options.OF_TIMEOUTS:
-            end._tell_timeouts()
+        if key in _options.OF_TIMEOUTS or key in (_options.SEND_BUFFER, _options.RECEIVE_BUFFER):
+            end._apply_options()
 
     def getsockopt(self, level: int, option: int, size: int | None = None) -> int | bytes:
         end = self._end
@@ -123,8 +126,19 @@ class Socket:
                 end.error = 0
             if option in about:
                 return about[option] if size is None else about[option].to_bytes(4, sys.byteorder)
+        self._check_option(level, option)
         known: int | bytes = _options.get(end.options, (level, option), size)
         return known
+
+    def _check_option(self, level: int, option: int) -> None:
+        if level != real.SOL_SOCKET and self._family == real.AF_UNIX:
+            fail(errno.EOPNOTSUPP)
+        if (level == real.IPPROTO_TCP and self._type != real.SOCK_STREAM) or (
+            level == real.IPPROTO_IPV6 and self._family != real.AF_INET6
+        ):
+            fail(errno.ENOPROTOOPT)
+        if (level, option) not in _options.KNOWN:
+            refuse(f"uses the socket option {option:d} of level {level:d}")()
 
     def getsockname(self) -> Any:
         return shown(self._end.local, self._family)
@@ -141,7 +155,7 @@ class Socket:
         _ports.bind(self._end, *resolved(address, self._family))
 
     def listen(self, backlog: int = 128) -> None:
-        _ports.listen(self._end)
+        _ports.listen(self._end, max(int(backlog), 0))
 
     def _accept(self) -> tuple[int, Address]:
         end = self._end
@@ -156,6 +170,7 @@ class Socket:
         if end.state != "listening":
             fail(errno.EINVAL)
         made: Endpoint = end.inbox.popleft()
+        kernel.requests.append(("accept", end.link))
         return made.add_file(), shown(made._caller, self._family)
 
     def connect(self, address: Address) -> None:
@@ -318,6 +333,7 @@ def _twins() -> tuple[Endpoint, Endpoint]:
     one, other = Endpoint(), Endpoint()
     for mine, its in ((one, other), (other, one)):
         mine.twin, mine.state, mine.peer, mine._family = its, "open", its.local, real.AF_UNIX
+        mine._take_linux_buffers()
     return one, other
 
 
@@ -326,7 +342,10 @@ def close_file(file: int) -> None:
     end = files.pop(file, None)
     if end is None:
         return
-    for poll in list(end.polls):
+    inheritable.discard(file)
+    for poll in [poll for poll, number in end.polls if number == file]:
+        if poll.watches_open_files and end.uses > 1:
+            refuse("closes a socket or pipe that epoll watches, while a duplicate is open")()
         poll.forget(file, end)
     end.uses -= 1
     if not end.uses:

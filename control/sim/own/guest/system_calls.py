@@ -3,6 +3,7 @@
 Files on disk are real ones. Simulated files are sockets and pipes; see `_descriptors`.
 """
 
+import _thread
 import errno
 import fcntl
 import os
@@ -19,19 +20,22 @@ from labrys.control.sim.own.guest import _descriptors, kernel, output, threads
 from labrys.control.sim.own.guest.endpoints import fail
 from labrys.control.sim.own.guest.escapes import refuse
 from labrys.control.sim.own.guest.sockets import Host
+from labrys.control.sim.own.guest.threads import PID
 
 _DEADLY: Final = frozenset(
     getattr(signal, f"SIG{name}")
     for name in ("HUP", "INT", "QUIT", "ILL", "ABRT", "BUS", "FPE", "KILL", "SEGV", "TERM")
 )
 """Signals that end a process which has no handler for them."""
-_PID: Final = 100
 _CORES: Final = 4
 
 _DISK: Final = os.statvfs_result((4096, 4096, *[1 << 25] * 3, *[1 << 20] * 3, 0, 255))
 """An empty disk of 128 GiB: how much the real one has left differs between runs."""
 
 _LOCK_RETRY_S: Final = 0.001
+
+_real_raise, _real_set_handler = signal.raise_signal, signal.signal
+_real_interrupt_main = _thread.interrupt_main
 
 _signal_waits: list[threads.Wait] = []
 _wakeup_file = -1
@@ -64,17 +68,36 @@ def _set_wakeup_file(file: int, **_: object) -> int:
 
 def _kill(pid: int, number: int) -> None:
     """Send a signal to this process, as nobody else is there; the real pid 100 is a stranger."""
-    if pid not in (0, _PID):
+    if pid not in (0, PID):
         fail(errno.ESRCH)
     is_blocked = number in signal.pthread_sigmask(signal.SIG_BLOCK, ())
     if number in _DEADLY and not is_blocked and signal.getsignal(number) in (signal.SIG_DFL, None):
         kernel.end("exit", 128 + number)
     if number:
-        signal.raise_signal(number)
+        if not is_blocked:
+            _check_handler_runs_here(number)
+        _real_raise(number)
         while _signal_waits:
             _signal_waits.pop().end()
         if _wakeup_file >= 0 and not is_blocked:
             os.write(_wakeup_file, bytes([number]))
+
+
+def _check_handler_runs_here(number: int) -> None:
+    """Python runs a handler in its main thread, which here is the one that sends the signal."""
+    if threads.get_ident() != 1 and callable(signal.getsignal(number)):
+        refuse("sends a signal to its main thread from another thread")()
+
+
+def _interrupt_main(number: int = signal.SIGINT) -> None:
+    _check_handler_runs_here(number)
+    _real_interrupt_main(number)
+
+
+def _set_handler(signalnum: int, handler: Any) -> Any:
+    if threads.get_ident() != 1:
+        raise ValueError("signal only works in main thread of the main interpreter")
+    return _real_set_handler(signalnum, handler)
 
 
 def _wait_for_signal(timeout_s: float | None = None) -> bool:
@@ -114,7 +137,10 @@ def install() -> None:
     os.statvfs = posix.statvfs = _describe_disk
     fcntl.flock = _lock(fcntl.flock)
     os.mkfifo = os.eventfd = refuse("makes a named pipe or an eventfd")
-    signal.pthread_kill = lambda thread, number: _kill(_PID, number)
+    signal.pthread_kill = lambda thread, number: _kill(PID, number)
+    signal.raise_signal = lambda number: _kill(PID, number)
+    signal.signal = _set_handler
+    sys.modules["_thread"].interrupt_main = _interrupt_main  # type: ignore[attr-defined]
     time.sleep = threads.sleep  # type: ignore[assignment]
     signal.set_wakeup_fd = _set_wakeup_file
     signal.pause = _wait_for_signal  # type: ignore[assignment]
@@ -122,7 +148,7 @@ def install() -> None:
     signal.sigwaitinfo = signal.sigtimedwait = _taking_signal(signal.sigwaitinfo)
     signal.setitimer = signal.alarm = refuse("uses a timer that sends signals")
     os.kill = os.killpg = posix.kill = posix.killpg = _kill
-    os.getpid = posix.getpid = os.getpgrp = lambda: _PID
+    os.getpid = posix.getpid = os.getpgrp = lambda: PID
     os.getppid = posix.getppid = lambda: 1
     os.getloadavg = posix.getloadavg = lambda: (0.0, 0.0, 0.0)
     os.cpu_count = os.process_cpu_count = lambda: _CORES  # type: ignore[attr-defined]

@@ -24,6 +24,9 @@ _timers: list[tuple[int, int, "Wait"]] = []
 _planned = 0
 _idents = 1
 
+PID: Final = 100
+"""Also the id that the kernel has for the main thread."""
+
 _KEPT: Final = (
     *("error", "TIMEOUT_MAX", "_excepthook", "_ExceptHookArgs", "interrupt_main"),
     *("exit", "exit_thread"),
@@ -77,6 +80,15 @@ def give_way() -> None:
         wait = Wait()
         wait.end()
         pause(wait)
+
+
+def others_are_due() -> bool:
+    """Whether another thread could run now."""
+    if _ready:
+        return True
+    while _timers and _timers[0][2].is_over:
+        heappop(_timers)
+    return bool(_timers) and _timers[0][0] <= facts.mono_ns
 
 
 def sleep(seconds: float) -> None:
@@ -362,7 +374,8 @@ def install() -> None:
     fake.RLock = RLock
     Lock.__module__ = RLock.__module__ = "_thread"  # Trio looks whether threading has real ones
     fake._local = Local
-    fake.get_ident = fake.get_native_id = get_ident
+    fake.get_ident = get_ident
+    fake.get_native_id = lambda: PID + get_ident() - 1
     fake.start_new_thread = fake.start_new = start_new_thread
     fake._set_sentinel = _set_sentinel
     fake.start_joinable_thread = _start_joinable_thread

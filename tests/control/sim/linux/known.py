@@ -11,11 +11,27 @@ REFUSED = {
         "a socket of the file system": [
             "datagrams.unix_abstract_name",
             "datagrams.unix_datagrams_by_name",
+            "datagrams.unix_full_backlog",
             "datagrams.unix_listener",
             "datagrams.unix_listener_by_another_path",
             "datagrams.unix_name_outlives_its_listener",
         ],
         "ancillary data": ["datagrams.unix_passes_a_file"],
+        "the socket option": [
+            "connections.least_size_for_readiness",
+            "connections.least_size_for_readiness@remote",
+            "connections.least_size_for_a_read",
+            "connections.least_size_for_a_read@remote",
+            "datagrams.unix_peer_has_a_pid",
+            "sockets.unknown_option",
+        ],
+        "while a duplicate is open": ["polling.epoll_forgets_with_the_last_number"],
+        "a signal to its main thread": [
+            "processes.handler_interrupts_a_sleep",
+            "processes.signal_wakes_a_loop",
+        ],
+        "one buffered file": ["servers.two_threads_read_one_file_object"],
+        "goes past Python": ["servers.sqlite_waits_for_a_lock"],
         "the number of another file": ["polling.pipe_takes_the_number_of_a_file"],
         "waits for a real file": [
             "polling.closed_pipe",
@@ -40,11 +56,7 @@ REFUSED = {
     "cpython": {
         "sendto with flags": ["connections.urgent_data", "connections.urgent_data@remote"],
         "mknodat": ["polling.named_pipe"],
-        "setsockopt with level and option": [
-            "connections.least_size_for_readiness",
-            "connections.least_size_for_readiness@remote",
-            "sockets.unknown_option",
-        ],
+        "setsockopt with level and option": ["sockets.unknown_option"],
     },
     "c": {
         "pwritev2 with flags": ["files.one_write_appends"],
@@ -53,7 +65,6 @@ REFUSED = {
         "rt_sigqueueinfo": ["signals.signal_carries_a_value"],
         "a queue of signal": ["signals.real_time_signals_queue"],
         "stops a process": ["signals.process_is_stopped_and_continued"],
-        "recvmmsg": ["sockets.several_datagrams_at_once"],
         "futex with operation": [
             "threads.futex_changes_a_second_word",
             "threads.mutex_that_inherits_priority",
@@ -64,55 +75,9 @@ REFUSED = {
 }
 """By words of the message with which labrys refuses them."""
 
-_IN_BOTH_GUESTS = {
-    "A closed connection does not keep its port (TIME_WAIT).": {
-        "sockets.restart_without_reuse_of_the_address": "(b'', None, None)",
-    },
-    "The backlog of a listener never fills.": {
-        "sockets.full_backlog_lets_clients_wait": "('OUT', 'OUT')",
-    },
-}
-
 DIFFERENT = {
-    "python": {
-        **_IN_BOTH_GUESTS,
-        "SO_RCVLOWAT has no effect.": {
-            "connections.least_size_for_readiness": "'IN+OUT'",
-            "connections.least_size_for_readiness@remote": "'IN+OUT'",
-        },
-        "Unknown options of sockets are accepted.": {
-            "sockets.unknown_option": "(None, 1)",
-            "sockets.wrong_options": "None",
-            "datagrams.unix_peer_has_a_pid": "(False, True)",
-        },
-        "Folders have the times of the host.": {
-            "files.new_file_and_its_folder_have_the_time_of_day": "[True, False]",
-        },
-        "No other program can start, so nothing is inheritable.": {
-            "polling.flags_of_a_pipe": "(False, False)",
-        },
-        "epoll watches a number, not the open file behind it.": {
-            "polling.epoll_forgets_with_the_last_number": "(None, [], None, [])",
-        },
-        "A handler runs in the thread that sent the signal.": {
-            "processes.handler_interrupts_a_sleep": "'slept'",
-        },
-        "Ids of threads are unrelated to that of the process.": {
-            "threads.main_thread_has_the_id_of_the_process": "False",
-        },
-        "Clocks of the CPU, and unknown ones, show the monotonic time.": {
-            "threads.sleep_takes_no_cpu": "False",
-            "threads.unknown_clock": "('ok', 'EINVAL')",
-        },
-    },
-    "cpython": {
-        **_IN_BOTH_GUESTS,
-        "The kernel is a Linux without IPv6.": {
-            "sockets.ipv6_beside_ipv4": "'EAFNOSUPPORT'",
-            "sockets.ipv6_loopback": "!raises EAFNOSUPPORT",
-            "sockets.ipv6_listener_takes_ipv4": "!raises ValueError",
-        },
-    },
+    "python": {},
+    "cpython": {},
     "c": {
         "Shortcuts for copying fail in a way that makes libraries read and write instead.": {
             "files.range_is_copied": "ENOSYS | ",

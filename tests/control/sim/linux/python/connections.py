@@ -309,3 +309,13 @@ def least_size_for_readiness(near, far):
     far.send(b"a")
     settle()
     yield events(near)
+
+
+@case
+def least_size_for_a_read(near, far):
+    near.setsockopt(SOL_SOCKET, socket.SO_RCVLOWAT, 3)
+    far.send(b"ab")
+    settle()
+    yield near.recv(1), near.recv(9, socket.MSG_DONTWAIT | socket.MSG_PEEK)
+    later(far.send, b"cde")
+    yield near.recv(9)

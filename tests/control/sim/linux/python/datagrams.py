@@ -6,7 +6,20 @@ import stat
 import struct
 from socket import AF_UNIX, MSG_DONTWAIT, SOCK_DGRAM, SOCK_SEQPACKET
 
-from seeing import HERE, LONG_S, bound, case, content, error_of, events, fill, opened, settle, tried
+from seeing import (
+    HERE,
+    LONG_S,
+    bound,
+    case,
+    content,
+    error_of,
+    events,
+    fill,
+    later,
+    opened,
+    settle,
+    tried,
+)
 
 
 def _udp():
@@ -194,3 +207,38 @@ def unix_passes_a_file():
     socket.send_fds(near, [b"a"], [opened()])
     data, files, *_ = socket.recv_fds(far, 1, 1)
     yield data, [os.write(file, b"b") for file in files], content()
+
+
+@case
+def small_buffer_drops_datagrams():
+    end = bound(socket.SOCK_DGRAM)
+    end.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    for _ in range(2):
+        for _ in range(40):
+            end.sendto(bytes(1000), end.getsockname())
+        settle()
+        taken = iter(lambda: tried(end.recv, 1000, socket.MSG_DONTWAIT), "EAGAIN")
+        yield 2 < len(list(taken)) < 12
+
+
+@case
+def ipv6_datagrams():
+    both, four = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM), bound(socket.SOCK_DGRAM)
+    both.bind(("::", 0))
+    four.sendto(b"a", (HERE, both.getsockname()[1]))
+    data, sender = both.recvfrom(9)
+    yield data, sender[0], both.sendto(b"b", sender), four.recvfrom(9)[1][0]
+    yield both.sendto(b"c", ("::1", both.getsockname()[1])), both.recvfrom(9)[1][0]
+
+
+@case
+def unix_full_backlog():
+    door, clients = socket.socket(socket.AF_UNIX), [socket.socket(socket.AF_UNIX) for _ in range(3)]
+    door.bind("door")
+    door.listen(1)
+    for end in clients:
+        end.setblocking(False)
+        yield tried(end.connect, "door")
+    clients[-1].setblocking(True)
+    later(door.accept)
+    yield tried(clients[-1].connect, "door")

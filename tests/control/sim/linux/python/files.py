@@ -281,3 +281,20 @@ def read_into_a_map():
     source = opened(b"xy", "source")
     with mmap.mmap(opened(b"ab"), 2) as memory:
         yield os.readv(source, [memory]), content()
+
+
+@case
+def changes_of_names_date_their_folder():
+    opened()
+    here = os.open(".", os.O_RDONLY)
+    for change in (
+        lambda: os.mkdir("inner"),
+        lambda: os.link("file", "link"),
+        lambda: os.symlink("file", "pointer"),
+        lambda: os.replace("link", "other", src_dir_fd=here, dst_dir_fd=here),
+        lambda: os.unlink("other", dir_fd=here),
+        lambda: os.close(os.open("new", os.O_CREAT, dir_fd=here)),
+    ):
+        change()
+        yield abs(time.time() - os.stat(".").st_mtime) < 600
+    yield [abs(time.time() - os.lstat(name).st_mtime) < 600 for name in sorted(os.listdir())]

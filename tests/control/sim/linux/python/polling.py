@@ -243,3 +243,10 @@ def eventfd_blocks():
     file = os.eventfd(0)
     later(os.eventfd_write, file, 2)
     yield os.eventfd_read(file)
+
+
+@case
+def two_numbers_of_one_pipe_are_watched():
+    poll, reader, writer = _watched(EPOLLIN)
+    poll.register(os.dup(reader), EPOLLIN)
+    yield poll.poll(0), os.write(writer, b"a"), len(poll.poll(0))

@@ -113,3 +113,10 @@ def shell_with_a_pipeline():
 def child_is_ended():
     with subprocess.Popen(["sleep", "60"]) as child:
         yield child.poll(), child.terminate(), child.wait()
+
+
+@case
+def only_the_main_thread_sets_handlers():
+    seen = []
+    later(lambda: seen.append(tried(signal.signal, SIGUSR2, signal.SIG_DFL))).join()
+    yield seen

@@ -16,6 +16,7 @@ from seeing import (
     case,
     error_of,
     events,
+    fill,
     later,
     listener,
     pair,
@@ -93,6 +94,37 @@ def restart_without_reuse_of_the_address():
     yield near.recv(1), near.close(), tried(socket.socket().bind, address)
 
 
+def _served(*, reuses):
+    """Return the address of a listener that has closed, and both ends of its connection."""
+    with socket.socket() as door:
+        door.setsockopt(SOL_SOCKET, SO_REUSEADDR, reuses)
+        door.bind((HERE, 0))
+        door.listen()
+        return door.getsockname(), socket.create_connection(door.getsockname()), door.accept()[0]
+
+
+@case
+def both_lives_must_reuse_the_address():
+    for reuses in (False, True):
+        address, near, far = _served(reuses=reuses)
+        yield tried(socket.socket().bind, address)
+        yield far.close(), near.recv(1), near.close(), settle()
+        yield [tried(socket.socket().bind, (host, address[1])) for host in (HERE, "", "127.0.0.2")]
+        yield error_of(socket.create_server, address)
+
+
+@case
+def who_closes_second_keeps_no_port():
+    address, near, far = _served(reuses=False)
+    yield near.close(), far.recv(1), far.close(), settle(), tried(socket.socket().bind, address)
+
+
+@case
+def reset_keeps_no_port():
+    address, near, far = _served(reuses=False)
+    yield near.send(b"a"), settle(), far.close(), settle(), tried(socket.socket().bind, address)
+
+
 @case
 def tcp_and_udp_have_their_own_ports():
     door = listener("127.0.0.3")
@@ -168,6 +200,27 @@ def ipv6_listener_takes_ipv4():
     door = socket.create_server(("::", 0), family=AF_INET6, dualstack_ipv6=True)
     near = socket.create_connection((HERE, door.getsockname()[1]))
     yield door.accept()[1][0], near.getpeername()[0]
+
+
+@case
+def ipv6_only_listener():
+    door = socket.create_server(("::", 0), family=AF_INET6)
+    port = door.getsockname()[1]
+    yield [error_of(socket.create_connection, (host, port)) for host in (HERE, "::1")]
+
+
+@case
+def ipv6_client_reaches_ipv4():
+    door, near = listener(), socket.socket(AF_INET6)
+    yield near.getsockname(), near.connect((f"::ffff:{HERE}", door.getsockname()[1]))
+    yield door.accept()[1][0], near.getsockname()[0], near.getpeername()[0]
+
+
+@case
+def ipv6_listener_on_both_takes_the_port():
+    door = socket.create_server(("::", 0), family=AF_INET6, dualstack_ipv6=True)
+    yield error_of(socket.create_server, (HERE, door.getsockname()[1]))
+    yield tried(door.setsockopt, socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
 
 
 @case
@@ -260,7 +313,16 @@ def full_backlog_lets_clients_wait():
         end.setblocking(False)
         end.connect_ex(door.getsockname())
     settle()
-    yield events(clients[0]), events(clients[-1])
+    yield [events(end) for end in clients]
+
+
+@case
+def client_gets_in_once_the_backlog_has_room():
+    door = socket.create_server((HERE, 0), backlog=0)
+    with socket.create_connection(door.getsockname()):
+        settle()
+        later(door.accept)
+        yield error_of(socket.create_connection, door.getsockname(), LONG_S)
 
 
 @case
@@ -317,6 +379,31 @@ def sizes_of_buffers():
         yield end.getsockopt(SOL_SOCKET, name) > 0
         end.setsockopt(SOL_SOCKET, name, 50_000)
         yield end.getsockopt(SOL_SOCKET, name) >= 50_000
+
+
+@case
+def buffers_decide_how_much_is_taken():
+    for size in (4096, 200_000):
+        door, near = listener(), socket.socket()
+        door.setsockopt(SOL_SOCKET, socket.SO_RCVBUF, size)
+        near.setsockopt(SOL_SOCKET, socket.SO_SNDBUF, size)
+        near.connect(door.getsockname())
+        far = door.accept()[0]
+        near.setblocking(False)
+        settle()
+        taken = fill(near.send)
+        yield taken < 40_000, taken > 300_000, far.getsockopt(SOL_SOCKET, socket.SO_RCVBUF)
+
+
+@case
+def small_buffers_carry_everything(near, far):
+    data = bytes(range(251)) * 200
+    near.setsockopt(SOL_SOCKET, socket.SO_SNDBUF, 1)
+    far.setsockopt(SOL_SOCKET, socket.SO_RCVBUF, 8000)
+    settle()
+    later(near.sendall, data)
+    yield far.recv(len(data), socket.MSG_WAITALL) == data
+    yield near.getsockopt(SOL_SOCKET, socket.SO_SNDBUF)
 
 
 @case
