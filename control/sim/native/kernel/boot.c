@@ -7,11 +7,12 @@
  * Where to read on:
  *   a call          traps.c, calls.c, and the table at the end of each file
  *   labrys          turns.c, frames.c
- *   threads         threads.c, futex.c, signals.c, spins.c
+ *   threads         threads.c, futex.c, signals.c, timers.c, spins.c
  *   processes       processes.c, exits.c, exec.c, memory.c
- *   open files      files.h, descriptors.c, transfers.c, poll.c, epoll.c
+ *   open files      files.h, descriptors.c, transfers.c, poll.c, epoll.c, fifos.c, copies.c
  *   the network     sockets.c, connections.c, messages.c, streams.c, datagrams.c, links.c
- *   the disk        disk.c, mappings.c, paths.c
+ *   the disk        disk.c, mappings.c, paths.c, places.c, notices.c
+ *   the machine     machine.c, priorities.c, invented.c, proc.c
  *   the host's CPU  instructions.c, entry.S */
 #include "calls.h"
 #include "clocks.h"
@@ -43,8 +44,8 @@ static void prepare_host_process(void) {
 
 static NORETURN void start_program(void) {
     open_path(AT_FDCWD, "/dev/null", O_RDONLY, 0);
-    open_path(AT_FDCWD, "/dev/stdout", O_WRONLY, 0);
-    open_path(AT_FDCWD, "/dev/stderr", O_WRONLY, 0);
+    open_log();
+    open_log();
     long error = execute(setup.arguments[0], setup.arguments, setup.environment);
     const char *reason = error == -ENOENT   ? "no such file"
                          : error == -EACCES ? "permission denied"

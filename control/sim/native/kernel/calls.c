@@ -15,11 +15,11 @@
 
 typedef long Handler(long, long, long, long, long, long);
 
-extern const Call clock_calls[], counter_calls[], descriptor_calls[], disk_calls[], epoll_calls[],
-    exec_calls[], exit_calls[], futex_calls[], lock_calls[], machine_calls[], memory_calls[],
-    message_calls[], option_calls[], path_calls[], poll_calls[], process_calls[], segment_calls[],
-    signal_calls[], socket_calls[], status_calls[], stream_calls[], thread_calls[],
-    transfer_calls[];
+extern const Call clock_calls[], copy_calls[], counter_calls[], descriptor_calls[], disk_calls[],
+    epoll_calls[], exec_calls[], exit_calls[], futex_calls[], lock_calls[], machine_calls[],
+    memory_calls[], message_calls[], notice_calls[], option_calls[], path_calls[], poll_calls[],
+    priority_calls[], process_calls[], segment_calls[], signal_calls[], socket_calls[],
+    status_calls[], stream_calls[], thread_calls[], timer_calls[], transfer_calls[];
 
 static long be_absent(void) {
     return -ENOSYS;
@@ -27,20 +27,16 @@ static long be_absent(void) {
 
 /* Libraries try these and then use other calls, since many a Linux lacks or forbids them. */
 static const Call optional_calls[] = {
-    CALL(clone3, be_absent),
-    CALL(rseq, be_absent),
-    CALL(membarrier, be_absent),
-    CALL(copy_file_range, be_absent),
-    CALL(pidfd_open, be_absent),
-    CALL(get_mempolicy, be_absent),
-    END_OF_CALLS,
+    CALL(clone3, be_absent),     CALL(rseq, be_absent),          CALL(membarrier, be_absent),
+    CALL(pidfd_open, be_absent), CALL(get_mempolicy, be_absent), END_OF_CALLS,
 };
 
 static const Call *const tables[] = {
-    clock_calls,  counter_calls,  descriptor_calls, disk_calls,    epoll_calls,   exec_calls,
-    exit_calls,   futex_calls,    lock_calls,       machine_calls, memory_calls,  message_calls,
-    option_calls, optional_calls, path_calls,       poll_calls,    process_calls, segment_calls,
-    signal_calls, socket_calls,   status_calls,     stream_calls,  thread_calls,  transfer_calls,
+    clock_calls,    copy_calls,    counter_calls, descriptor_calls, disk_calls,    epoll_calls,
+    exec_calls,     exit_calls,    futex_calls,   lock_calls,       machine_calls, memory_calls,
+    message_calls,  notice_calls,  option_calls,  optional_calls,   path_calls,    poll_calls,
+    priority_calls, process_calls, segment_calls, signal_calls,     socket_calls,  status_calls,
+    stream_calls,   thread_calls,  timer_calls,   transfer_calls,
 };
 
 static const Call *by_number[NUMBER_LIMIT];
@@ -225,9 +221,9 @@ void serve_call(void) {
     if (setup.traces && !reads_clock) {
         trace_call(registers, outcome);
     }
-    if (outcome != RESTART) {
+    if (outcome != RESTART && outcome != RESTART_ALWAYS) {
         registers->rax = outcome;
-    } else if (next_signal_restarts()) {
+    } else if (outcome == RESTART_ALWAYS || next_signal_restarts()) {
         registers->rip -= SYSCALL_BYTES;
     } else {
         registers->rax = -EINTR;

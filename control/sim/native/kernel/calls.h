@@ -39,6 +39,8 @@ typedef struct {
 
 /* The outcome of a call that a signal has interrupted: EINTR, unless the handler has SA_RESTART. */
 #define RESTART (-512)
+/* The same for a call that is always made again. */
+#define RESTART_ALWAYS (-513)
 
 static inline long restartable(long outcome) {
     return outcome == -EINTR ? RESTART : outcome;

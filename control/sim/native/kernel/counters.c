@@ -87,10 +87,38 @@ static u32 timer_readiness(File *file) {
     return file->count ? POLLIN : 0;
 }
 
-static void expire_timer(File *file) {
+long advance_timer(File *file) {
     long times = file->interval_ns ? (now_ns - file->due_ns) / file->interval_ns + 1 : 1;
-    file->count += times;
     file->due_ns = file->interval_ns ? file->due_ns + times * file->interval_ns : 0;
+    return times;
+}
+
+long read_timer(File *file, struct itimerspec *time) {
+    fire_timers();
+    *time = (struct itimerspec){to_timespec(file->interval_ns),
+                                to_timespec(MAX(file->due_ns - now_ns, 0))};
+    return 0;
+}
+
+long set_timer(File *file, bool is_absolute, struct itimerspec time, struct itimerspec *old) {
+    if (!is_valid_time(&time.it_value) || !is_valid_time(&time.it_interval)) {
+        return -EINVAL;
+    }
+    if (old) {
+        read_timer(file, old);
+    }
+    long due_ns =
+        is_absolute ? deadline_at(file->clock, &time.it_value) : deadline_after(&time.it_value);
+    file->count = 0;
+    file->interval_ns = from_timespec(&time.it_interval);
+    file->due_ns = from_timespec(&time.it_value) ? MAX(due_ns, 1) : 0;
+    expect_timer(file->due_ns);
+    fire_timers();
+    return 0;
+}
+
+static void expire_timer(File *file) {
+    file->count += advance_timer(file);
     note_event(file);
 }
 
@@ -108,36 +136,15 @@ static long sys_timerfd_create(int clock, int flags) {
 }
 
 static long sys_timerfd_gettime(File *file, struct itimerspec *time) {
-    if (file->kind != &timer_file) {
-        return -EINVAL;
-    }
-    fire_timers();
-    *time = (struct itimerspec){to_timespec(file->interval_ns),
-                                to_timespec(MAX(file->due_ns - now_ns, 0))};
-    return 0;
+    return file->kind == &timer_file ? read_timer(file, time) : -EINVAL;
 }
 
 static long sys_timerfd_settime(File *file, int flags, const struct itimerspec *time,
                                 struct itimerspec *old) {
-    struct itimerspec wanted = *time;
-    if (file->kind != &timer_file || !is_valid_time(&wanted.it_value) ||
-        !is_valid_time(&wanted.it_interval)) {
-        return -EINVAL;
-    }
     if (flags & ~TFD_TIMER_ABSTIME) {
         return not_simulated(-EINVAL, "flags", flags);
     }
-    if (old) {
-        sys_timerfd_gettime(file, old);
-    }
-    long due_ns =
-        flags ? deadline_at(file->clock, &wanted.it_value) : deadline_after(&wanted.it_value);
-    file->count = 0;
-    file->interval_ns = from_timespec(&wanted.it_interval);
-    file->due_ns = from_timespec(&wanted.it_value) ? MAX(due_ns, 1) : 0;
-    expect_timer(file->due_ns);
-    fire_timers();
-    return 0;
+    return file->kind == &timer_file ? set_timer(file, flags, *time, old) : -EINVAL;
 }
 
 /* ---- signalfd: it has the signals of whoever reads it ---- */
@@ -157,7 +164,9 @@ static long read_signals(File *file, Transfer *transfer) {
                                          .ssi_code = info.si_code,
                                          .ssi_pid = info.si_pid,
                                          .ssi_uid = info.si_uid,
-                                         .ssi_status = info.si_status};
+                                         .ssi_status = info.si_status,
+                                         .ssi_int = info.si_int,
+                                         .ssi_ptr = (u64)info.si_ptr};
         done = scatter(transfer, done, &entry, entry_size) ? done + entry_size : -EFAULT;
     }
     return done;

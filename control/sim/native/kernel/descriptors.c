@@ -1,6 +1,6 @@
 /* The life of open files, and each process's table of descriptors. */
 #include "calls.h"
-#include "disk.h"
+#include "places.h"
 #include "sockets.h"
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
@@ -29,6 +29,7 @@ void drop_file(File *file) {
     if (--file->uses > 0) {
         return;
     }
+    notice_file(file, may_write(file) ? IN_CLOSE_WRITE : IN_CLOSE_NOWRITE);
     if (file->kind->close) {
         file->kind->close(file);
     }
@@ -210,7 +211,7 @@ static long sys_ioctl(File *file, u32 command, int *value) {
         }
         return tell_count(value, file->socket.type == SOCK_DGRAM && file->first
                                      ? file->first->size
-                                     : file->queued_bytes);
+                                     : queue_of(file)->queued_bytes);
     case SIOCOUTQ: /* what is sent has left at once */
         return file->socket.family ? tell_count(value, 0) : -ENOTTY;
     default:

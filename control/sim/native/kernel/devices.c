@@ -3,7 +3,7 @@
 
 #define PIECE_BYTES 4096
 
-/* ---- /dev/stdout and /dev/stderr ---- */
+/* ---- the log ---- */
 
 static u32 log_readiness(UNUSED File *file) {
     return POLLOUT;
@@ -30,6 +30,10 @@ static long write_log(UNUSED File *file, Transfer *transfer) {
 }
 
 static const FileKind log_file = {.type = S_IFIFO, .readiness = log_readiness, .write = write_log};
+
+void open_log(void) {
+    install_file(new_file(&log_file, O_WRONLY), 0);
+}
 
 /* ---- /dev/random and /dev/urandom ---- */
 
@@ -96,9 +100,6 @@ void on_client_call(void) {
 }
 
 long open_device(const char *path, int flags) {
-    if (same_text(path, "/dev/stdout") || same_text(path, "/dev/stderr")) {
-        return install_file(new_file(&log_file, flags), flags);
-    }
     if (same_text(path, "/dev/random") || same_text(path, "/dev/urandom")) {
         return install_file(new_file(&random_file, flags), flags);
     }

@@ -4,13 +4,13 @@
  * it maps the program and its dynamic loader, and writes the first stack. Static and dynamic
  * programs are thus alike, and nothing on that stack comes from the host. */
 #include "calls.h"
-#include "disk.h"
 #include "memory.h"
+#include "places.h"
 #include "signals.h"
 #include "traps.h"
 #include <elf.h>
 
-#define PARTS_MAX 64
+#define IMAGE_PARTS_MAX 64
 #define FIRST_LINE_BYTES 256
 #define SCRIPT_DEPTH_MAX 4
 #define WORDS_BYTES_MAX (STACK_BYTES / 4)
@@ -64,10 +64,10 @@ static void map_part(int real, const Elf64_Phdr *part, u64 base) {
 /* Map an ELF file, at `base` if it can lie anywhere, and close it. */
 static Image load_image(int real, u64 base) {
     Elf64_Ehdr head = {0};
-    Elf64_Phdr parts[PARTS_MAX];
+    Elf64_Phdr parts[IMAGE_PARTS_MAX];
     HOST(pread64, real, &head, sizeof head, 0);
     if (head.e_machine != EM_X86_64 || head.e_ident[EI_CLASS] != ELFCLASS64 ||
-        head.e_phnum > PARTS_MAX) {
+        head.e_phnum > IMAGE_PARTS_MAX) {
         give_up("%s is not for x86-64", self->program);
     }
     long parts_size = head.e_phnum * sizeof *parts;
@@ -121,6 +121,7 @@ static Words save_words(const char *path, char **arguments, char **environment) 
     words.bytes = allocate(pack_texts(NULL, arguments) + pack_texts(NULL, environment) +
                            pack_texts(NULL, last));
     words.size += pack_texts(words.bytes, arguments);
+    note_arguments(words.bytes, words.size);
     words.size += pack_texts(words.bytes + words.size, environment);
     words.size += pack_texts(words.bytes + words.size, last);
     return words;
@@ -190,6 +191,7 @@ static void drop_old_program(void) {
     release_parent();
     remove_other_threads();
     release_futexes(current);
+    delete_timers();
     for (int fd = 0; fd < FILES_MAX; fd++) {
         if (self->closes_on_exec[fd]) {
             close_descriptor(fd);
@@ -267,9 +269,11 @@ static char **script_arguments(char *line, const char *path, char **arguments) {
 
 /* Return the real file, and its first bytes. */
 static long open_program(const char *path, char start[FIRST_LINE_BYTES]) {
-    long real = HOST(access, path, X_OK);
+    Place place;
+    locate(&place, AT_FDCWD, path, TO_LOOK);
+    long real = HOST(access, place.path, X_OK);
     if (!real) {
-        real = HOST(open, path, O_RDONLY | O_NONBLOCK);
+        real = HOST(open, place.path, O_RDONLY | O_NONBLOCK);
     }
     memset(start, 0, FIRST_LINE_BYTES);
     if (real >= 0 && HOST(pread64, real, start, FIRST_LINE_BYTES - 1, 0) < 0) {
@@ -286,7 +290,7 @@ long execute(const char *path, char **arguments, char **environment) {
     }
     const char *first_path = path;
     for (int depth = 0; depth <= SCRIPT_DEPTH_MAX; depth++) {
-        long real = open_program(host_path(path), starts[depth]);
+        long real = open_program(path, starts[depth]);
         if (real < 0) {
             return real;
         }

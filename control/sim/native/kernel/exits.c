@@ -1,7 +1,7 @@
 /* Ending threads and processes, and waiting for that. The node ends with its first process. */
 #include "calls.h"
-#include "files.h"
 #include "memory.h"
+#include "places.h"
 #include "signals.h"
 #include <sys/wait.h>
 
@@ -33,6 +33,7 @@ static void reap_orphans(void) {
         Process *process = *at;
         if (process->is_zombie && !process->parent) {
             *at = process->next;
+            forget_start(process);
             if (process != self) {
                 release(process);
             }
@@ -73,6 +74,7 @@ void end_process(int status) {
         close_descriptor(fd);
     }
     forget_mappings(0, VDSO);
+    delete_timers();
     self->is_zombie = true;
     self->status = status;
     self->alarm_ns = 0;

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
+#include <time.h>
 
 #define SOCKET_NAME_BYTES 108
 #define SOCKET_OPTIONS_MAX 40
@@ -135,6 +136,10 @@ long size_of_parts(const struct iovec *parts, long count);
  * whether the program's memory was accessible. */
 bool gather(void *to, const Transfer *transfer, long skipped, long size);
 bool scatter(const Transfer *transfer, long skipped, const void *from, long size);
+typedef enum { READING, WRITING } Direction;
+/* A read or write as a call makes it; `flags` are MSG_. */
+long transfer_bytes(Direction direction, File *file, void *bytes, long size, long offset,
+                    int flags);
 Chunk *new_chunk(long size);
 void enqueue(File *file, Chunk *chunk);
 Chunk *enqueue_bytes(File *file, const void *bytes, long size);
@@ -156,8 +161,17 @@ long pack_parcel(const File *file, const struct msghdr *message, struct Parcel *
 void unpack_parcel(const struct Parcel *parcel, struct msghdr *message, int flags);
 void drop_parcel(struct Parcel *parcel);
 
+/* ---- counters.c: files that are due at a time, and again after each interval ---- */
+
+long set_timer(File *file, bool is_absolute, struct itimerspec time, struct itimerspec *old);
+long read_timer(File *file, struct itimerspec *time);
+/* Move a timer whose time has come to its next one; return how many have passed. */
+long advance_timer(File *file);
+
 /* ---- devices.c ---- */
 
+/* Give the log of the node the lowest free descriptor. */
+void open_log(void);
 /* Return a descriptor, an error, or -ENOENT if the path names no simulated device. */
 long open_device(const char *path, int flags);
 void on_client_call(void);

@@ -91,6 +91,86 @@ static long await_futex(u32 *word, u32 expected, u32 bits, bool is_shared, long 
     return until_ns == NEVER ? RESTART : -EINTR;
 }
 
+/* Return whether the word was as the operation asks, after changing it; or an error. */
+static long change_word(u32 *word, u32 encoded) {
+    int operand = (int)(encoded << 8) >> 20;
+    int other = (int)(encoded << 20) >> 20;
+    u32 change = encoded >> 28 & ~FUTEX_OP_OPARG_SHIFT;
+    u32 test = encoded >> 24 & 0xf;
+    if (!can_write(word, sizeof *word)) {
+        return -EFAULT;
+    }
+    if (encoded >> 28 & FUTEX_OP_OPARG_SHIFT) {
+        operand = 1U << (operand & 31);
+    }
+    int old = *word;
+    /* In the order of FUTEX_OP_SET and of FUTEX_OP_CMP_EQ. */
+    const u32 values[] = {operand, (u32)old + operand, old | operand, old & ~operand,
+                          old ^ operand};
+    const bool tests[] = {old == other, old != other,  (old < other),
+                          old <= other, (old > other), old >= other};
+    if (change >= COUNT(values) || test >= COUNT(tests)) {
+        return -ENOSYS;
+    }
+    *word = values[change];
+    return tests[test];
+}
+
+static long wake_two(u32 *word, int most, u32 *second, int second_most, u32 encoded,
+                     bool is_shared) {
+    long holds = change_word(second, encoded);
+    if (holds < 0) {
+        return holds;
+    }
+    long woken = wake_futex(word, MAX(most, 1), FUTEX_BITSET_MATCH_ANY, is_shared);
+    return woken +
+           (holds ? wake_futex(second, MAX(second_most, 1), FUTEX_BITSET_MATCH_ANY, is_shared) : 0);
+}
+
+/* ---- locks whose word is the id of their owner; priorities have no effect, so none is inherited
+ * ---- */
+
+static long lock_futex(u32 *word, bool is_shared, bool may_wait, long until_ns) {
+    if (!can_write(word, sizeof *word)) {
+        return -EFAULT;
+    }
+    while (*word & FUTEX_TID_MASK) {
+        int owner = *word & FUTEX_TID_MASK;
+        if (owner == current->tid || !find_thread(owner)) {
+            return owner == current->tid ? -EDEADLK : -ESRCH;
+        }
+        if (!may_wait) {
+            return -EAGAIN;
+        }
+        *word |= FUTEX_WAITERS;
+        long error = await_futex(word, *word, FUTEX_BITSET_MATCH_ANY, is_shared, until_ns);
+        if (error) {
+            return error == -ETIMEDOUT ? error : RESTART_ALWAYS;
+        }
+    }
+    *word |= current->tid;
+    return 0;
+}
+
+/* All who wait try again, and those who fail say anew that they wait. */
+static long unlock_futex(u32 *word, bool is_shared) {
+    if (!can_write(word, sizeof *word)) {
+        return -EFAULT;
+    }
+    if ((*word & FUTEX_TID_MASK) != (u32)current->tid) {
+        return -EPERM;
+    }
+    *word = 0;
+    wake_futex(word, THREADS_MAX, FUTEX_BITSET_MATCH_ANY, is_shared);
+    return 0;
+}
+
+/* ---- the call ---- */
+
+static long check_limit(const struct timespec *limit) {
+    return limit && !can_read(limit, sizeof *limit) ? -EFAULT : is_valid_time(limit) ? 0 : -EINVAL;
+}
+
 static long sys_futex(u32 *word, int operation, u32 value, struct timespec *limit, u32 *target,
                       u32 third) {
     int command = operation & FUTEX_CMD_MASK;
@@ -106,11 +186,8 @@ static long sys_futex(u32 *word, int operation, u32 value, struct timespec *limi
         return wake_futex(word, MAX((int)value, 1), bits, is_shared);
     case FUTEX_WAIT:
     case FUTEX_WAIT_BITSET: {
-        if (limit && !can_read(limit, sizeof *limit)) {
-            return -EFAULT;
-        }
-        if (!is_valid_time(limit)) {
-            return -EINVAL;
+        if (check_limit(limit)) {
+            return check_limit(limit);
         }
         int clock = operation & FUTEX_CLOCK_REALTIME ? CLOCK_REALTIME : CLOCK_MONOTONIC;
         long until_ns = has_bits && limit ? deadline_at(clock, limit) : deadline_after(limit);
@@ -122,9 +199,26 @@ static long sys_futex(u32 *word, int operation, u32 value, struct timespec *limi
             return -EAGAIN;
         }
         return requeue_futex(word, value, (long)limit, target, is_shared);
+    case FUTEX_WAKE_OP:
+        return wake_two(word, value, target, (long)limit, third, is_shared);
+    case FUTEX_LOCK_PI:
+        if (check_limit(limit)) {
+            return check_limit(limit);
+        }
+        return lock_futex(word, is_shared, true,
+                          limit ? deadline_at(CLOCK_REALTIME, limit) : NEVER);
+    case FUTEX_TRYLOCK_PI:
+        return lock_futex(word, is_shared, false, NEVER);
+    case FUTEX_UNLOCK_PI:
+        return unlock_futex(word, is_shared);
     default:
         return not_simulated(-ENOSYS, "operation", command);
     }
+}
+
+/* The lowest bit marks a mutex that inherits priority. */
+static struct robust_list *without_mark(struct robust_list *entry) {
+    return (struct robust_list *)((u64)entry & ~1UL);
 }
 
 static void release_robust_mutexes(Thread *thread) {
@@ -132,7 +226,7 @@ static void release_robust_mutexes(Thread *thread) {
     if (!head || !can_read(head, sizeof *head)) {
         return;
     }
-    struct robust_list *entry = head->list.next;
+    struct robust_list *entry = without_mark(head->list.next);
     for (int i = 0; i < ROBUST_LIST_LIMIT && entry != &head->list; i++) {
         u32 *word = (u32 *)((char *)entry + head->futex_offset);
         if (!can_read(entry, sizeof *entry) || !can_write(word, sizeof *word)) {
@@ -142,7 +236,7 @@ static void release_robust_mutexes(Thread *thread) {
             *word = (*word & FUTEX_WAITERS) | FUTEX_OWNER_DIED;
             wake_futex(word, 1, FUTEX_BITSET_MATCH_ANY, true);
         }
-        entry = entry->next;
+        entry = without_mark(entry->next);
     }
 }
 

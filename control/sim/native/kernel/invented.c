@@ -1,8 +1,7 @@
 /* The files that describe the machine. The real ones differ between machines, and between runs. */
-#include "disk.h"
+#include "places.h"
 
-/* Each appends to a real file. */
-static void print_to(int real, const char *form, ...) {
+void print_to(int real, const char *form, ...) {
     char text[PATH_BYTES];
     va_list values;
     va_start(values, form);
@@ -34,27 +33,33 @@ static void print_memory(int real) {
     const long total = MEMORY_BYTES / KIB;
     print_to(real, "MemTotal: %d kB\nMemFree: %d kB\nMemAvailable: %d kB\n", total, total / 2,
              total / 2);
+    print_to(real, "Buffers: 0 kB\nCached: 0 kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n");
 }
 
-/* glibc finds the stack of the first thread here. */
-static void print_maps(int real) {
-    print_to(real, "%x-%x rw-p 00000000 00:00 0 [stack]\n", STACK_TOP - STACK_BYTES, STACK_TOP);
+static void print_activity(int real) {
+    static const char idle[] = "0 0 0 0 0 0 0 0 0 0";
+    print_to(real, "cpu  %s\n", idle);
+    for (long core = 0; core < setup.cores; core++) {
+        print_to(real, "cpu%d %s\n", core, idle);
+    }
+    print_to(real, "intr 0\nctxt 0\nbtime %d\nprocesses 0\nprocs_running 1\nprocs_blocked 0\n",
+             wall_offset_ns / SECOND);
 }
 
-static void print_process(int real) {
-    enum { FIRST_ZERO_FIELD = 7, THREADS_FIELD = 20, STACK_FIELD = 28, LAST_FIELD = 52 };
-    long own_threads = 0;
-    for (int i = 0; i < thread_count; i++) {
-        own_threads += threads[i]->process == self;
+static void print_uptime(int real) {
+    print_to(real, "%d.%d%d 0.00\n", now_ns / SECOND, now_ns / (100 * MS) % 10,
+             now_ns / (10 * MS) % 10);
+}
+
+/* Of version 4. */
+static void print_uuid(int real) {
+    u8 digits[36];
+    fill_random(digits, sizeof digits);
+    for (int i = 0; i < COUNT(digits); i++) {
+        char form = "xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx"[i];
+        digits[i] = form == 'x' ? "0123456789abcdef"[digits[i] % 16] : form;
     }
-    print_to(real, "%d (%s) R %d %d %d", (long)self->pid, current->name,
-             self->parent ? (long)self->parent->pid : 1, (long)self->group, (long)self->session);
-    for (int field = FIRST_ZERO_FIELD; field <= LAST_FIELD; field++) {
-        print_to(real, " %d",
-                 field == THREADS_FIELD ? own_threads
-                 : field == STACK_FIELD ? (long)STACK_TOP - PAGE_BYTES
-                                        : 0);
-    }
+    HOST(write, real, digits, sizeof digits);
     print_to(real, "\n");
 }
 
@@ -72,23 +77,20 @@ static const struct {
     {"/proc/cpuinfo", .print = print_cores},
     {"/proc/loadavg", .text = "0.00 0.00 0.00 1/1 100\n"},
     {"/proc/meminfo", .print = print_memory},
-    {"/proc/self/maps", .print = print_maps},
-    {"/proc/self/stat", .print = print_process},
+    {"/proc/stat", .print = print_activity},
     {"/proc/sys/kernel/hostname", .print = print_hostname},
+    {"/proc/sys/kernel/osrelease", .text = "5.15.0\n"},
+    {"/proc/sys/kernel/pid_max", .text = "4194304\n"},
+    {"/proc/sys/kernel/random/uuid", .print = print_uuid},
     {"/proc/sys/net/core/somaxconn", .text = "4096\n"},
     {"/proc/sys/vm/overcommit_memory", .text = "1\n"},
+    {"/proc/uptime", .print = print_uptime},
+    {"/proc/version", .text = "Linux version 5.15.0 (labrys)\n"},
     {"/sys/devices/system/cpu/online", .print = print_core_range},
     {"/sys/devices/system/cpu/possible", .print = print_core_range},
 };
 
 long open_invented(const char *path) {
-    /* /proc/PID is another name of /proc/self. */
-    char own[64];
-    long length = format(own, sizeof own, "/proc/%d/", (long)self->pid);
-    if (starts_with(path, own)) {
-        format(own, sizeof own, "/proc/self/%s", path + length);
-        path = own;
-    }
     for (int i = 0; i < COUNT(invented_files); i++) {
         if (!same_text(path, invented_files[i].path)) {
             continue;
@@ -102,5 +104,10 @@ long open_invented(const char *path) {
         HOST(lseek, real, 0, SEEK_SET);
         return real;
     }
-    return -ENOENT;
+    return open_process_file(path);
+}
+
+bool is_invented(const char *path) {
+    long real = open_invented(path);
+    return real >= 0 && !HOST(close, real);
 }

@@ -2,13 +2,9 @@
 #include "calls.h"
 #include "disk.h"
 #include <linux/capability.h>
-#include <sched.h>
 #include <sys/random.h>
 #include <sys/sysinfo.h>
 #include <sys/utsname.h>
-
-#define NICE_OFFSET 20 /* getpriority returns this minus the nice value */
-#define REAL_TIME_PRIORITY_MAX 99
 
 static long sys_getrandom(void *bytes, u64 size, int flags) {
     if (flags & ~(GRND_NONBLOCK | GRND_RANDOM | GRND_INSECURE)) {
@@ -35,51 +31,6 @@ static long sys_sysinfo(struct sysinfo *facts) {
                               .procs = thread_count,
                               .mem_unit = 1};
     return 0;
-}
-
-/* ---- cores and priorities: only the seed schedules ---- */
-
-static long sys_sched_getaffinity(UNUSED int tid, u32 size, u64 *cores) {
-    if (!size || size % sizeof *cores) {
-        return -EINVAL;
-    }
-    *cores = setup.cores < 64 ? (1UL << setup.cores) - 1 : UINT64_MAX;
-    return sizeof *cores;
-}
-
-static long sys_getcpu(u32 *core, u32 *memory_node) {
-    if (core) {
-        *core = 0;
-    }
-    if (memory_node) {
-        *memory_node = 0;
-    }
-    return 0;
-}
-
-static long sys_sched_getparam(UNUSED int tid, struct sched_param *parameters) {
-    parameters->sched_priority = 0;
-    return 0;
-}
-
-static bool is_real_time(int policy) {
-    return policy == SCHED_FIFO || policy == SCHED_RR;
-}
-
-static long sys_sched_setscheduler(UNUSED int tid, int policy) {
-    return is_real_time(policy) ? -EPERM : 0;
-}
-
-static long sys_sched_get_priority_max(int policy) {
-    return is_real_time(policy) ? REAL_TIME_PRIORITY_MAX : 0;
-}
-
-static long sys_sched_get_priority_min(int policy) {
-    return is_real_time(policy);
-}
-
-static long sys_getpriority(void) {
-    return NICE_OFFSET;
 }
 
 /* ---- limits: that of open files holds, and one on the size of files is refused ---- */
@@ -156,20 +107,14 @@ static long sys_capget(struct __user_cap_header_struct *head, struct __user_cap_
     return 0;
 }
 
+static long sys_capset(UNUSED void *head, const struct __user_cap_data_struct *sets) {
+    return sets->effective | sets->permitted | sets->inheritable ? -EPERM : 0;
+}
+
 const Call machine_calls[] = {
     CALL(getrandom, sys_getrandom),
     CALL(uname, sys_uname, OUT(struct utsname)),
     CALL(sysinfo, sys_sysinfo, OUT(struct sysinfo)),
-    CALL(sched_getaffinity, sys_sched_getaffinity, VALUE, VALUE, OUT(u64)),
-    CALL(sched_setaffinity, succeed),
-    CALL(getcpu, sys_getcpu, OUT_OR_NULL(u32), OUT_OR_NULL(u32)),
-    CALL(sched_getparam, sys_sched_getparam, VALUE, OUT(struct sched_param)),
-    CALL(sched_getscheduler, succeed), /* 0 is SCHED_OTHER */
-    CALL(sched_setscheduler, sys_sched_setscheduler),
-    CALL(sched_get_priority_max, sys_sched_get_priority_max),
-    CALL(sched_get_priority_min, sys_sched_get_priority_min),
-    CALL(getpriority, sys_getpriority),
-    CALL(setpriority, succeed),
     CALL(getrlimit, sys_getrlimit, VALUE, OUT(struct rlimit)),
     CALL(setrlimit, sys_setrlimit, VALUE, IN(struct rlimit)),
     CALL(prlimit64, sys_prlimit, VALUE, VALUE, IN_OR_NULL(struct rlimit),
@@ -188,5 +133,6 @@ const Call machine_calls[] = {
     CALL(setresuid, set_three_ids),
     CALL(setresgid, set_three_ids),
     CALL(capget, sys_capget, OUT(struct __user_cap_header_struct)),
+    CALL(capset, sys_capset, VALUE, IN(struct __user_cap_data_struct)),
     END_OF_CALLS,
 };

@@ -1,87 +1,23 @@
-/* The calls that open files and change names.
- *
- * The program sees the files of the host, but can change only those of the run. /proc, /sys and
- * most of /dev are hidden, because they differ between runs. */
+/* The calls that open files and change names. */
 #include "calls.h"
-#include "disk.h"
+#include "places.h"
+#include <linux/fs.h>
 #include <sys/mman.h>
 
-#define OWN_FILES "/proc/self/fd/"
-#define OWN_PROGRAM "/proc/self/exe"
-#define NO_SUCH_PATH "/proc/self/hidden"
-
-static bool is_below(const char *path, const char *folder) {
-    long length = text_length(folder);
-    return length && starts_with(path, folder) &&
-           (!path[length] || path[length] == '/' || folder[length - 1] == '/');
-}
-
-bool is_foreign(const char *path) {
-    return *path == '/' && !is_below(path, setup.place) && !same_text(path, "/dev/null");
-}
-
-static bool is_hidden(const char *path) {
-    if (starts_with(path, "/dev/")) {
-        return is_foreign(path) && !same_text(path, "/dev/zero") &&
-               !same_text(path, "/dev/random") && !same_text(path, "/dev/urandom");
-    }
-    return starts_with(path, "/proc/") || starts_with(path, "/sys/") ||
-           same_text(path, "/etc/localtime");
-}
-
-const char *host_path(const char *path) {
-    static char translated[sizeof OWN_FILES + 16];
-    if (same_text(path, OWN_PROGRAM)) {
-        return self->program;
-    }
-    if (starts_with(path, OWN_FILES)) {
-        const char *rest = path + text_length(OWN_FILES);
-        File *file = *rest ? file_at(parse_number(&rest, 10)) : NULL;
-        if (file && file->kind == &real_file && !*rest) {
-            format(translated, sizeof translated, OWN_FILES "%d", (long)file->real);
-            return translated;
-        }
-    }
-    return is_hidden(path) ? NO_SUCH_PATH : path;
-}
-
-int host_folder(int at) {
-    File *file = file_at(at);
-    if (!file) {
-        return at == AT_FDCWD ? AT_FDCWD : -1;
-    }
-    return file->kind == &real_file ? file->real : DOOR; /* which is no folder either */
-}
-
-void path_of(int real, char path[PATH_BYTES]) {
-    char link[sizeof OWN_FILES + 16];
-    format(link, sizeof link, OWN_FILES "%d", (long)real);
-    long length = HOST(readlink, link, path, PATH_BYTES - 1);
-    path[MAX(length, 0)] = 0;
-}
-
 /* Let a faulty disk delay or fail an operation on a name. */
-static long meet_disk_fault(const char *letter, int at, const char *path) {
-    if (!setup.has_disk_fault) {
-        return 0;
-    }
-    char whole[PATH_BYTES] = "";
-    if (*path != '/') {
-        if (at == AT_FDCWD) {
-            HOST(getcwd, whole, sizeof whole);
-        } else {
-            path_of(host_folder(at), whole);
-        }
-        long length = text_length(whole);
-        format(whole + length, sizeof whole - length, "/%s", path);
-        path = whole;
-    }
-    return is_below(path, setup.data) ? operate_disk(letter, NULL, 0) : 0;
+static long meet_disk_fault(const char *letter, const Place *place) {
+    return setup.has_disk_fault && is_below(place->whole, setup.data)
+               ? operate_disk(letter, NULL, 0)
+               : 0;
 }
 
 /* Return why a name cannot be made or removed, or 0. */
-static long refusal_to_change(int at, const char *path) {
-    return is_foreign(path) ? -EROFS : meet_disk_fault(DISK_NAME, at, path);
+static long refusal_to_change(const Place *place) {
+    return place->is_foreign ? -EROFS : meet_disk_fault(DISK_NAME, place);
+}
+
+static bool exists(const Place *place) {
+    return !HOST(faccessat, place->folder, place->path, F_OK);
 }
 
 /* ---- opening ---- */
@@ -92,30 +28,37 @@ static long adopt(long real, int flags) {
     }
     struct stat status;
     HOST(fstat, real, &status);
+    Inode *inode = inode_of(status.st_dev, status.st_ino);
+    if (S_ISFIFO(status.st_mode) && !(flags & O_PATH)) {
+        HOST(close, real);
+        if (!is_in_place(inode)) {
+            give_up("opens a named pipe of this machine");
+        }
+        return open_fifo(inode, flags);
+    }
     File *file = new_file(&real_file, flags);
     file->real = real;
-    file->inode = inode_of(status.st_dev, status.st_ino);
-    if (is_in_place(file->inode)) {
+    file->inode = inode;
+    if (is_in_place(inode)) {
         char path[PATH_BYTES];
         path_of(real, path);
         file->is_data = is_below(path, setup.data);
         file->is_tracked = S_ISREG(status.st_mode);
     }
-    if (S_ISFIFO(status.st_mode)) {
-        give_up("opens a named pipe");
-    }
+    notice_file(file, IN_OPEN);
     if (flags & O_TRUNC && S_ISREG(status.st_mode) && status.st_size) {
         truncate_file(file, 0);
+        notice_file(file, IN_MODIFY);
     }
     return install_file(file, flags);
 }
 
-static long open_real(int at, const char *path, int flags, int mode) {
-    bool exists = !(flags & O_CREAT) || !HOST(faccessat, host_folder(at), path, F_OK);
-    if ((flags & (O_ACCMODE | O_TRUNC) || !exists) && is_foreign(path)) {
-        return -EROFS;
+static long open_real(const Place *place, int flags, int mode) {
+    bool is_new = flags & O_CREAT && !exists(place);
+    if ((flags & (O_ACCMODE | O_TRUNC) || is_new) && place->is_foreign) {
+        return is_new || exists(place) ? -EROFS : -ENOENT;
     }
-    long error = meet_disk_fault(exists ? DISK_OPEN : DISK_NAME, at, path);
+    long error = meet_disk_fault(is_new ? DISK_NAME : DISK_OPEN, place);
     if (error) {
         return error;
     }
@@ -124,16 +67,26 @@ static long open_real(int at, const char *path, int flags, int mode) {
     if ((flags & O_ACCMODE) == O_WRONLY || flags & O_TRUNC) {
         host_flags = (host_flags & ~O_ACCMODE) | O_RDWR;
     }
-    return adopt(HOST(openat, host_folder(at), path, host_flags, mode), flags);
+    long real = HOST(openat, place->folder, place->path, host_flags, mode);
+    if (is_new && real >= 0) {
+        notice_name(place, IN_CREATE, 0);
+    }
+    return adopt(real, flags);
 }
 
 long open_path(int at, const char *path, int flags, int mode) {
-    long outcome = open_device(path, flags);
-    if (outcome != -ENOENT) {
-        return outcome;
+    bool writes = flags & (O_ACCMODE | O_TRUNC);
+    Place place;
+    locate(&place, at, path, writes ? TO_CHANGE : TO_OPEN);
+    if (place.file) {
+        return place.file->kind->type == S_IFSOCK ? -ENXIO : install_file(place.file, flags);
     }
-    outcome = flags & (O_ACCMODE | O_TRUNC) ? -ENOENT : open_invented(path);
-    return outcome != -ENOENT ? adopt(outcome, flags) : open_real(at, host_path(path), flags, mode);
+    long outcome = open_device(place.whole, flags);
+    if (outcome == -ENOENT) {
+        outcome = writes ? open_thread_name(place.whole, flags)
+                         : adopt(open_invented(place.whole), flags);
+    }
+    return outcome == -ENOENT ? open_real(&place, flags, mode) : outcome;
 }
 
 static long sys_open(const char *path, int flags, int mode) {
@@ -150,50 +103,119 @@ static long sys_memfd_create(const char *name, int flags) {
 
 /* ---- changing names ---- */
 
+static long refusal_to_make(Place *place, int at, const char *path) {
+    locate(place, at, path, TO_CHANGE);
+    return place->is_foreign && exists(place) ? -EEXIST : refusal_to_change(place);
+}
+
+static long made(const Place *place, long error, u32 kind) {
+    if (!error) {
+        notice_name(place, IN_CREATE | kind, 0);
+    }
+    return error;
+}
+
+static u32 kind_of(const struct stat *status) {
+    return S_ISDIR(status->st_mode) ? IN_ISDIR : 0;
+}
+
 static long sys_mkdirat(int at, const char *path, int mode) {
-    if (is_foreign(path) && !HOST(access, path, F_OK)) {
-        return -EEXIST;
-    }
-    long error = refusal_to_change(at, path);
-    return error ? error : HOST(mkdirat, host_folder(at), path, mode);
+    Place place;
+    long error = refusal_to_make(&place, at, path);
+    return error ? error : made(&place, HOST(mkdirat, place.folder, place.path, mode), IN_ISDIR);
 }
 
-static long sys_unlinkat(int at, const char *path, int flags) {
-    if (is_foreign(path) && HOST(access, path, F_OK)) {
-        return -ENOENT;
-    }
-    long error = refusal_to_change(at, path);
-    return error ? error : HOST(unlinkat, host_folder(at), path, flags);
-}
-
-static long sys_renameat2(int at, const char *path, int new_at, const char *new_path, int flags) {
-    long error = is_foreign(new_path) ? -EROFS : refusal_to_change(at, path);
-    return error ? error
-                 : HOST(renameat2, host_folder(at), path, host_folder(new_at), new_path, flags);
-}
-
-static long sys_linkat(int at, const char *path, int new_at, const char *new_path, int flags) {
-    long error = refusal_to_change(new_at, new_path);
-    return error ? error
-                 : HOST(linkat, host_folder(at), host_path(path), host_folder(new_at), new_path,
-                        flags);
+long make_node(int at, const char *path, int mode) {
+    Place place;
+    long error = S_ISCHR(mode) || S_ISBLK(mode) ? -EPERM : refusal_to_make(&place, at, path);
+    return error ? error : made(&place, HOST(mknodat, place.folder, place.path, mode), 0);
 }
 
 static long sys_symlinkat(const char *target, int at, const char *path) {
-    long error = refusal_to_change(at, path);
-    return error ? error : HOST(symlinkat, target, host_folder(at), path);
+    Place place, aim;
+    long error = refusal_to_make(&place, at, path);
+    if (*target == '/') { /* the host follows the link, also into the node's own /tmp */
+        locate(&aim, AT_FDCWD, target, TO_LOOK);
+        target = aim.is_foreign ? target : aim.path;
+    }
+    return error ? error : made(&place, HOST(symlinkat, target, place.folder, place.path), 0);
+}
+
+static long sys_linkat(int at, const char *path, int new_at, const char *new_path, int flags) {
+    Place old, new;
+    long error = refusal_to_make(&new, new_at, new_path);
+    locate(&old, at, path, TO_LOOK);
+    return error ? error
+                 : made(&new, HOST(linkat, old.folder, old.path, new.folder, new.path, flags), 0);
+}
+
+static long sys_unlinkat(int at, const char *path, int flags) {
+    Place place;
+    locate(&place, at, path, TO_CHANGE);
+    long error = place.is_foreign && !exists(&place) ? -ENOENT : refusal_to_change(&place);
+    if (error) {
+        return error;
+    }
+    struct stat status;
+    Inode *inode = inode_at(place.folder, place.path, &status);
+    error = HOST(unlinkat, place.folder, place.path, flags);
+    if (!error) {
+        notice_removal(inode, &status);
+        notice_name(&place, IN_DELETE | kind_of(&status), 0);
+    }
+    return error;
+}
+
+static long sys_renameat2(int at, const char *path, int new_at, const char *new_path, int flags) {
+    static u32 cookie;
+    Place old, new;
+    locate(&old, at, path, TO_CHANGE);
+    locate(&new, new_at, new_path, TO_CHANGE);
+    long error = new.is_foreign ? -EROFS : refusal_to_change(&old);
+    if (error) {
+        return error;
+    }
+    struct stat status, replaced_status;
+    Inode *inode = inode_at(old.folder, old.path, &status);
+    Inode *replaced = inode_at(new.folder, new.path, &replaced_status);
+    error = HOST(renameat2, old.folder, old.path, new.folder, new.path, flags);
+    if (!error && inode != replaced) {
+        notice_name(&old, IN_MOVED_FROM | kind_of(&status), ++cookie);
+        notice_name(&new, IN_MOVED_TO | kind_of(&status), cookie);
+        notice_inode(inode, IN_MOVE_SELF);
+        notice_removal(flags & RENAME_EXCHANGE ? NULL : replaced, &replaced_status);
+    }
+    return error;
 }
 
 static long sys_fchmodat(int at, const char *path, int mode) {
-    long error = refusal_to_change(at, path);
-    return error ? error : HOST(fchmodat, host_folder(at), path, mode);
+    Place place;
+    locate(&place, at, path, TO_CHANGE);
+    long error = refusal_to_change(&place);
+    if (!error) {
+        error = HOST(fchmodat, place.folder, place.path, mode);
+    }
+    if (!error) {
+        struct stat status;
+        notice_inode(inode_at(place.folder, place.path, &status), IN_ATTRIB);
+        notice_name(&place, IN_ATTRIB | kind_of(&status), 0);
+    }
+    return error;
 }
 
 static long sys_fchmod(File *file, int mode) {
     if (file->kind != &real_file) {
         return 0;
     }
-    return is_in_place(file->inode) ? HOST(fchmod, file->real, mode) : -EROFS;
+    long error = is_in_place(file->inode) ? HOST(fchmod, file->real, mode) : -EROFS;
+    if (!error) {
+        notice_file(file, IN_ATTRIB);
+    }
+    return error;
+}
+
+static long sys_mknod(const char *path, int mode) {
+    return make_node(AT_FDCWD, path, mode);
 }
 
 static long sys_mkdir(const char *path, int mode) {
@@ -230,16 +252,29 @@ static long sys_chmod(const char *path, int mode) {
 
 /* ---- following names ---- */
 
-static long sys_readlinkat(int at, const char *path, char *target, int room) {
-    if (!same_text(path, OWN_PROGRAM)) {
-        return HOST(readlinkat, host_folder(at), host_path(path), target, room);
-    }
-    long length = MIN(room, text_length(self->program));
-    if (!can_write(target, length)) {
+static long tell_bytes(char *to, const char *bytes, long size) {
+    if (!can_write(to, size)) {
         return -EFAULT;
     }
-    memcpy(target, self->program, length);
-    return length;
+    memcpy(to, bytes, size);
+    return size;
+}
+
+static long sys_readlinkat(int at, const char *path, char *to, int room) {
+    Place place;
+    locate(&place, at, path, TO_LOOK);
+    char target[PATH_BYTES];
+    long length =
+        room > 0 ? HOST(readlinkat, place.folder, place.path, target, sizeof target - 1) : -EINVAL;
+    if (length == -ENOENT && is_invented(place.whole)) {
+        return -EINVAL;
+    }
+    if (length < 0) {
+        return length;
+    }
+    target[length] = 0;
+    const char *own = without_own_root(target);
+    return tell_bytes(to, own, MIN(room, text_length(own)));
 }
 
 static long sys_readlink(const char *path, char *target, int room) {
@@ -247,15 +282,23 @@ static long sys_readlink(const char *path, char *target, int room) {
 }
 
 static long sys_chdir(const char *path) {
-    return HOST(chdir, host_path(path));
+    Place place;
+    locate(&place, AT_FDCWD, path, TO_OPEN);
+    return HOST(chdir, place.path);
 }
 
 static long sys_fchdir(File *file) {
     return file->kind == &real_file ? HOST(fchdir, file->real) : -ENOTDIR;
 }
 
-static long sys_getcwd(char *path, u64 room) {
-    return HOST(getcwd, path, room);
+static long sys_getcwd(char *to, u64 room) {
+    char path[PATH_BYTES];
+    long error = HOST(getcwd, path, sizeof path);
+    if (error < 0) {
+        return error;
+    }
+    const char *own = without_own_root(path);
+    return (u64)text_length(own) < room ? tell_bytes(to, own, text_length(own) + 1) : -ERANGE;
 }
 
 static long sys_umask(int mask) {
@@ -269,6 +312,8 @@ const Call path_calls[] = {
     CALL(memfd_create, sys_memfd_create, PATH),
     CALL(mkdir, sys_mkdir, PATH),
     CALL(mkdirat, sys_mkdirat, VALUE, PATH),
+    CALL(mknod, sys_mknod, PATH),
+    CALL(mknodat, make_node, VALUE, PATH),
     CALL(unlink, sys_unlink, PATH),
     CALL(unlinkat, sys_unlinkat, VALUE, PATH),
     CALL(rmdir, sys_rmdir, PATH),

@@ -4,8 +4,9 @@
  * shared; each process has its own table of simulated ones.
  */
 #include "calls.h"
-#include "files.h"
 #include "memory.h"
+#include "places.h"
+#include "priorities.h"
 #include "signals.h"
 #include "traps.h"
 #include <asm/prctl.h>
@@ -123,6 +124,7 @@ static void fork_process(Thread *thread, StackLoan *loan) {
     child->parent_death_signal = 0;
     child->loan = loan;
     inherit_mappings(child);
+    note_fork(child);
     for (int fd = 0; fd < FILES_MAX; fd++) {
         if (child->files[fd]) {
             child->files[fd]->uses++;
@@ -156,6 +158,7 @@ static long sys_clone(u64 flags, u64 stack, u32 *parent_tid, u32 *child_tid, u64
     thread->mask = current->mask;
     thread->thread_pointer = flags & CLONE_SETTLS ? thread_pointer : current->thread_pointer;
     thread->tid_to_clear = flags & CLONE_CHILD_CLEARTID ? child_tid : NULL;
+    inherit_nice(tid);
     memcpy(thread->name, current->name, sizeof thread->name);
     if (flags & CLONE_PARENT_SETTID) {
         *parent_tid = tid;

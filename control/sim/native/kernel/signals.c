@@ -9,7 +9,7 @@
 #define STOP_SIGNALS \
     (SIGNAL_BIT(SIGSTOP) | SIGNAL_BIT(SIGTSTP) | SIGNAL_BIT(SIGTTIN) | SIGNAL_BIT(SIGTTOU))
 #define UNBLOCKABLE (SIGNAL_BIT(SIGKILL) | SIGNAL_BIT(SIGSTOP))
-#define FIRST_QUEUED_SIGNAL 34 /* SIGRTMIN, as glibc has it */
+#define FIRST_QUEUED_SIGNAL 32
 #define SIGNAL_STACK_BYTES_MIN 2048
 #define STACK_ALIGNMENT 16
 
@@ -31,29 +31,96 @@ static bool is_ignored(const Process *process, int signal) {
            (handler == HANDLER_DEFAULT && SIGNAL_BIT(signal) & IGNORED_BY_DEFAULT);
 }
 
-void post_signal(Process *process, Thread *thread, int signal, Cause cause) {
+/* ---- what is pending ---- */
+
+/* One for each bit of `pending` in a thread or a process, and more for signals that queue. */
+typedef struct Pending {
+    struct Pending *next;
+    int pid;
+    int tid; /* 0: for any thread */
+    siginfo_t info;
+} Pending;
+
+static Pending *first_pending;
+
+/* Return where the oldest such signal is linked; the end of the list if there is none. */
+static Pending **find_pending(int pid, int tid, int signal) {
+    Pending **at = &first_pending;
+    while (*at && ((*at)->pid != pid || (*at)->tid != tid || (*at)->info.si_signo != signal)) {
+        at = &(*at)->next;
+    }
+    return at;
+}
+
+static void remove_pending(Pending **at) {
+    Pending *pending = *at;
+    *at = pending->next;
+    release(pending);
+}
+
+static void forget_signals_of_ended(void) {
+    for (Pending **at = &first_pending; *at;) {
+        if ((*at)->tid ? !find_thread((*at)->tid) : !find_process((*at)->pid)) {
+            remove_pending(at);
+        } else {
+            at = &(*at)->next;
+        }
+    }
+}
+
+void queue_signal(Process *process, Thread *thread, const siginfo_t *info) {
+    int signal = info->si_signo;
     Thread *taker = thread ? thread : find_thread(process->pid);
     bool is_blocked = taker && taker->mask & SIGNAL_BIT(signal);
     if (process->is_zombie || (is_ignored(process, signal) && !is_blocked)) {
         return;
     }
-    *(thread ? &thread->pending : &process->pending) |= SIGNAL_BIT(signal);
-    process->causes[signal] = cause;
+    u64 *set = thread ? &thread->pending : &process->pending;
+    if (!(*set & SIGNAL_BIT(signal)) || signal >= FIRST_QUEUED_SIGNAL ||
+        info->si_code == SI_TIMER) {
+        forget_signals_of_ended();
+        Pending pending = {NULL, process->pid, thread ? thread->tid : 0, *info};
+        *find_pending(0, 0, 0) = copy_of(&pending, sizeof pending);
+    }
+    *set |= SIGNAL_BIT(signal);
     note_signal(signal);
     has_news = true;
 }
 
+void post_signal(Process *process, Thread *thread, int signal, Cause cause) {
+    siginfo_t info;
+    memset(&info, 0, sizeof info);
+    info.si_signo = signal;
+    info.si_code = cause.code;
+    info.si_pid = cause.pid;
+    info.si_uid = cause.pid ? USER_ID : 0;
+    info.si_status = cause.status;
+    queue_signal(process, thread, &info);
+}
+
+siginfo_t *signal_of_timer(const Process *process, int timer) {
+    for (Pending *each = first_pending; each; each = each->next) {
+        if (each->pid == process->pid && each->info.si_code == SI_TIMER &&
+            each->info.si_timerid == timer) {
+            return &each->info;
+        }
+    }
+    return NULL;
+}
+
 int take_signal(u64 among, siginfo_t *info) {
     int signal = lowest_signal(among);
-    u64 *pending = current->pending & SIGNAL_BIT(signal) ? &current->pending : &self->pending;
-    *pending &= ~SIGNAL_BIT(signal);
-    Cause cause = self->causes[signal];
+    int tid = current->pending & SIGNAL_BIT(signal) ? current->tid : 0;
+    Pending **at = find_pending(self->pid, tid, signal);
     memset(info, 0, sizeof *info);
     info->si_signo = signal;
-    info->si_code = cause.code;
-    info->si_pid = cause.pid;
-    info->si_uid = cause.pid ? USER_ID : 0;
-    info->si_status = cause.status;
+    if (*at) { /* not if exec has given the thread another id */
+        *info = (*at)->info;
+        remove_pending(at);
+    }
+    if (!*find_pending(self->pid, tid, signal)) {
+        *(tid ? &current->pending : &self->pending) &= ~SIGNAL_BIT(signal);
+    }
     return signal;
 }
 
@@ -154,6 +221,13 @@ static long sys_rt_sigreturn(void) {
 /* ---- actions and masks ---- */
 
 static void discard_signal(int signal) {
+    for (Pending **at = &first_pending; *at;) {
+        if ((*at)->pid == self->pid && (*at)->info.si_signo == signal) {
+            remove_pending(at);
+        } else {
+            at = &(*at)->next;
+        }
+    }
     self->pending &= ~SIGNAL_BIT(signal);
     for (int i = 0; i < thread_count; i++) {
         if (threads[i]->process == self) {
@@ -280,10 +354,6 @@ static long send_signal(Process *process, Thread *thread, int signal) {
     if (!signal) {
         return 0;
     }
-    if (signal >= FIRST_QUEUED_SIGNAL &&
-        (thread ? thread->pending : process->pending) & SIGNAL_BIT(signal)) {
-        return not_simulated(-EAGAIN, "a queue of signal", signal);
-    }
     post_signal(process, thread, signal,
                 (Cause){.code = thread ? SI_TKILL : SI_USER, .pid = self->pid});
     return 0;
@@ -309,6 +379,32 @@ static long sys_tgkill(int pid, int tid, int signal) {
     return thread && thread->process->pid == pid ? sys_tkill(tid, signal) : -ESRCH;
 }
 
+static long send_with_info(Process *process, Thread *thread, u32 signal, siginfo_t info) {
+    if (signal > SIGNAL_MAX) {
+        return -EINVAL;
+    }
+    if (process != self && (info.si_code >= 0 || info.si_code == SI_TKILL)) {
+        return -EPERM; /* nobody may pose as the kernel */
+    }
+    info.si_signo = signal;
+    if (signal) {
+        queue_signal(process, thread, &info);
+    }
+    return 0;
+}
+
+static long sys_rt_sigqueueinfo(int pid, int signal, const siginfo_t *info) {
+    Process *process = pid > 0 ? find_process(pid) : NULL;
+    return process ? send_with_info(process, NULL, signal, *info) : -ESRCH;
+}
+
+static long sys_rt_tgsigqueueinfo(int pid, int tid, int signal, const siginfo_t *info) {
+    Thread *thread = find_thread(tid);
+    return thread && thread->process->pid == pid
+               ? send_with_info(thread->process, thread, signal, *info)
+               : -ESRCH;
+}
+
 const Call signal_calls[] = {
     CALL(rt_sigaction, sys_rt_sigaction, VALUE, IN_OR_NULL(Action), OUT_OR_NULL(Action)),
     CALL(rt_sigprocmask, sys_rt_sigprocmask, VALUE, IN_OR_NULL(u64), OUT_OR_NULL(u64)),
@@ -322,5 +418,7 @@ const Call signal_calls[] = {
     CALL(kill, sys_kill),
     CALL(tkill, sys_tkill),
     CALL(tgkill, sys_tgkill),
+    CALL(rt_sigqueueinfo, sys_rt_sigqueueinfo, VALUE, VALUE, IN(siginfo_t)),
+    CALL(rt_tgsigqueueinfo, sys_rt_tgsigqueueinfo, VALUE, VALUE, VALUE, IN(siginfo_t)),
     END_OF_CALLS,
 };

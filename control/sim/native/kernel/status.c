@@ -2,7 +2,7 @@
  * so it sees made-up ones. */
 #include "calls.h"
 #include "clocks.h"
-#include "disk.h"
+#include "places.h"
 #include <dirent.h>
 #include <linux/magic.h>
 #include <sys/statfs.h>
@@ -47,18 +47,26 @@ Inode *inode_of(u64 device, u64 real_number) {
     return *bucket;
 }
 
-static long host_status(int at, const char *path, int flags, struct stat *status) {
-    long invented = open_invented(path);
+Inode *inode_at(int folder, const char *path, struct stat *status) {
+    return HOST(newfstatat, folder, path, status, AT_SYMLINK_NOFOLLOW)
+               ? NULL
+               : inode_of(status->st_dev, status->st_ino);
+}
+
+static long host_status(const Place *place, int flags, struct stat *status) {
+    long invented = open_invented(place->whole);
     if (invented < 0) {
-        return HOST(newfstatat, host_folder(at), host_path(path), status, flags);
+        return HOST(newfstatat, place->folder, place->path, status, flags);
     }
     HOST(fstat, invented, status);
     return HOST(close, invented);
 }
 
 long find_inode(int at, const char *path, int flags, Inode **inode) {
+    Place place;
+    locate(&place, at, path, TO_LOOK);
     struct stat status;
-    long error = host_status(at, path, flags, &status);
+    long error = host_status(&place, flags, &status);
     if (!error) {
         *inode = inode_of(status.st_dev, status.st_ino);
     }
@@ -110,7 +118,14 @@ static long sys_newfstatat(int at, const char *path, struct stat *status, int fl
     if (flags & AT_EMPTY_PATH && !(path && *path) && at != AT_FDCWD) {
         return file_at(at) ? sys_fstat(file_at(at), status) : -EBADF;
     }
-    return path ? disguise(host_status(at, path, flags, status), status) : -EFAULT;
+    if (!path) {
+        return -EFAULT;
+    }
+    Place place;
+    locate(&place, at, path, TO_LOOK);
+    return place.file && !(flags & AT_SYMLINK_NOFOLLOW)
+               ? sys_fstat(place.file, status)
+               : disguise(host_status(&place, flags, status), status);
 }
 
 static long sys_stat(const char *path, struct stat *status) {
@@ -148,12 +163,12 @@ static long sys_statx(int at, const char *path, int flags, UNUSED u32 wanted, st
 }
 
 static long sys_faccessat2(int at, const char *path, int mode, int flags) {
-    long invented = open_invented(path);
-    if (invented >= 0) {
-        HOST(close, invented);
-        return mode & ~R_OK ? -EACCES : 0;
+    Place place;
+    locate(&place, at, path, TO_LOOK);
+    if (place.file || is_invented(place.whole)) {
+        return mode & (place.file ? X_OK : ~R_OK) ? -EACCES : 0;
     }
-    return HOST(faccessat2, host_folder(at), host_path(path), mode, flags);
+    return HOST(faccessat2, place.folder, place.path, mode, flags);
 }
 
 static long sys_faccessat(int at, const char *path, int mode) {
@@ -214,6 +229,7 @@ static long sys_utimensat(int at, const char *path, const struct timespec times[
     } else if (times[1].tv_nsec != UTIME_OMIT) {
         inode->modified_ns = from_timespec(&times[1]);
     }
+    notice_inode(inode, IN_ATTRIB);
     return 0;
 }
 

@@ -1,9 +1,8 @@
 /* Reading and writing files of any kind, and the queues of the simulated ones. */
 #include "calls.h"
-#include "disk.h"
+#include "places.h"
 
 #define PARTS_MAX 1024
-#define SENDFILE_BYTES (60 * KIB)
 
 long size_of_parts(const struct iovec *parts, long count) {
     if (count < 0 || count > PARTS_MAX) {
@@ -27,7 +26,7 @@ static bool copy_parts(const Transfer *transfer, long skipped, char *bytes, long
         long some = MIN((long)part->iov_len - skipped, size);
         if (some > 0) {
             char *at = (char *)part->iov_base + skipped;
-            /* The parts of `sendfile` lie in the kernel. */
+            /* The parts of copies.c lie in the kernel. */
             bool is_own = (u64)at >= ARENA && (u64)at < KERNEL_END;
             if (!is_own && !(into_parts ? can_write(at, some) : can_read(at, some))) {
                 return false;
@@ -108,10 +107,8 @@ long await_file(File *file, u32 events, int flags, long timeout_ns) {
 
 /* ---- the calls ---- */
 
-typedef enum { READING, WRITING } Direction;
-
 static long transfer_parts(Direction direction, File *file, const struct iovec *parts, long count,
-                           long offset) {
+                           long offset, int flags) {
     if (offset != AT_POSITION && file->kind != &real_file && file->kind->type != S_IFCHR) {
         return -ESPIPE;
     }
@@ -121,22 +118,28 @@ static long transfer_parts(Direction direction, File *file, const struct iovec *
     long (*move)(File *, Transfer *) = direction == READING ? file->kind->read : file->kind->write;
     /* Another thread may change the program's array while this one waits. */
     struct iovec *own_parts = count > 1 ? copy_of(parts, count * sizeof *parts) : NULL;
-    Transfer transfer = {
-        .parts = own_parts ? own_parts : parts, .part_count = count, .offset = offset};
+    Transfer transfer = {.parts = own_parts ? own_parts : parts,
+                         .part_count = count,
+                         .offset = offset,
+                         .flags = flags};
     for (long i = 0; i < count; i++) {
         transfer.size += parts[i].iov_len;
     }
     long outcome = move && transfer.size >= 0 ? move(file, &transfer) : -EINVAL;
     drop_parcel(transfer.parcel);
+    if (outcome > 0) {
+        notice_file(file, direction == READING ? IN_ACCESS : IN_MODIFY);
+    }
     if (own_parts) {
         release(own_parts);
     }
     return outcome;
 }
 
-static long transfer_bytes(Direction direction, File *file, void *bytes, long size, long offset) {
+long transfer_bytes(Direction direction, File *file, void *bytes, long size, long offset,
+                    int flags) {
     struct iovec part = {bytes, size};
-    return transfer_parts(direction, file, &part, 1, offset);
+    return transfer_parts(direction, file, &part, 1, offset, flags);
 }
 
 static long transfer_vector(Direction direction, File *file, const struct iovec *parts, int count,
@@ -152,7 +155,7 @@ static long transfer_vector(Direction direction, File *file, const struct iovec 
         return not_simulated(-EOPNOTSUPP, "flags", flags);
     }
     long size = size_of_parts(parts, count);
-    long done = size < 0 ? size : transfer_parts(direction, file, parts, count, offset);
+    long done = size < 0 ? size : transfer_parts(direction, file, parts, count, offset, 0);
     long error = done > 0 && direction == WRITING && flags & flushing && file->is_tracked
                      ? flush_file(file)
                      : 0;
@@ -160,19 +163,19 @@ static long transfer_vector(Direction direction, File *file, const struct iovec 
 }
 
 static long sys_read(File *file, void *bytes, long size) {
-    return transfer_bytes(READING, file, bytes, size, AT_POSITION);
+    return transfer_bytes(READING, file, bytes, size, AT_POSITION, 0);
 }
 
 static long sys_write(File *file, void *bytes, long size) {
-    return transfer_bytes(WRITING, file, bytes, size, AT_POSITION);
+    return transfer_bytes(WRITING, file, bytes, size, AT_POSITION, 0);
 }
 
 static long sys_pread(File *file, void *bytes, long size, long offset) {
-    return offset < 0 ? -EINVAL : transfer_bytes(READING, file, bytes, size, offset);
+    return offset < 0 ? -EINVAL : transfer_bytes(READING, file, bytes, size, offset, 0);
 }
 
 static long sys_pwrite(File *file, void *bytes, long size, long offset) {
-    return offset < 0 ? -EINVAL : transfer_bytes(WRITING, file, bytes, size, offset);
+    return offset < 0 ? -EINVAL : transfer_bytes(WRITING, file, bytes, size, offset, 0);
 }
 
 static long sys_readv(File *file, const struct iovec *parts, int count) {
@@ -201,34 +204,6 @@ static long sys_pwritev2(File *file, const struct iovec *parts, int count, long 
     return transfer_vector(WRITING, file, parts, count, offset, flags);
 }
 
-static long sys_sendfile(File *target, int source_fd, long *offset, u64 most) {
-    File *source = file_at(source_fd);
-    if (!source) {
-        return -EBADF;
-    }
-    if (source->kind != &real_file || target->flags & O_APPEND || (offset && *offset < 0)) {
-        return -EINVAL;
-    }
-    long start = offset ? *offset : HOST(lseek, source->real, 0, SEEK_CUR);
-    char *bytes = allocate(SENDFILE_BYTES);
-    source->uses++;
-    long size = transfer_bytes(READING, source, bytes, MIN(most, SENDFILE_BYTES), start);
-    long sent = size > 0 ? sys_write(target, bytes, size) : size;
-    if (sent > 0 && offset) {
-        *offset = start + sent;
-    } else if (sent > 0) {
-        HOST(lseek, source->real, start + sent, SEEK_SET);
-    }
-    drop_file(source);
-    release(bytes);
-    return sent;
-}
-
-/* The answer for files that cannot be spliced; callers then copy the bytes themselves. */
-static long sys_splice(void) {
-    return -EINVAL;
-}
-
 const Call transfer_calls[] = {
     CALL(read, sys_read, OPEN_FILE),
     CALL(write, sys_write, OPEN_FILE),
@@ -240,7 +215,5 @@ const Call transfer_calls[] = {
     CALL(pwritev, sys_pwritev, OPEN_FILE),
     CALL(preadv2, sys_preadv2, OPEN_FILE),
     CALL(pwritev2, sys_pwritev2, OPEN_FILE),
-    CALL(sendfile, sys_sendfile, OPEN_FILE, VALUE, OUT_OR_NULL(long)),
-    CALL(splice, sys_splice),
     END_OF_CALLS,
 };

@@ -39,7 +39,6 @@ REFUSED = {
     },
     "cpython": {
         "sendto with flags": ["connections.urgent_data", "connections.urgent_data@remote"],
-        "mknodat": ["polling.named_pipe"],
         "setsockopt with level and option": [
             "connections.least_size_for_readiness",
             "connections.least_size_for_readiness@remote",
@@ -49,16 +48,8 @@ REFUSED = {
     "c": {
         "pwritev2 with flags": ["files.one_write_appends"],
         "io_uring_setup": ["machine.io_uring_rejects_nonsense"],
-        "mknodat": ["names.named_pipe_is_made"],
-        "rt_sigqueueinfo": ["signals.signal_carries_a_value"],
-        "a queue of signal": ["signals.real_time_signals_queue"],
         "stops a process": ["signals.process_is_stopped_and_continued"],
         "recvmmsg": ["sockets.several_datagrams_at_once"],
-        "futex with operation": [
-            "threads.futex_changes_a_second_word",
-            "threads.mutex_that_inherits_priority",
-        ],
-        "timer_create": ["timers.timer_sends_a_signal"],
         "setitimer": ["timers.use_of_the_cpu_sends_a_signal"],
     },
 }
@@ -114,12 +105,6 @@ DIFFERENT = {
         },
     },
     "c": {
-        "Shortcuts for copying fail in a way that makes libraries read and write instead.": {
-            "files.range_is_copied": "ENOSYS | ",
-            "polling.splice_moves_a_file_into_a_pipe": "EINVAL",
-        },
-        "Only a few files of /proc exist.": {"machine.process_reads_its_status": "ENOENT"},
-        "The seed schedules, so priorities are ignored.": {"machine.priority_is_kept": "20"},
         "A futex that is not marked private is shared by its address, so a wake may be spurious.": {
             "threads.private_futex_stays_in_its_process": "1 | 0",
         },

@@ -60,6 +60,9 @@ CASE(usual_scheduling) {
 CASE(priority_is_kept) {
     TRY(setpriority, PRIO_PROCESS, 0, 19);
     TRY(getpriority, PRIO_PROCESS, 0);
+    SEE(end_of(CHILD(_exit(CALL(getpriority, PRIO_PROCESS, 0)))));
+    TRY(getpriority, PRIO_PROCESS, -1);
+    TRY(setpriority, 9, 0, 0);
 }
 
 CASE(user_stays_the_same) {
@@ -82,6 +85,9 @@ CASE(capabilities_can_be_read) {
     struct __user_cap_data_struct sets[2];
     TRY(capget, &header, sets);
     SEE(sets->effective & ~sets->permitted);
+    TRY(capset, &header, memset(sets, 0, sizeof sets));
+    sets->permitted = 1;
+    TRY(capset, &header, sets);
 }
 
 CASE(limit_of_files_holds) {

@@ -271,3 +271,14 @@ CASE(overflow_of_a_stack_leaves_no_room_for_a_handler) {
     signal(SIGSEGV, _exit);
     SEE(end_of(CHILD(in_thread(overflow, NULL), pause())));
 }
+
+CASE(queued_signals_keep_their_values_and_order) {
+    siginfo_t info = {.si_code = SI_QUEUE};
+    CALL(rt_sigprocmask, SIG_BLOCK, SET_OF(SIGRTMIN), NULL, 8);
+    for (info.si_int = 1; info.si_int < 3; info.si_int++) {
+        TRY(rt_tgsigqueueinfo, getpid(), gettid(), SIGRTMIN, &info);
+    }
+    while (CALL(rt_sigtimedwait, SET_OF(SIGRTMIN), &info, MOMENT, 8) > 0) {
+        SEE(info.si_int);
+    }
+}

@@ -211,3 +211,25 @@ CASE(many_threads) {
     }
     SEE(failed);
 }
+
+CASE(mutex_that_inherits_priority_outlives_its_owner) {
+    pthread_mutex_t *mutex = map_pages(1, MAP_SHARED);
+    pthread_mutexattr_t kind;
+    pthread_mutexattr_init(&kind);
+    pthread_mutexattr_setpshared(&kind, PTHREAD_PROCESS_SHARED);
+    pthread_mutexattr_setrobust(&kind, PTHREAD_MUTEX_ROBUST);
+    pthread_mutexattr_setprotocol(&kind, PTHREAD_PRIO_INHERIT);
+    SEE(pthread_mutex_init(mutex, &kind));
+    Pipe ends = new_pipe();
+    int child = CHILD(pthread_mutex_lock(mutex), CALL(write, ends.writer, "", 1), pause());
+    TRY(read, ends.reader, &(char){0}, 1);
+    SEE(pthread_mutex_trylock(mutex));
+    SEE(pthread_mutex_timedlock(mutex, &(struct timespec){1, 0}));
+    CHILD(settle(), kill(child, SIGKILL));
+    SEE(pthread_mutex_lock(mutex));
+    SEE(pthread_mutex_consistent(mutex));
+    child = CHILD(_exit(pthread_mutex_lock(mutex)));
+    settle();
+    SEE(pthread_mutex_unlock(mutex));
+    SEE(end_of(child));
+}

@@ -159,3 +159,24 @@ CASE(use_of_the_cpu_sends_a_signal) {
     }
     SEE(caught);
 }
+
+CASE(timer_counts_what_its_thread_has_missed) {
+    struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = SIGRTMIN};
+    struct itimerspec time = {{0, MS}, {0, MS}};
+    siginfo_t info;
+    int timer;
+    event.sigev_value.sival_ptr = &event;
+    event._sigev_un._tid = gettid();
+    CALL(rt_sigprocmask, SIG_BLOCK, SET_OF(SIGRTMIN), NULL, 8);
+    TRY(timer_create, CLOCK_MONOTONIC, &event, &timer);
+    TRY(timer_settime, timer, 0, &time, NULL);
+    nanosleep(MOMENT, NULL);
+    TRY(rt_sigtimedwait, SET_OF(SIGRTMIN), &info, LONG, 8);
+    SEE(info.si_code == SI_TIMER && info.si_ptr == &event && info.si_overrun > 9);
+    SEE(CALL(timer_getoverrun, timer) >= 0);
+    TRY(timer_gettime, timer, &time);
+    SEE(time.it_interval.tv_nsec);
+    SEE(end_of(CHILD(_exit(-CALL(timer_delete, timer)))));
+    TRY(timer_delete, timer);
+    TRY(timer_delete, timer);
+}
