@@ -1,6 +1,6 @@
 /* The addresses of sockets: how programs write them, and which socket has which. */
 #include "calls.h"
-#include "disk.h"
+#include "places.h"
 #include "sockets.h"
 #include <linux/netlink.h>
 #include <sys/un.h>
@@ -283,9 +283,7 @@ static long claim_name(const File *file, Endpoint *endpoint) {
             1 + format(endpoint->name + 1, SOCKET_NAME_BYTES - 1, "%x", FIRST_NAME + file->number);
     }
     if (is_path_name(endpoint)) {
-        long error = is_foreign(endpoint->name)
-                         ? -EROFS
-                         : HOST(mknod, endpoint->name, S_IFSOCK | ACCESSPERMS);
+        long error = make_node(AT_FDCWD, endpoint->name, S_IFSOCK | ACCESSPERMS);
         if (error) {
             return error == -EEXIST ? -EADDRINUSE : error;
         }
