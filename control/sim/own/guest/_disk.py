@@ -10,7 +10,7 @@ import os
 from collections.abc import Callable
 from typing import Any, Final
 
-from labrys.control.sim.own.guest import kernel, threads
+from labrys.control.sim.own.guest import escapes, kernel, threads
 from labrys.control.sim.own.guest.clock import facts
 
 _HOLD_NO_LOCK: Final = ("fsync", "fdatasync", "write", "writev", "pwrite", "pwritev")
@@ -50,6 +50,8 @@ def _operate(letter: bytes, file: int, more: int, at: int) -> int:
             threads.pause(_waits[thread])
     while thread not in _answers:
         threads._handle(kernel.exchange(-1))
+    if letter in b"FS" and thread not in _in_os and threads.others_are_due():
+        escapes.prefer_native("flushes in C code while another thread could run")
     return _answers.pop(thread)
 
 

@@ -1,7 +1,7 @@
 """The sockets of simulated programs under faults, with guests that only take notes."""
 
 import random
-from errno import ECONNABORTED, ECONNREFUSED, ECONNRESET, ETIMEDOUT
+from errno import EADDRINUSE, ECONNABORTED, ECONNREFUSED, ECONNRESET, ETIMEDOUT
 
 import pytest
 from tests.control.sim.kernel.noting import Node
@@ -218,3 +218,48 @@ def test_a_user_timeout_limits_how_long_data_waits(network, obstacle, for_s, err
         b.sockets.consumed(2, 256 << 10)
     network.world.sleep(10)
     assert broken(a) == errors
+
+
+def test_a_full_backlog_lets_callers_wait_until_one_is_accepted_or_they_give_up(network):
+    a, b = network.by_host.values()
+    b.sockets.listen(7, 81, backlog=0)
+    a.events.clear()
+    for link in (7, 9, 11):
+        a.sockets.connect(link, "b", 81, 1000 + link)
+    network.world.sleep(2.5)
+    assert [error for *_, error in a.events] == [0]
+    b.sockets.accept(7)
+    network.world.sleep(10)
+    assert [error for *_, error in a.events] == [0, 0, ETIMEDOUT]
+
+
+@pytest.mark.parametrize(
+    ("has_power", "meanwhile", "after_s", "answer"),
+    [
+        (True, lambda caller: None, 1, -EADDRINUSE),
+        (True, lambda caller: caller.close(5), 58, -EADDRINUSE),
+        (True, lambda caller: caller.close(5), 60, 0),
+        (True, lambda caller: caller.send(5, b"gets a reset"), 1, 0),
+        (False, lambda caller: None, 1, 0),
+    ],
+)
+def test_a_killed_server_keeps_its_port_for_a_minute(
+    network, has_power, meanwhile, after_s, answer
+):
+    a, b = network.by_host.values()
+    b.sockets.abandon(has_power=has_power)
+    network.world.sleep(1)
+    meanwhile(a.sockets)
+    network.world.sleep(after_s)
+    again = Node("b", network)
+    again.sockets.bind(1, 80, "0.0.0.0", 0)
+    assert again.events == [("operated", 1, answer)]
+
+
+def test_a_power_failure_frees_the_ports_of_closed_connections(network):
+    b = network.by_host["b"]
+    b.sockets.close(2)
+    b.sockets.bind(1, 80, "b", 0)
+    b.sockets.abandon(has_power=False)
+    b.sockets.bind(1, 80, "b", 0)
+    assert [answer for *_, answer in b.events[-2:]] == [-EADDRINUSE, 0]
