@@ -26,6 +26,7 @@ File *arrive_at(File *listener, u32 host, const Endpoint *peer) {
     file->uses = 1;
     file->socket = listener->socket; /* with its options */
     file->socket.state = CONNECTED;
+    file->socket.is_accepted = true;
     file->socket.link = 0;
     file->socket.local.address.host = host;
     file->socket.peer = *peer;
@@ -41,9 +42,9 @@ void break_stream(File *file, int error) {
     }
 }
 
-/* Only an accepted twin has a backlog, that of its listener. */
-static void note_first_end(const File *file) {
-    if (is_internet(file) && file->socket.options[BACKLOG] >= 0 && !file->socket.is_at_end) {
+/* A twin says that no more bytes come. */
+static void note_end(const File *file) {
+    if (is_internet(file) && file->socket.is_accepted && !file->socket.is_at_end) {
         keep_port(file);
     }
 }
@@ -85,7 +86,7 @@ long shut_stream(File *file, int how) {
     if (how != SHUT_RD && !socket->is_shut) {
         socket->is_shut = true;
         if (socket->twin) {
-            note_first_end(file);
+            note_end(file);
             socket->twin->socket.is_at_end = true;
             note_event(socket->twin);
         } else if (socket->link) {
@@ -115,7 +116,7 @@ void close_stream(File *file) {
         break_stream(twin, ECONNRESET);
     } else if (is_internet(file)) {
         if (!socket->is_shut) {
-            note_first_end(file);
+            note_end(file);
         }
         twin->socket.is_at_end = true;
     } else {

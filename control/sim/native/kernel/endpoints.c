@@ -7,7 +7,6 @@
 
 #define FIRST_FREE_PORT 32768
 #define FREE_PORT_COUNT 28232
-#define HOST_NAME_BYTES 16
 #define NAME_AT offsetof(struct sockaddr_un, sun_path)
 
 typedef union {
@@ -228,29 +227,19 @@ static int free_port(void) {
     return port;
 }
 
-/* A host as labrys names it. */
-static const char *name_host(const File *file, u32 host, char name[HOST_NAME_BYTES]) {
-    if (is_host_6(host)) {
-        return covers(file, host, ANY_HOST) ? "::" : "::1";
-    }
-    const u8 *parts = (const u8 *)&host;
-    format(name, HOST_NAME_BYTES, "%d.%d.%d.%d", (long)parts[0], (long)parts[1], (long)parts[2],
-           (long)parts[3]);
-    return name;
-}
-
 void keep_port(const File *file) {
-    char name[HOST_NAME_BYTES];
     Address address = file->socket.local.address;
-    request("keep_port", "ntn", (long)address.port, name_host(file, address.host, name),
-            reuse_of(file));
+    bool is_6 = is_host_6(address.host);
+    request("keep_port", is_6 ? "ntn" : "nhn", (long)address.port,
+            is_6 ? (long)"::1" : address.host, reuse_of(file));
 }
 
 /* Only labrys knows closed connections, and those of earlier lives. */
 static long ask_for_port(const File *file, Address address) {
-    char name[HOST_NAME_BYTES];
-    request("bind", "nntn", (long)current->tid, (long)address.port,
-            name_host(file, address.host, name), reuse_of(file));
+    bool is_6 = is_host_6(address.host);
+    const char *host_6 = covers(file, address.host, ANY_HOST) ? "::" : "::1";
+    request("bind", is_6 ? "nntn" : "nnhn", (long)current->tid, (long)address.port,
+            is_6 ? (long)host_6 : address.host, reuse_of(file));
     return suspend(NULL, NULL, NEVER, false);
 }
 

@@ -63,6 +63,9 @@ typedef struct {
     SocketState state;
     int error; /* not yet told to the program */
     bool is_bound;
+    bool is_accepted;
+    int backlog;
+    int connect_tries;        /* within the node */
     bool owes_connect_result; /* a connect has returned EINPROGRESS */
     bool is_at_end;           /* no more bytes come */
     bool is_shut;             /* no more bytes may be sent */

@@ -21,7 +21,7 @@ static File *file_of_link(long link) {
 static void note_connected(File *file) {
     if (file->socket.state == CONNECTING) {
         file->socket.state = CONNECTED;
-        tell_timeouts(file);
+        tell_options(file);
         note_event(file);
     }
 }
@@ -63,7 +63,7 @@ void on_accepted(void) {
     if (listener) {
         File *file = arrive_at(listener, host, &peer);
         file->socket.link = link;
-        tell_timeouts(file);
+        tell_options(file);
     } else {
         request("reset", "n", link);
     }

@@ -7,7 +7,6 @@
 #define LINUX_BUFFER_BYTES 212992
 #define SEND_BUFFER_BYTES_MIN 4608
 #define RECEIVE_BUFFER_BYTES_MIN 2304
-#define NO_LEVEL (-1)
 
 typedef struct {
     int level;
@@ -23,7 +22,6 @@ static const Option known_options[] = {
     [RECEIVE_BUFFER] = {SOL_SOCKET, SO_RCVBUF, false, LINUX_BUFFER_BYTES},
     [LOW_WATER] = {SOL_SOCKET, SO_RCVLOWAT, false, 1},
     [ONLY_6] = {IPPROTO_IPV6, IPV6_V6ONLY, true, 0},
-    [BACKLOG] = {NO_LEVEL, 0, false, -1}, /* set by listen */
     {SOL_SOCKET, SO_REUSEADDR, true, 0},
     {SOL_SOCKET, SO_REUSEPORT, true, 0},
     {SOL_SOCKET, SO_KEEPALIVE, true, 0},
@@ -97,21 +95,12 @@ static bool is_open_link(const File *file) {
 }
 
 static void tell_buffers(File *file) {
-    if (is_open_link(file)) {
-        tell_consumed(file);
-        request("set_buffers", "nnn", file->socket.link, (long)file->socket.options[SEND_BUFFER],
-                (long)file->socket.options[RECEIVE_BUFFER]);
-    }
+    tell_consumed(file); /* it may be more than half of the new size */
+    request("set_buffers", "nnn", file->socket.link, (long)file->socket.options[SEND_BUFFER],
+            (long)file->socket.options[RECEIVE_BUFFER]);
 }
 
-void tell_timeouts(File *file) {
-    if (!is_open_link(file)) {
-        return;
-    }
-    const int *options = file->socket.options;
-    if (options[SEND_BUFFER] != TCP_BUFFER_BYTES || options[RECEIVE_BUFFER] != TCP_BUFFER_BYTES) {
-        tell_buffers(file);
-    }
+static void tell_timeouts(const File *file) {
     long idle_ns = option_of(file, SOL_SOCKET, SO_KEEPALIVE)
                        ? option_of(file, IPPROTO_TCP, TCP_KEEPIDLE) * SECOND
                        : 0;
@@ -121,11 +110,19 @@ void tell_timeouts(File *file) {
             option_of(file, IPPROTO_TCP, TCP_USER_TIMEOUT) * MS);
 }
 
+void tell_options(File *file) {
+    const int *options = file->socket.options;
+    tell_timeouts(file);
+    if (options[SEND_BUFFER] != TCP_BUFFER_BYTES || options[RECEIVE_BUFFER] != TCP_BUFFER_BYTES) {
+        tell_buffers(file);
+    }
+}
+
 static long check_level(const File *file, int level) {
     if (level != SOL_SOCKET && file->socket.family == AF_UNIX) {
         return -EOPNOTSUPP;
     }
-    bool is_foreign = level == NO_LEVEL || (level == IPPROTO_TCP && !is_tcp(file)) ||
+    bool is_foreign = (level == IPPROTO_TCP && !is_tcp(file)) ||
                       (level == IPPROTO_IPV6 && file->socket.family != AF_INET6);
     return is_foreign ? -ENOPROTOOPT : 0;
 }
@@ -149,10 +146,42 @@ static long *timeout_option(File *file, int level, int name) {
                                  : NULL;
 }
 
+static void set_buffer(File *file, int index, u32 wanted_bytes) {
+    int *options = file->socket.options;
+    int least = index == SEND_BUFFER ? SEND_BUFFER_BYTES_MIN : RECEIVE_BUFFER_BYTES_MIN;
+    options[index] = MAX(2 * (int)MIN(wanted_bytes, LINUX_BUFFER_BYTES), least);
+    options[LOW_WATER] = MIN(options[LOW_WATER], options[RECEIVE_BUFFER] / 2);
+    if (is_open_link(file)) {
+        tell_buffers(file);
+    }
+    note_event(file);
+    if (file->socket.twin) {
+        note_event(file->socket.twin);
+    }
+}
+
+static long set_low_water(File *file, u32 least_bytes) {
+    /* More might never arrive; Linux would let the buffer grow. */
+    u32 most_bytes = is_tcp(file) ? file->socket.options[RECEIVE_BUFFER] / 2 : 1;
+    if (least_bytes > most_bytes) {
+        return refuse_option(SOL_SOCKET, SO_RCVLOWAT);
+    }
+    file->socket.options[LOW_WATER] = MAX(least_bytes, 1);
+    note_event(file);
+    return 0;
+}
+
 static long set_number(File *file, int level, int name, int value) {
     int index = option_index(level, name);
     if (index < 0) {
         return refuse_option(level, name);
+    }
+    if (index == SEND_BUFFER || index == RECEIVE_BUFFER) {
+        set_buffer(file, index, value);
+        return 0;
+    }
+    if (index == LOW_WATER) {
+        return set_low_water(file, value);
     }
     bool is_keep_alive_time = level == IPPROTO_TCP && name >= TCP_KEEPIDLE && name <= TCP_KEEPCNT;
     bool is_user_timeout = level == IPPROTO_TCP && name == TCP_USER_TIMEOUT;
@@ -160,26 +189,9 @@ static long set_number(File *file, int level, int name, int value) {
         (index == ONLY_6 && file->socket.is_bound)) {
         return -EINVAL;
     }
-    int *options = file->socket.options;
-    bool is_buffer = index == SEND_BUFFER || index == RECEIVE_BUFFER;
-    if (is_buffer) {
-        int least = index == SEND_BUFFER ? SEND_BUFFER_BYTES_MIN : RECEIVE_BUFFER_BYTES_MIN;
-        value = MAX(2 * (int)MIN((u32)value, LINUX_BUFFER_BYTES), least);
-    }
-    /* More may never arrive; Linux would let the buffer grow. */
-    if (index == LOW_WATER && (u32)value > (is_tcp(file) ? (u32)options[RECEIVE_BUFFER] / 2 : 1)) {
-        return refuse_option(level, name);
-    }
-    options[index] = known_options[index].is_switch ? value != 0 : value;
-    if (is_buffer) {
-        options[LOW_WATER] = MIN(options[LOW_WATER], options[RECEIVE_BUFFER] / 2);
-        tell_buffers(file);
-    }
-    if (is_buffer || index == LOW_WATER) { /* either end may be ready now */
-        note_event(file);
-        note_event(file->socket.twin ? file->socket.twin : file);
-    }
-    if (is_keep_alive_time || is_user_timeout || (level == SOL_SOCKET && name == SO_KEEPALIVE)) {
+    file->socket.options[index] = known_options[index].is_switch ? value != 0 : value;
+    bool is_keep_alive = level == SOL_SOCKET && name == SO_KEEPALIVE;
+    if ((is_keep_alive_time || is_user_timeout || is_keep_alive) && is_open_link(file)) {
         tell_timeouts(file);
     }
     return 0;

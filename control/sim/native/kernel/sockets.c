@@ -88,10 +88,10 @@ static long sys_listen(File *file, u32 backlog) {
     if (is_internet(file) && socket->state != LISTENING && is_port_taken(file, address)) {
         return -EADDRINUSE;
     }
-    socket->options[BACKLOG] = MIN(backlog, BACKLOG_MAX);
+    socket->backlog = MIN(backlog, BACKLOG_MAX);
     if (is_internet(file) && is_reached_from_outside(file, address.host)) {
         request("listen", "nnhnn", socket->link ? socket->link : new_link(file), (long)address.port,
-                (long)ANY_HOST, (long)socket->options[BACKLOG], reuse_of(file));
+                (long)ANY_HOST, (long)socket->backlog, reuse_of(file));
     }
     socket->state = LISTENING;
     return 0;
@@ -135,7 +135,7 @@ static bool is_backlog_full(const File *listener) {
     for (const Chunk *chunk = listener->first; chunk; chunk = chunk->next) {
         count++;
     }
-    return count > listener->socket.options[BACKLOG];
+    return count > listener->socket.backlog;
 }
 
 static long connect_within_node(File *file) {
@@ -155,8 +155,8 @@ static long connect_within_node(File *file) {
 void retry_connect(File *file) {
     long error = connect_within_node(file);
     file->due_ns = 0;
-    file->count++;
-    if (error == -EAGAIN && file->count < SYN_TRIES_MAX) {
+    file->socket.connect_tries++;
+    if (error == -EAGAIN && file->socket.connect_tries < SYN_TRIES_MAX) {
         file->due_ns = now_ns + SECOND;
         expect_timer(file->due_ns);
     } else if (error) {
@@ -210,7 +210,7 @@ static void begin_connect(File *file) {
         request("connect", "nhnn", new_link(file), (long)peer.host, (long)peer.port,
                 (long)socket->local.address.port);
     } else {
-        file->count = 0;
+        file->socket.connect_tries = 0;
         retry_connect(file);
     }
 }

@@ -14,7 +14,7 @@
 #define TCP_BUFFER_BYTES (128 * KIB)
 
 /* Places in `Socket.options` of those that are needed often. */
-enum { SEND_BUFFER, RECEIVE_BUFFER, LOW_WATER, ONLY_6, BACKLOG };
+enum { SEND_BUFFER, RECEIVE_BUFFER, LOW_WATER, ONLY_6 };
 
 extern const FileKind stream_socket, datagram_socket, netlink_socket;
 
@@ -76,8 +76,8 @@ void set_default_options(File *file);
 int option_of(const File *file, int level, int name);
 /* A bit for SO_REUSEADDR and one for SO_REUSEPORT, as labrys takes them. */
 long reuse_of(const File *file);
-/* Tell labrys the options of a link that has connected: its timeouts, and its buffers. */
-void tell_timeouts(File *file);
+/* Tell labrys the timeouts and the buffers of a link that has connected. */
+void tell_options(File *file);
 /* Try to connect to a listener of this node; while its backlog is full, again each second. */
 void retry_connect(File *file);
 long ask_interface(u32 command, void *argument);
