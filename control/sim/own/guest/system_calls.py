@@ -89,7 +89,7 @@ def _check_handler_runs_here(number: int) -> None:
         refuse("sends a signal to its main thread from another thread")()
 
 
-def _interrupt_main(number: int = signal.SIGINT) -> None:
+def _interrupt_main(number: signal.Signals = signal.SIGINT) -> None:
     _check_handler_runs_here(number)
     _real_interrupt_main(number)
 
