@@ -15,11 +15,11 @@
 
 typedef long Handler(long, long, long, long, long, long);
 
-extern const Call clock_calls[], copy_calls[], counter_calls[], descriptor_calls[], disk_calls[],
-    epoll_calls[], exec_calls[], exit_calls[], futex_calls[], lock_calls[], machine_calls[],
-    memory_calls[], message_calls[], notice_calls[], option_calls[], path_calls[], poll_calls[],
-    priority_calls[], process_calls[], segment_calls[], signal_calls[], socket_calls[],
-    status_calls[], stream_calls[], thread_calls[], timer_calls[], transfer_calls[];
+extern const Call aio_calls[], clock_calls[], copy_calls[], counter_calls[], descriptor_calls[],
+    disk_calls[], epoll_calls[], exec_calls[], exit_calls[], futex_calls[], lock_calls[],
+    machine_calls[], memory_calls[], message_calls[], notice_calls[], option_calls[], path_calls[],
+    poll_calls[], priority_calls[], process_calls[], segment_calls[], signal_calls[],
+    socket_calls[], status_calls[], stream_calls[], thread_calls[], timer_calls[], transfer_calls[];
 
 static long be_absent(void) {
     return -ENOSYS;
@@ -32,11 +32,11 @@ static const Call optional_calls[] = {
 };
 
 static const Call *const tables[] = {
-    clock_calls,    copy_calls,    counter_calls, descriptor_calls, disk_calls,    epoll_calls,
-    exec_calls,     exit_calls,    futex_calls,   lock_calls,       machine_calls, memory_calls,
-    message_calls,  notice_calls,  option_calls,  optional_calls,   path_calls,    poll_calls,
-    priority_calls, process_calls, segment_calls, signal_calls,     socket_calls,  status_calls,
-    stream_calls,   thread_calls,  timer_calls,   transfer_calls,
+    aio_calls,    clock_calls,    copy_calls,    counter_calls, descriptor_calls, disk_calls,
+    epoll_calls,  exec_calls,     exit_calls,    futex_calls,   lock_calls,       machine_calls,
+    memory_calls, message_calls,  notice_calls,  option_calls,  optional_calls,   path_calls,
+    poll_calls,   priority_calls, process_calls, segment_calls, signal_calls,     socket_calls,
+    status_calls, stream_calls,   thread_calls,  timer_calls,   transfer_calls,
 };
 
 static const Call *by_number[NUMBER_LIMIT];
@@ -143,8 +143,7 @@ static long hold_file(long *value, bool must_be_socket) {
     if (must_be_socket && !file->socket.family) {
         return -ENOTSOCK;
     }
-    file->uses++;
-    current->held_file = file;
+    hold(file);
     *value = (long)file;
     return 0;
 }

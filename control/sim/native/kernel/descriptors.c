@@ -1,12 +1,13 @@
 /* The life of open files, and each process's table of descriptors. */
 #include "calls.h"
 #include "places.h"
+#include "signals.h"
 #include "sockets.h"
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
 
 #define ONLY_FOR_OPENING (O_CLOEXEC | O_CREAT | O_EXCL | O_NOCTTY | O_TRUNC)
-#define CHANGEABLE_FLAGS (O_NONBLOCK | O_APPEND)
+#define CHANGEABLE_FLAGS (O_NONBLOCK | O_APPEND | O_ASYNC)
 #define RANGE_CLOSES_ON_EXEC 4
 
 File *simulated_files;
@@ -47,6 +48,11 @@ void drop_file(File *file) {
     release(file);
 }
 
+void hold(File *file) {
+    file->uses++;
+    current->held_file = file;
+}
+
 void drop_held_file(Thread *thread) {
     if (thread->held_file) {
         drop_file(thread->held_file);
@@ -57,6 +63,14 @@ void drop_held_file(Thread *thread) {
 void note_event(File *file) {
     file->version++;
     has_news = true;
+    if (!(file->flags & O_ASYNC) || !file->owner) {
+        return;
+    }
+    for (Process *process = processes; process; process = process->next) {
+        if (file->owner == process->pid || file->owner == -process->group) {
+            post_signal(process, NULL, SIGIO, (Cause){.code = SI_KERNEL});
+        }
+    }
 }
 
 /* ---- descriptors ---- */
@@ -139,9 +153,6 @@ static long sys_dup2(int fd, int target) {
 }
 
 static long set_flags(File *file, int flags) {
-    if (flags & O_ASYNC) {
-        return not_simulated(-EINVAL, "flag", O_ASYNC);
-    }
     file->flags = (file->flags & ~CHANGEABLE_FLAGS) | (flags & CHANGEABLE_FLAGS);
     return file->kind == &real_file ? HOST(fcntl, file->real, F_SETFL, flags & O_APPEND) : 0;
 }
@@ -163,6 +174,13 @@ static long sys_fcntl(File *file, int command, long value) {
         return file->flags;
     case F_SETFL:
         return set_flags(file, value);
+    case F_SETOWN:
+        file->owner = value;
+        return 0;
+    case F_GETOWN_EX: /* which the C library asks for F_GETOWN */
+        *(struct f_owner_ex *)value = (struct f_owner_ex){
+            file->owner < 0 ? F_OWNER_PGRP : F_OWNER_PID, MAX(file->owner, -file->owner)};
+        return 0;
     case F_GETLK:
     case F_SETLK:
     case F_SETLKW:
@@ -191,20 +209,23 @@ static long tell_count(int *to, long count) {
     return 0;
 }
 
+static long switch_flag(File *file, int flag, const int *is_on) {
+    return can_read(is_on, sizeof *is_on)
+               ? set_flags(file, (file->flags & ~flag) | (*is_on ? flag : 0))
+               : -EFAULT;
+}
+
 static long sys_ioctl(File *file, u32 command, int *value) {
     int fd = current->registers.rdi;
     switch (command) {
     case FIONBIO:
-        if (!can_read(value, sizeof *value)) {
-            return -EFAULT;
-        }
-        return set_flags(file, (file->flags & O_APPEND) | (*value ? O_NONBLOCK : 0));
+        return switch_flag(file, O_NONBLOCK, value);
     case FIOCLEX:
     case FIONCLEX:
         self->closes_on_exec[fd] = command == FIOCLEX;
         return 0;
     case FIOASYNC:
-        return not_simulated(-EINVAL, "command", command);
+        return switch_flag(file, O_ASYNC, value);
     case FIONREAD:
         if (file->kind == &real_file) {
             return HOST(ioctl, file->real, command, value);

@@ -10,6 +10,7 @@
 #include "disk.h"
 #include "calls.h"
 #include "memory.h"
+#include "places.h"
 
 #define ZEROS_BYTES (64 * KIB)
 
@@ -71,6 +72,7 @@ long truncate_file(File *file, long size) {
     if (file->is_tracked) {
         tell_change(file, size, 0, end_of_data(file));
     }
+    notice_file(file, IN_MODIFY);
     return HOST(ftruncate, file->real, size);
 }
 

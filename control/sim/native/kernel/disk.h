@@ -31,12 +31,10 @@ void tell_write(File *file, long offset, long size);
 long truncate_file(File *file, long size);
 long flush_file(File *file);
 
-/* ---- paths.c ---- */
+/* ---- places.c and paths.c ---- */
 
 /* Whether a path leads out of the run's folder, by its text: against accidents, not attacks. */
 bool is_foreign(const char *path);
-/* The path for the host; for a hidden file, one that does not exist. */
-const char *host_path(const char *path);
 /* The real file for the `at` of a call such as openat. */
 int host_folder(int at);
 void path_of(int real, char path[PATH_BYTES]);

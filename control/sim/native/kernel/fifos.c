@@ -130,8 +130,7 @@ long open_fifo(Inode *inode, int flags) {
     queue->uses++;
     File *file = new_file(&fifo_end, flags);
     file->inode = inode;
-    file->uses = 1;
-    current->held_file = file; /* also if the thread ends while it waits */
+    hold(file);
     tell_ends(inode);
     long error = flags & O_NONBLOCK ? 0 : await(has_met_other_end, file, NEVER);
     return error ? RESTART : install_file(file, flags);

@@ -91,6 +91,7 @@ struct File {
     Chunk *last;
     long queued_bytes;
     long due_ns; /* 0 for never */
+    int owner;   /* who gets SIGIO with O_ASYNC: a pid, a negative group, or 0 */
 
     int real;
     struct Inode *inode;
@@ -124,6 +125,8 @@ long install_file(File *file, int flags);
 File *file_at(int fd);
 long close_descriptor(int fd);
 void drop_file(File *file);
+/* Keep a file until the call of this thread ends, or the thread. */
+void hold(File *file);
 void drop_held_file(Thread *thread);
 /* Something has happened that those who wait for the file may care about. */
 void note_event(File *file);
@@ -140,6 +143,9 @@ typedef enum { READING, WRITING } Direction;
 /* A read or write as a call makes it; `flags` are MSG_. */
 long transfer_bytes(Direction direction, File *file, void *bytes, long size, long offset,
                     int flags);
+/* The same with RWF_ flags, for parts that are checked. */
+long transfer_with_flags(Direction direction, File *file, const struct iovec *parts, int count,
+                         long offset, int flags);
 Chunk *new_chunk(long size);
 void enqueue(File *file, Chunk *chunk);
 Chunk *enqueue_bytes(File *file, const void *bytes, long size);

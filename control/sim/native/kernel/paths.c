@@ -48,7 +48,6 @@ static long adopt(long real, int flags) {
     notice_file(file, IN_OPEN);
     if (flags & O_TRUNC && S_ISREG(status.st_mode) && status.st_size) {
         truncate_file(file, 0);
-        notice_file(file, IN_MODIFY);
     }
     return install_file(file, flags);
 }

@@ -142,24 +142,26 @@ long transfer_bytes(Direction direction, File *file, void *bytes, long size, lon
     return transfer_parts(direction, file, &part, 1, offset, flags);
 }
 
-static long transfer_vector(Direction direction, File *file, const struct iovec *parts, int count,
-                            long offset, int flags) {
+long transfer_with_flags(Direction direction, File *file, const struct iovec *parts, int count,
+                         long offset, int flags) {
     const int flushing = RWF_DSYNC | RWF_SYNC;
-    if (offset < AT_POSITION) {
-        return -EINVAL;
-    }
     if (flags & RWF_NOWAIT) {
         return -EOPNOTSUPP; /* as on many file systems */
     }
     if (flags & ~(flushing | RWF_HIPRI)) {
         return not_simulated(-EOPNOTSUPP, "flags", flags);
     }
-    long size = size_of_parts(parts, count);
-    long done = size < 0 ? size : transfer_parts(direction, file, parts, count, offset, 0);
+    long done = transfer_parts(direction, file, parts, count, offset, 0);
     long error = done > 0 && direction == WRITING && flags & flushing && file->is_tracked
                      ? flush_file(file)
                      : 0;
     return error ? error : done;
+}
+
+static long transfer_vector(Direction direction, File *file, const struct iovec *parts, int count,
+                            long offset, int flags) {
+    long size = offset < AT_POSITION ? -EINVAL : size_of_parts(parts, count);
+    return size < 0 ? size : transfer_with_flags(direction, file, parts, count, offset, flags);
 }
 
 static long sys_read(File *file, void *bytes, long size) {

@@ -1,5 +1,6 @@
 /* The content of files, their flushes and their locks. */
 #include "cases.h"
+#include <linux/aio_abi.h>
 
 CASE(reads_and_writes) {
     char text[9] = "";
@@ -183,4 +184,32 @@ CASE(part_of_a_lock_is_released) {
         TRY(fcntl, file, F_SETLK, &(struct flock){F_RDLCK, SEEK_SET, 20, 5, 0});
         TRY(fcntl, file, F_SETLK, &(struct flock){F_WRLCK, SEEK_SET, 20, 1, 0});
     }));
+}
+
+CASE(asynchronous_write_and_flush) {
+    aio_context_t context = 0;
+    struct io_event results[2];
+    long count = 0;
+    int file = file_with("file", "abc"), counter = eventfd(0, 0);
+    struct iocb job = {.aio_data = 7,
+                       .aio_lio_opcode = IOCB_CMD_PWRITE,
+                       .aio_fildes = file,
+                       .aio_buf = (long)"de",
+                       .aio_nbytes = 2,
+                       .aio_offset = 2,
+                       .aio_flags = IOCB_FLAG_RESFD,
+                       .aio_resfd = counter};
+    struct iocb flush = {.aio_lio_opcode = IOCB_CMD_FDSYNC, .aio_fildes = file};
+    struct iocb wrong = {.aio_fildes = CLOSED};
+    TRY(io_setup, 8, &context);
+    TRY(io_getevents, context, 1L, 2L, results, MOMENT);
+    TRY(io_submit, context, 3L, (struct iocb *[]){&job, &flush, &wrong});
+    TRY(io_submit, context, 1L, (struct iocb *[]){&wrong});
+    TRY(io_getevents, context, 2L, 2L, results, LONG);
+    SEE(results[0].data + results[1].data);
+    SEE(results[0].res + results[1].res);
+    SEE(read(counter, &count, sizeof count) + count);
+    SEE_TEXT(text_of("file"));
+    TRY(io_destroy, context);
+    TRY(io_destroy, context);
 }

@@ -282,3 +282,15 @@ CASE(queued_signals_keep_their_values_and_order) {
         SEE(info.si_int);
     }
 }
+
+CASE(socket_signals_its_owner) {
+    int pair[2];
+    socketpair(AF_UNIX, SOCK_STREAM, 0, pair);
+    catch_signal(SIGIO, 0);
+    TRY(ioctl, pair[0], FIOASYNC, &(int){1});
+    TRY(fcntl, pair[0], F_SETOWN, getpid());
+    SEE(fcntl(pair[0], F_GETOWN) == getpid());
+    SEE(caught);
+    TRY(write, pair[1], "a", 1);
+    SEE(caught);
+}
