@@ -33,8 +33,6 @@ long flush_file(File *file);
 
 /* ---- places.c and paths.c ---- */
 
-/* Whether a path leads out of the run's folder, by its text: against accidents, not attacks. */
-bool is_foreign(const char *path);
 /* The real file for the `at` of a call such as openat. */
 int host_folder(int at);
 void path_of(int real, char path[PATH_BYTES]);

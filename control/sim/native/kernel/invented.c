@@ -1,5 +1,9 @@
 /* The files that describe the machine. The real ones differ between machines, and between runs. */
 #include "places.h"
+#include "sockets.h"
+#include <netinet/tcp.h>
+
+#define MOUNTS "/dev/labrys / ext4 rw 0 0\n"
 
 void print_to(int real, const char *form, ...) {
     char text[PATH_BYTES];
@@ -63,6 +67,57 @@ static void print_uuid(int real) {
     print_to(real, "\n");
 }
 
+/* ---- the TCP sockets, for scripts that wait with `ss` or `netstat` until a port is open ---- */
+
+static void print_digits(int real, u64 number, int count) {
+    while (count--) {
+        HOST(write, real, &"0123456789ABCDEF"[number >> 4 * count & 15], 1);
+    }
+}
+
+static void print_address(int real, Address address, int family) {
+    u32 host = is_any_host(address.host) ? 0 : address.host;
+    if (family == AF_INET6) {
+        print_digits(real, 0, 16);
+        print_digits(real, host && !is_host_6(host) ? 0xffff0000 : 0, 8);
+    }
+    print_digits(real, host == LOOPBACK_HOST_6 ? 0x01000000 : host, 8);
+    print_to(real, ":");
+    print_digits(real, address.port, 4);
+    print_to(real, " ");
+}
+
+static void print_sockets(int real, int family) {
+    static const int states[BROKEN + 1] = {
+        [LISTENING] = TCP_LISTEN, [CONNECTING] = TCP_SYN_SENT, [CONNECTED] = TCP_ESTABLISHED};
+    print_to(
+        real,
+        "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n");
+    long count = 0;
+    for (const File *file = simulated_files; file; file = file->next) {
+        const Socket *socket = &file->socket;
+        if (socket->family != family || socket->type != SOCK_STREAM || !states[socket->state]) {
+            continue;
+        }
+        print_to(real, "   %d: ", count++);
+        print_address(real, socket->local.address, family);
+        print_address(real, socket->peer.address, family);
+        print_digits(real, states[socket->state], 2);
+        print_to(real, " 00000000:00000000 00:00000000 00000000  %d        0 %d 1 0 100 0 0 10 0\n",
+                 (long)USER_ID, file->number);
+    }
+}
+
+static void print_sockets_4(int real) {
+    print_sockets(real, AF_INET);
+}
+
+static void print_sockets_6(int real) {
+    print_sockets(real, AF_INET6);
+}
+
+/* ---- all files ---- */
+
 static const struct {
     const char *path;
     const char *text;
@@ -71,12 +126,17 @@ static const struct {
     {"/etc/group", .text = "root:x:0:\nlabrys:x:1000:\n"},
     {"/etc/hostname", .print = print_hostname},
     {"/etc/hosts", .print = print_hosts},
+    {"/etc/mtab", .text = MOUNTS},
     {"/etc/nsswitch.conf", .text = "hosts: files\npasswd: files\ngroup: files\n"},
     {"/etc/passwd", .text = "root:x:0:0::/:/bin/sh\nlabrys:x:1000:1000::/:/bin/sh\n"},
     {"/etc/resolv.conf", .text = "nameserver 127.0.0.1\n"},
     {"/proc/cpuinfo", .print = print_cores},
     {"/proc/loadavg", .text = "0.00 0.00 0.00 1/1 100\n"},
     {"/proc/meminfo", .print = print_memory},
+    {"/proc/mounts", .text = MOUNTS},
+    {"/proc/net/tcp", .print = print_sockets_4},
+    {"/proc/net/tcp6", .print = print_sockets_6},
+    {"/proc/self/mounts", .text = MOUNTS},
     {"/proc/stat", .print = print_activity},
     {"/proc/sys/kernel/hostname", .print = print_hostname},
     {"/proc/sys/kernel/osrelease", .text = "5.15.0\n"},
@@ -88,6 +148,7 @@ static const struct {
     {"/proc/version", .text = "Linux version 5.15.0 (labrys)\n"},
     {"/sys/devices/system/cpu/online", .print = print_core_range},
     {"/sys/devices/system/cpu/possible", .print = print_core_range},
+    {"/sys/devices/system/cpu/present", .print = print_core_range},
 };
 
 long open_invented(const char *path) {

@@ -28,7 +28,7 @@ bool is_below(const char *path, const char *folder) {
            (!path[length] || path[length] == '/' || folder[length - 1] == '/');
 }
 
-bool is_foreign(const char *path) {
+static bool is_foreign(const char *path) {
     return *path == '/' && !is_below(path, setup.place) && !same_text(path, "/dev/null");
 }
 
@@ -193,11 +193,11 @@ void locate(Place *place, int at, const char *path, Intent intent) {
     } else if (is_own(place, intent)) {
         place->is_foreign = false;
         move_to_own_root(place, place->whole);
-        if (path[text_length(path) - 1] == '/') {
-            long length = text_length(place->moved);
-            format(place->moved + length, sizeof place->moved - length, "/");
-        }
     } else if (begins_in_own_root) {
         place->path = place->whole;
+    }
+    if (place->path == place->moved && path[text_length(path) - 1] == '/') {
+        long length = text_length(place->moved);
+        format(place->moved + length, sizeof place->moved - length, "/");
     }
 }

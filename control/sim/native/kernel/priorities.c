@@ -125,6 +125,7 @@ const Call priority_calls[] = {
     CALL(sched_setscheduler, sys_sched_setscheduler),
     CALL(sched_get_priority_max, sys_sched_get_priority_max),
     CALL(sched_get_priority_min, sys_sched_get_priority_min),
+    CALL(ioprio_set, succeed),
     CALL(getpriority, sys_getpriority),
     CALL(setpriority, sys_setpriority),
     END_OF_CALLS,

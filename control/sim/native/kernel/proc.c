@@ -334,7 +334,7 @@ static void locate_descriptor(Place *place, const Process *process, const char *
         format(place->moved, sizeof place->moved, "/proc/self/fd/%d%s", (long)file->real, rest);
         place->path = place->moved;
         path_of(file->real, place->whole);
-        place->is_foreign = is_foreign(place->whole) && !starts_with(place->whole, "/memfd:");
+        place->is_foreign = !is_in_place(file->inode) && !may_write(file);
     } else if (file && !*rest) {
         int type = file->kind->type;
         lead_to(place, "/link", "%s:[%d]",

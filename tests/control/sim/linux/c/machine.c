@@ -53,6 +53,7 @@ CASE(usual_scheduling) {
     SEE(parameters.sched_priority);
     TRY(sched_setscheduler, 0, SCHED_OTHER, &parameters);
     TRY(sched_getscheduler, 0);
+    TRY(ioprio_set, 1, 0, 3 << 13); /* this thread, when the disk is idle */
     TRY(sched_get_priority_min, SCHED_OTHER);
     TRY(sched_get_priority_max, SCHED_OTHER);
 }

@@ -100,3 +100,21 @@ CASE(proc_describes_another_process) {
     SEE(strlen(text_of("/proc/sys/kernel/random/uuid")));
     SEE(atof(text_of("/proc/uptime")) <= now_ns(CLOCK_BOOTTIME) / 1e9);
 }
+
+CASE(proc_lists_a_listener) {
+    struct sockaddr_in place = {AF_INET, htons(0x4a4b), {htonl(INADDR_LOOPBACK)}, {0}};
+    struct stat status;
+    int door = socket(AF_INET, SOCK_STREAM, 0);
+    TRY(bind, door, &place, sizeof place);
+    TRY(listen, door, 1);
+    fstat(door, &status);
+    FILE *table = fopen("/proc/net/tcp", "r");
+    for (char line[PAGE], fields[3][99]; fgets(line, sizeof line, table);) {
+        unsigned long inode = 0;
+        sscanf(line, "%*s %s %s %s %*s %*s %*s %*s %*s %lu", fields[0], fields[1], fields[2],
+               &inode);
+        if (inode == status.st_ino) {
+            dprintf(1, "= %s %s %s\n", fields[0], fields[1], fields[2]);
+        }
+    }
+}
