@@ -11,7 +11,7 @@
  *   processes       processes.c, exits.c, exec.c, memory.c
  *   open files      files.h, descriptors.c, transfers.c, poll.c, epoll.c, fifos.c, copies.c
  *   the network     sockets.c, connections.c, messages.c, streams.c, datagrams.c, links.c
- *   the disk        disk.c, mappings.c, paths.c, places.c, notices.c, aio.c
+ *   the disk        disk.c, mappings.c, paths.c, places.c, inodes.c, notices.c, aio.c
  *   the machine     machine.c, priorities.c, invented.c, proc.c
  *   the host's CPU  instructions.c, entry.S */
 #include "calls.h"

@@ -38,7 +38,7 @@ int host_folder(int at);
 void path_of(int real, char path[PATH_BYTES]);
 long open_path(int at, const char *path, int flags, int mode);
 
-/* ---- status.c, locks.c and invented.c ---- */
+/* ---- inodes.c, status.c, locks.c and invented.c ---- */
 
 void find_place(void);
 bool is_in_place(const Inode *inode);

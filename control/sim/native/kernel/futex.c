@@ -255,6 +255,16 @@ static long sys_set_robust_list(struct robust_list_head *head) {
     return 0;
 }
 
+static long sys_get_robust_list(int tid, struct robust_list_head **head, u64 *size) {
+    Thread *thread = tid ? find_thread(tid) : current;
+    if (!thread) {
+        return -ESRCH;
+    }
+    *head = thread->robust_list;
+    *size = sizeof **head;
+    return 0;
+}
+
 static long sys_set_tid_address(u32 *word) {
     current->tid_to_clear = word;
     return current->tid;
@@ -263,6 +273,7 @@ static long sys_set_tid_address(u32 *word) {
 const Call futex_calls[] = {
     CALL(futex, sys_futex),
     CALL(set_robust_list, sys_set_robust_list),
+    CALL(get_robust_list, sys_get_robust_list, VALUE, OUT(void *), OUT(u64)),
     CALL(set_tid_address, sys_set_tid_address),
     END_OF_CALLS,
 };

@@ -38,6 +38,12 @@ long map_memory(u64 start, u64 size, int protection, int flags, int real, long o
     long outcome = start >= LOWEST_ADDRESS && !reaches_kernel(start, size)
                        ? HOST(mmap, start, size, protection, flags, real, offset)
                        : -EEXIST;
+    if (flags & MAP_32BIT) { /* for the code of a JIT compiler; Linux takes the second GiB */
+        for (start = GIB; outcome == -EEXIST && start + size <= 2 * GIB; start += PAGE_UP(size)) {
+            outcome = HOST(mmap, start, size, protection, flags, real, offset);
+        }
+        return outcome == -EEXIST ? -ENOMEM : outcome;
+    }
     /* Downwards from the last mapping, in ever larger steps over what is taken; once from the top.
      */
     bool has_wrapped = false;
@@ -69,9 +75,6 @@ void clear_address_space(void) {
 }
 
 static long sys_mmap(u64 start, u64 size, int protection, int flags, int fd, long offset) {
-    if (flags & MAP_32BIT && !(flags & MAP_FIXED)) {
-        return not_simulated(-ENOMEM, "flag", MAP_32BIT);
-    }
     if (flags & MAP_ANONYMOUS) {
         return map_memory(start, size, protection, flags, -1, 0);
     }
@@ -200,12 +203,25 @@ static long sys_msync(u64 start, u64 size, int flags) {
     return error || !(flags & MS_SYNC) ? error : flush_mappings(start, size);
 }
 
+/* As on a CPU without keys for the protection of pages. */
+static long sys_pkey_alloc(int flags) {
+    return flags ? -EINVAL : -ENOSPC;
+}
+
 const Call memory_calls[] = {
-    CALL(mmap, sys_mmap),         CALL(munmap, sys_munmap),
-    CALL(mprotect, sys_mprotect), CALL(mremap, sys_mremap),
-    CALL(brk, sys_brk),           CALL(madvise, sys_madvise),
-    CALL(mincore, sys_mincore),   CALL(msync, sys_msync),
-    CALL(mlock, succeed),         CALL(mlock2, succeed),
-    CALL(munlock, succeed),       CALL(mlockall, succeed),
-    CALL(munlockall, succeed),    END_OF_CALLS,
+    CALL(mmap, sys_mmap),
+    CALL(munmap, sys_munmap),
+    CALL(mprotect, sys_mprotect),
+    CALL(mremap, sys_mremap),
+    CALL(brk, sys_brk),
+    CALL(madvise, sys_madvise),
+    CALL(mincore, sys_mincore),
+    CALL(msync, sys_msync),
+    CALL(mlock, succeed),
+    CALL(mlock2, succeed),
+    CALL(munlock, succeed),
+    CALL(mlockall, succeed),
+    CALL(munlockall, succeed),
+    CALL(pkey_alloc, sys_pkey_alloc),
+    END_OF_CALLS,
 };

@@ -78,13 +78,15 @@ static void tell_folder_of(int at, const char *path, u32 event, u32 cookie) {
     format(name, sizeof name, "%s", folder + length);
     folder[length] = 0;
     struct stat status;
-    tell_interested(inode_at(at, folder, &status), event, cookie, name);
+    Inode *inode = inode_at(at, folder, &status);
+    if (event & (IN_CREATE | IN_DELETE | IN_MOVE)) {
+        touch(inode);
+    }
+    tell_interested(inode, event, cookie, name);
 }
 
 void notice_name(const Place *place, u32 event, u32 cookie) {
-    if (interests) {
-        tell_folder_of(place->folder, place->path, event, cookie);
-    }
+    tell_folder_of(place->folder, place->path, event, cookie);
 }
 
 void notice_inode(const Inode *inode, u32 event) {

@@ -20,6 +20,16 @@ static bool exists(const Place *place) {
     return !HOST(faccessat, place->folder, place->path, F_OK);
 }
 
+/* Finish a call that has made a file, unless it has failed; `kind` is IN_ISDIR or 0. */
+static long made(const Place *place, long outcome, u32 kind) {
+    if (outcome >= 0) {
+        struct stat status;
+        touch(inode_at(place->folder, place->path, &status));
+        notice_name(place, IN_CREATE | kind, 0);
+    }
+    return outcome;
+}
+
 /* ---- opening ---- */
 
 static long adopt(long real, int flags) {
@@ -67,10 +77,7 @@ static long open_real(const Place *place, int flags, int mode) {
         host_flags = (host_flags & ~O_ACCMODE) | O_RDWR;
     }
     long real = HOST(openat, place->folder, place->path, host_flags, mode);
-    if (is_new && real >= 0) {
-        notice_name(place, IN_CREATE, 0);
-    }
-    return adopt(real, flags);
+    return adopt(is_new ? made(place, real, 0) : real, flags);
 }
 
 long open_path(int at, const char *path, int flags, int mode) {
@@ -107,13 +114,6 @@ static long refusal_to_make(Place *place, int at, const char *path) {
     return place->is_foreign && exists(place) ? -EEXIST : refusal_to_change(place);
 }
 
-static long made(const Place *place, long error, u32 kind) {
-    if (!error) {
-        notice_name(place, IN_CREATE | kind, 0);
-    }
-    return error;
-}
-
 static u32 kind_of(const struct stat *status) {
     return S_ISDIR(status->st_mode) ? IN_ISDIR : 0;
 }
@@ -144,8 +144,13 @@ static long sys_linkat(int at, const char *path, int new_at, const char *new_pat
     Place old, new;
     long error = refusal_to_make(&new, new_at, new_path);
     locate(&old, at, path, TO_LOOK);
-    return error ? error
-                 : made(&new, HOST(linkat, old.folder, old.path, new.folder, new.path, flags), 0);
+    if (!error) {
+        error = HOST(linkat, old.folder, old.path, new.folder, new.path, flags);
+    }
+    if (!error) {
+        notice_name(&new, IN_CREATE, 0);
+    }
+    return error;
 }
 
 static long sys_unlinkat(int at, const char *path, int flags) {

@@ -23,12 +23,14 @@ const char *move_to_own_root(Place *place, const char *path);
 /* The program's name for a path of the host. */
 const char *without_own_root(const char *path);
 
-/* ---- paths.c and status.c ---- */
+/* ---- paths.c and inodes.c ---- */
 
 /* Make the name of a socket, a pipe or an empty file. */
 long make_node(int at, const char *path, int mode);
 /* The inode that a real name has now, or NULL. */
 Inode *inode_at(int folder, const char *path, struct stat *status);
+/* It is modified now; may be NULL. */
+void touch(Inode *inode);
 
 /* ---- proc.c and invented.c ---- */
 
@@ -47,7 +49,8 @@ void print_to(int real, const char *form, ...);
 
 /* ---- notices.c ---- */
 
-/* An event of inotify for a name in a folder, for an inode (may be NULL), or for both. */
+/* An event of inotify for a name in a folder, for an inode (may be NULL), or for both. A name that
+ * comes or goes also touches its folder. */
 void notice_name(const Place *place, u32 event, u32 cookie);
 void notice_inode(const Inode *inode, u32 event);
 void notice_file(const File *file, u32 event);

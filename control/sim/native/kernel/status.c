@@ -8,9 +8,6 @@
 #include <sys/statfs.h>
 #include <utime.h>
 
-#define BUCKET_COUNT 1024
-#define FIRST_INODE 1000
-#define YEAR_2000_NS (946684800 * SECOND)
 #define BLOCK_BYTES 512
 #define DISK_BYTES (256 * GIB)
 #define DISK_INODES (1 << 20)
@@ -18,40 +15,6 @@
 #define STATFS_FLAGS_ARE_VALID 0x20
 
 enum { DISK_DEVICE = 1, SIMULATED_DEVICE };
-
-static Inode *inode_buckets[BUCKET_COUNT];
-static u64 inode_count;
-static u64 place_device;
-
-void find_place(void) {
-    struct stat status;
-    if (HOST(stat, setup.place, &status)) {
-        give_up("finds no folder %s", setup.place);
-    }
-    place_device = status.st_dev;
-}
-
-bool is_in_place(const Inode *inode) {
-    return inode->device == place_device;
-}
-
-Inode *inode_of(u64 device, u64 real_number) {
-    Inode **bucket = &inode_buckets[real_number % BUCKET_COUNT];
-    for (Inode *inode = *bucket; inode; inode = inode->next) {
-        if (inode->real_number == real_number && inode->device == device) {
-            return inode;
-        }
-    }
-    Inode inode = {*bucket, device, real_number, FIRST_INODE + inode_count++, YEAR_2000_NS, NULL};
-    *bucket = copy_of(&inode, sizeof inode);
-    return *bucket;
-}
-
-Inode *inode_at(int folder, const char *path, struct stat *status) {
-    return HOST(newfstatat, folder, path, status, AT_SYMLINK_NOFOLLOW)
-               ? NULL
-               : inode_of(status->st_dev, status->st_ino);
-}
 
 static long host_status(const Place *place, int flags, struct stat *status) {
     long invented = open_invented(place->whole);
@@ -225,7 +188,7 @@ static long sys_utimensat(int at, const char *path, const struct timespec times[
         return error ? error : -EROFS;
     }
     if (!times || times[1].tv_nsec == UTIME_NOW) {
-        inode->modified_ns = now_ns + wall_offset_ns;
+        touch(inode);
     } else if (times[1].tv_nsec != UTIME_OMIT) {
         inode->modified_ns = from_timespec(&times[1]);
     }

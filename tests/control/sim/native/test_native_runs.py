@@ -185,3 +185,22 @@ def test_a_built_in_system_survives_a_power_failure_and_repeats(run, system):
     first = run(spec)
     assert first.results["verdict"] == "valid"
     assert compared(first.run, run(spec).run).startswith("identical")
+
+
+def test_each_node_has_public_folders_of_its_own_and_cannot_change_those_of_the_host(
+    spec_of, run, tmp_path
+):
+    name = f"labrys-{tmp_path.parent.name}-{tmp_path.name}"
+    script = (
+        f"mkdir /tmp/{name} /dev/shm/{name} && cd {tmp_path} && ! touch file && "
+        "cd && exec ./registers none"
+    )
+    assert run(spec_of({"nodes": 2}, start=f"sh -c '{script}'")).results["errors"] == []
+    assert not any(path.exists() for path in (Path("/tmp", name), tmp_path / "file"))
+
+
+def test_a_file_keeps_its_number_and_its_time_when_the_program_is_killed(spec_of, run):
+    script = "test -e f || echo a >f; stat -c file:%i:%y f; exec ./registers none"
+    logs = run(spec_of({"fault_plan": [KILL]}, start=f"sh -c '{script}'")).run.node_logs()
+    first, second = (line.partition("file:")[2] for line in logs["n1"] if "file:" in line)
+    assert first == second

@@ -224,3 +224,10 @@ CASE(code_is_made_while_running) {
     SEE(((int (*)(void))page)() == getpid());
     SEE(memcmp(page, code, sizeof code));
 }
+
+CASE(compiler_gets_low_addresses_and_may_ask_for_keys) {
+    char *one = map_pages(3, MAP_PRIVATE | MAP_32BIT),
+         *other = map_pages(1, MAP_PRIVATE | MAP_32BIT);
+    SEE(one != other && ((unsigned long)one | (unsigned long)other) >> 31 == 0);
+    TRY(pkey_alloc, 1, 0);
+}

@@ -174,3 +174,20 @@ CASE(named_pipe_is_made) {
     TRY(mknodat, AT_FDCWD, "one", S_IFIFO | 0600, 0);
     TRY(mknod, "one", S_IFIFO | 0600, 0);
 }
+
+static long modified_ns(const char *name) {
+    struct stat status;
+    stat(name, &status);
+    return status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec;
+}
+
+CASE(names_change_the_time_of_their_folder) {
+    long before = modified_ns(".");
+    nanosleep(MOMENT, NULL);
+    file_with("empty", "");
+    SEE(modified_ns(".") > before && modified_ns("empty") > before);
+    before = modified_ns(".");
+    nanosleep(MOMENT, NULL);
+    unlink("empty");
+    SEE(modified_ns(".") > before);
+}

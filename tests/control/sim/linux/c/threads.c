@@ -233,3 +233,11 @@ CASE(mutex_that_inherits_priority_outlives_its_owner) {
     SEE(pthread_mutex_unlock(mutex));
     SEE(end_of(child));
 }
+
+CASE(robust_list_is_told) {
+    struct robust_list_head own = {.list = {&own.list}}, *head;
+    long size;
+    TRY(set_robust_list, &own, sizeof own);
+    TRY(get_robust_list, 0, &head, &size);
+    SEE(head == &own ? size : 0);
+}
