@@ -31,18 +31,14 @@ void tell_write(File *file, long offset, long size);
 long truncate_file(File *file, long size);
 long flush_file(File *file);
 
-/* ---- paths.c ---- */
+/* ---- places.c and paths.c ---- */
 
-/* Whether a path leads out of the run's folder, by its text: against accidents, not attacks. */
-bool is_foreign(const char *path);
-/* The path for the host; for a hidden file, one that does not exist. */
-const char *host_path(const char *path);
 /* The real file for the `at` of a call such as openat. */
 int host_folder(int at);
 void path_of(int real, char path[PATH_BYTES]);
 long open_path(int at, const char *path, int flags, int mode);
 
-/* ---- status.c, locks.c and invented.c ---- */
+/* ---- inodes.c, status.c, locks.c and invented.c ---- */
 
 void find_place(void);
 bool is_in_place(const Inode *inode);

@@ -8,8 +8,8 @@ typedef enum { TO_LOOK, TO_OPEN, TO_CHANGE } Intent;
 typedef struct {
     int folder; /* these two are for a real call such as openat */
     const char *path;
-    bool is_foreign;        /* it cannot be changed: against accidents, not attacks */
-    File *file;             /* that it names, as /dev/stdin does; or NULL */
+    bool is_foreign; /* by its text it leads out of the run: against accidents, not attacks */
+    File *file;      /* that it names, as /dev/stdin does; or NULL */
     char whole[PATH_BYTES]; /* from the root, as the program has it */
     char moved[PATH_BYTES];
 } Place;
@@ -23,12 +23,14 @@ const char *move_to_own_root(Place *place, const char *path);
 /* The program's name for a path of the host. */
 const char *without_own_root(const char *path);
 
-/* ---- paths.c and status.c ---- */
+/* ---- paths.c and inodes.c ---- */
 
 /* Make the name of a socket, a pipe or an empty file. */
 long make_node(int at, const char *path, int mode);
 /* The inode that a real name has now, or NULL. */
 Inode *inode_at(int folder, const char *path, struct stat *status);
+/* It is modified now; may be NULL. */
+void touch(Inode *inode);
 
 /* ---- proc.c and invented.c ---- */
 
@@ -47,7 +49,8 @@ void print_to(int real, const char *form, ...);
 
 /* ---- notices.c ---- */
 
-/* An event of inotify for a name in a folder, for an inode (may be NULL), or for both. */
+/* An event of inotify for a name in a folder, for an inode (may be NULL), or for both. A name that
+ * comes or goes also touches its folder. */
 void notice_name(const Place *place, u32 event, u32 cookie);
 void notice_inode(const Inode *inode, u32 event);
 void notice_file(const File *file, u32 event);
