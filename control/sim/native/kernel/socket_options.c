@@ -260,6 +260,9 @@ static long sys_getsockopt(File *file, int level, int name, void *to, u32 *room)
     if (level == IPPROTO_IP && name == IP_OPTIONS) {
         return tell_option(to, room, "", 0);
     }
+    if (level == IPPROTO_IP && (name == IP_RECVTTL || name == IP_RECVTOS)) {
+        return tell_number(to, room, 0); /* they cannot be set */
+    }
     switch (level == SOL_SOCKET ? name : 0) {
     case SO_ERROR:
         return tell_number(to, room, -take_error(file));

@@ -110,6 +110,12 @@ CASE(datagram_tells_its_whole_size) {
     SEE_TEXT(text);
 }
 
+CASE(headers_of_packets_are_not_told) {
+    int end = bound_socket(SOCK_STREAM), is_on = 1;
+    TRY(getsockopt, end, IPPROTO_IP, IP_RECVTTL, &is_on, &(socklen_t){sizeof is_on});
+    SEE(is_on);
+}
+
 CASE(several_datagrams_at_once) {
     int end = bound_socket(SOCK_DGRAM);
     char text[2] = "a";
