@@ -9,7 +9,7 @@ include:
   - &etcd-watch {name: etcd-watch-invalid, expect: invalid, system: etcd, workload: watch, workload_options: {resume: now}, faults: "partition,kill"}
   - {<<: *etcd-watch, name: etcd-watch-valid, expect: valid, workload_options: {}}
   - &etcd-bookmark {name: etcd-bookmark-invalid, expect: invalid, system: etcd, workload: watch, workload_options: {resume: bookmark}, faults: none, rate: 200, time_limit: 3}
-  - {<<: *etcd-bookmark, name: etcd-bookmark-valid, expect: valid, system_options: {version: 3.5.21}}
+  - {<<: *etcd-bookmark, name: etcd-bookmark-valid, expect: valid, workload_options: {}}
   - &consul {name: consul-stale-invalid, expect: invalid, system: consul, workload_options: {consistency: stale}, faults: partition}
   - {<<: *consul, name: consul-stale-valid, expect: valid, workload_options: {}}
   - &pysyncobj {name: pysyncobj-stale-invalid, expect: invalid, system: pysyncobj, workload_options: {consistency: stale}, faults: partition}

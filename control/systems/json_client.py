@@ -76,15 +76,18 @@ class JsonClient:
         connection = self._connection
         if connection.sock is not None and _has_news(connection.sock):
             connection.close()
-        if connection.sock is None:
-            try:
-                connection.connect()
-            except OSError as error:
-                connection.close()
-                problem = f"{self._place.netloc}: {error}"
-                raise UnavailableError("no-connection", problem, reconnects=True) from error
-            connection.sock.settimeout(self._timeout_s)
-        connected: socket.socket = connection.sock
+        connected: socket.socket = connection.sock or self._connect()
+        return connected
+
+    def _connect(self) -> socket.socket:
+        try:
+            self._connection.connect()
+        except OSError as error:
+            self._connection.close()
+            problem = f"{self._place.netloc}: {error}"
+            raise UnavailableError("no-connection", problem, reconnects=True) from error
+        connected: socket.socket = self._connection.sock
+        connected.settimeout(self._timeout_s)
         return connected
 
 

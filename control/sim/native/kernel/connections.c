@@ -26,6 +26,7 @@ File *arrive_at(File *listener, u32 host, const Endpoint *peer) {
     file->uses = 1;
     file->socket = listener->socket; /* with its options */
     file->socket.state = CONNECTED;
+    file->socket.is_accepted = true;
     file->socket.link = 0;
     file->socket.local.address.host = host;
     file->socket.peer = *peer;
@@ -41,6 +42,13 @@ void break_stream(File *file, int error) {
     }
 }
 
+/* A twin says that no more bytes come. */
+static void note_end(const File *file) {
+    if (is_internet(file) && file->socket.is_accepted && !file->socket.is_at_end) {
+        keep_port(file);
+    }
+}
+
 static void stop_listening(File *listener) {
     while (listener->first) {
         File *file = listener->first->connection;
@@ -53,6 +61,7 @@ static void stop_listening(File *listener) {
     }
     listener->socket.link = 0;
     listener->socket.state = UNCONNECTED;
+    has_news = true; /* for those who wait for room in the backlog */
 }
 
 long shut_stream(File *file, int how) {
@@ -77,6 +86,7 @@ long shut_stream(File *file, int how) {
     if (how != SHUT_RD && !socket->is_shut) {
         socket->is_shut = true;
         if (socket->twin) {
+            note_end(file);
             socket->twin->socket.is_at_end = true;
             note_event(socket->twin);
         } else if (socket->link) {
@@ -102,9 +112,12 @@ void close_stream(File *file) {
     }
     twin->socket.twin = NULL;
     note_event(twin);
-    if (socket->family == AF_INET && resets) {
+    if (is_internet(file) && resets) {
         break_stream(twin, ECONNRESET);
-    } else if (socket->family == AF_INET) {
+    } else if (is_internet(file)) {
+        if (!socket->is_shut) {
+            note_end(file);
+        }
         twin->socket.is_at_end = true;
     } else {
         twin->socket.is_at_end = socket->type != SOCK_DGRAM;

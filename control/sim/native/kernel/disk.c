@@ -10,6 +10,7 @@
 #include "disk.h"
 #include "calls.h"
 #include "memory.h"
+#include "places.h"
 #include "watch.h"
 
 #define ZEROS_BYTES (64 * KIB)
@@ -77,6 +78,7 @@ long truncate_file(File *file, long size) {
         report_operation("truncate", file);
         tell_change(file, size, 0, end_of_data(file));
     }
+    notice_file(file, IN_MODIFY);
     return HOST(ftruncate, file->real, size);
 }
 

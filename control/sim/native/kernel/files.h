@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
+#include <time.h>
 
 #define SOCKET_NAME_BYTES 108
 #define SOCKET_OPTIONS_MAX 40
@@ -62,6 +63,9 @@ typedef struct {
     SocketState state;
     int error; /* not yet told to the program */
     bool is_bound;
+    bool is_accepted;
+    int backlog;
+    int connect_tries;        /* within the node */
     bool owes_connect_result; /* a connect has returned EINPROGRESS */
     bool is_at_end;           /* no more bytes come */
     bool is_shut;             /* no more bytes may be sent */
@@ -90,6 +94,7 @@ struct File {
     Chunk *last;
     long queued_bytes;
     long due_ns; /* 0 for never */
+    int owner;   /* who gets SIGIO with O_ASYNC: a pid, a negative group, or 0 */
 
     int real;
     struct Inode *inode;
@@ -123,6 +128,8 @@ long install_file(File *file, int flags);
 File *file_at(int fd);
 long close_descriptor(int fd);
 void drop_file(File *file);
+/* Keep a file until the call of this thread ends, or the thread. */
+void hold(File *file);
 void drop_held_file(Thread *thread);
 /* Something has happened that those who wait for the file may care about. */
 void note_event(File *file);
@@ -135,6 +142,13 @@ long size_of_parts(const struct iovec *parts, long count);
  * whether the program's memory was accessible. */
 bool gather(void *to, const Transfer *transfer, long skipped, long size);
 bool scatter(const Transfer *transfer, long skipped, const void *from, long size);
+typedef enum { READING, WRITING } Direction;
+/* A read or write as a call makes it; `flags` are MSG_. */
+long transfer_bytes(Direction direction, File *file, void *bytes, long size, long offset,
+                    int flags);
+/* The same with RWF_ flags, for parts that are checked. */
+long transfer_with_flags(Direction direction, File *file, const struct iovec *parts, int count,
+                         long offset, int flags);
 Chunk *new_chunk(long size);
 void enqueue(File *file, Chunk *chunk);
 Chunk *enqueue_bytes(File *file, const void *bytes, long size);
@@ -156,8 +170,17 @@ long pack_parcel(const File *file, const struct msghdr *message, struct Parcel *
 void unpack_parcel(const struct Parcel *parcel, struct msghdr *message, int flags);
 void drop_parcel(struct Parcel *parcel);
 
+/* ---- counters.c: files that are due at a time, and again after each interval ---- */
+
+long set_timer(File *file, bool is_absolute, struct itimerspec time, struct itimerspec *old);
+long read_timer(File *file, struct itimerspec *time);
+/* Move a timer whose time has come to its next one; return how many have passed. */
+long advance_timer(File *file);
+
 /* ---- devices.c ---- */
 
+/* Give the log of the node the lowest free descriptor. */
+void open_log(void);
 /* Return a descriptor, an error, or -ENOENT if the path names no simulated device. */
 long open_device(const char *path, int flags);
 void on_client_call(void);

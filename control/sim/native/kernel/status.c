@@ -2,15 +2,12 @@
  * so it sees made-up ones. */
 #include "calls.h"
 #include "clocks.h"
-#include "disk.h"
+#include "places.h"
 #include <dirent.h>
 #include <linux/magic.h>
 #include <sys/statfs.h>
 #include <utime.h>
 
-#define BUCKET_COUNT 1024
-#define FIRST_INODE 1000
-#define YEAR_2000_NS (946684800 * SECOND)
 #define BLOCK_BYTES 512
 #define DISK_BYTES (256 * GIB)
 #define DISK_INODES (1 << 20)
@@ -19,46 +16,20 @@
 
 enum { DISK_DEVICE = 1, SIMULATED_DEVICE };
 
-static Inode *inode_buckets[BUCKET_COUNT];
-static u64 inode_count;
-static u64 place_device;
-
-void find_place(void) {
-    struct stat status;
-    if (HOST(stat, setup.place, &status)) {
-        give_up("finds no folder %s", setup.place);
-    }
-    place_device = status.st_dev;
-}
-
-bool is_in_place(const Inode *inode) {
-    return inode->device == place_device;
-}
-
-Inode *inode_of(u64 device, u64 real_number) {
-    Inode **bucket = &inode_buckets[real_number % BUCKET_COUNT];
-    for (Inode *inode = *bucket; inode; inode = inode->next) {
-        if (inode->real_number == real_number && inode->device == device) {
-            return inode;
-        }
-    }
-    Inode inode = {*bucket, device, real_number, FIRST_INODE + inode_count++, YEAR_2000_NS, NULL};
-    *bucket = copy_of(&inode, sizeof inode);
-    return *bucket;
-}
-
-static long host_status(int at, const char *path, int flags, struct stat *status) {
-    long invented = open_invented(path);
+static long host_status(const Place *place, int flags, struct stat *status) {
+    long invented = open_invented(place->whole);
     if (invented < 0) {
-        return HOST(newfstatat, host_folder(at), host_path(path), status, flags);
+        return HOST(newfstatat, place->folder, place->path, status, flags);
     }
     HOST(fstat, invented, status);
     return HOST(close, invented);
 }
 
 long find_inode(int at, const char *path, int flags, Inode **inode) {
+    Place place;
+    locate(&place, at, path, TO_LOOK);
     struct stat status;
-    long error = host_status(at, path, flags, &status);
+    long error = host_status(&place, flags, &status);
     if (!error) {
         *inode = inode_of(status.st_dev, status.st_ino);
     }
@@ -110,7 +81,14 @@ static long sys_newfstatat(int at, const char *path, struct stat *status, int fl
     if (flags & AT_EMPTY_PATH && !(path && *path) && at != AT_FDCWD) {
         return file_at(at) ? sys_fstat(file_at(at), status) : -EBADF;
     }
-    return path ? disguise(host_status(at, path, flags, status), status) : -EFAULT;
+    if (!path) {
+        return -EFAULT;
+    }
+    Place place;
+    locate(&place, at, path, TO_LOOK);
+    return place.file && !(flags & AT_SYMLINK_NOFOLLOW)
+               ? sys_fstat(place.file, status)
+               : disguise(host_status(&place, flags, status), status);
 }
 
 static long sys_stat(const char *path, struct stat *status) {
@@ -148,12 +126,12 @@ static long sys_statx(int at, const char *path, int flags, UNUSED u32 wanted, st
 }
 
 static long sys_faccessat2(int at, const char *path, int mode, int flags) {
-    long invented = open_invented(path);
-    if (invented >= 0) {
-        HOST(close, invented);
-        return mode & ~R_OK ? -EACCES : 0;
+    Place place;
+    locate(&place, at, path, TO_LOOK);
+    if (place.file || is_invented(place.whole)) {
+        return mode & (place.file ? X_OK : ~R_OK) ? -EACCES : 0;
     }
-    return HOST(faccessat2, host_folder(at), host_path(path), mode, flags);
+    return HOST(faccessat2, place.folder, place.path, mode, flags);
 }
 
 static long sys_faccessat(int at, const char *path, int mode) {
@@ -210,10 +188,11 @@ static long sys_utimensat(int at, const char *path, const struct timespec times[
         return error ? error : -EROFS;
     }
     if (!times || times[1].tv_nsec == UTIME_NOW) {
-        inode->modified_ns = now_ns + wall_offset_ns;
+        touch(inode);
     } else if (times[1].tv_nsec != UTIME_OMIT) {
         inode->modified_ns = from_timespec(&times[1]);
     }
+    notice_inode(inode, IN_ATTRIB);
     return 0;
 }
 

@@ -13,7 +13,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, Final
 
-from labrys.control.sim.own.guest import _stalls, kernel, threads
+from labrys.control.sim.own.guest import _stalls, escapes, kernel, threads
 from labrys.control.sim.own.guest.clock import facts
 
 _HOLD_NO_LOCK: Final = ("fsync", "fdatasync", "write", "writev", "pwrite", "pwritev")
@@ -69,6 +69,8 @@ def _operate(letter: bytes, file: int, more: int, at: int) -> int:
     elif _State.is_watched and (operation := _operation(letter, file, more)):
         _ask("operation", *operation)
     answer = _ask("disk", letter.decode(), file, more, at)
+    if letter in b"FS" and threads.get_ident() not in _in_os and threads.others_are_due():
+        escapes.prefer_native("flushes in C code while another thread could run")
     _State.has_failed |= letter == b"F" and answer < 0
     return answer
 

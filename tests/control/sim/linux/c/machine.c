@@ -53,6 +53,7 @@ CASE(usual_scheduling) {
     SEE(parameters.sched_priority);
     TRY(sched_setscheduler, 0, SCHED_OTHER, &parameters);
     TRY(sched_getscheduler, 0);
+    TRY(ioprio_set, 1, 0, 3 << 13); /* this thread, when the disk is idle */
     TRY(sched_get_priority_min, SCHED_OTHER);
     TRY(sched_get_priority_max, SCHED_OTHER);
 }
@@ -60,6 +61,9 @@ CASE(usual_scheduling) {
 CASE(priority_is_kept) {
     TRY(setpriority, PRIO_PROCESS, 0, 19);
     TRY(getpriority, PRIO_PROCESS, 0);
+    SEE(end_of(CHILD(_exit(CALL(getpriority, PRIO_PROCESS, 0)))));
+    TRY(getpriority, PRIO_PROCESS, -1);
+    TRY(setpriority, 9, 0, 0);
 }
 
 CASE(user_stays_the_same) {
@@ -82,6 +86,9 @@ CASE(capabilities_can_be_read) {
     struct __user_cap_data_struct sets[2];
     TRY(capget, &header, sets);
     SEE(sets->effective & ~sets->permitted);
+    TRY(capset, &header, memset(sets, 0, sizeof sets));
+    sets->permitted = 1;
+    TRY(capset, &header, sets);
 }
 
 CASE(limit_of_files_holds) {
