@@ -31,14 +31,12 @@ _Result = TypeVar("_Result")
 def scripted(bug: Bug) -> tuple[Seed, Seed]:
     """Return the first invalid run of a bug's script, or the last try, and that without the bug."""
     spec = yaml.safe_load(bug.script.read_text())
-    options = spec.get("system_options", {})
-    options.pop("flaw", None)
     first = spec.get("seed", 1)
     for seed in range(first, first + _TRIES):
-        spec |= {"seed": seed, "system_options": options | {"flaw": bug.name}}
-        if (flawed := Labrys().test(bug.store, spec)).verdict == "invalid":
+        spec["seed"] = seed
+        if (flawed := Labrys().test(bug.store, spec, bug.name)).verdict == "invalid":
             break
-    return flawed, Labrys().test(bug.store, spec | {"system_options": options})
+    return flawed, Labrys().test(bug.store, spec)
 
 
 def is_shown(flawed: Seed, correct: Seed) -> bool:
@@ -64,14 +62,16 @@ def hunt(
 
     def hunted(pair: tuple[Bug, Labrys]) -> Hunt:
         bug, rig = pair
-        return rig.hunt(bug.store, ["--system-option", f"flaw={bug.name}", *words], budget_s)
+        one = rig.hunt(bug.store, ["--system-option", f"flaw={bug.name}", *words], budget_s)
+        return one._replace(seeds=[rig.confirmed(bug.store, seed) for seed in one.seeds])
 
     print(f"{'bug':<40}{'':<10}{'labrys':<10}{'found':<6}{'CPU s':>6}{'seeds':>7}  finding")
     hunts = {}
     for (bug, rig), one in _each(hunted, [(bug, rig) for bug in bugs for rig in rigs], jobs):
         hunts[bug, rig] = one
         found = [seed.why for seed in one.seeds if seed.verdict == "invalid"]
-        errors = [f"error: {seed.why}" for seed in one.seeds if seed.verdict == "error"]
+        wrong = [seed for seed in one.seeds if seed.verdict in ("error", "false alarm")]
+        errors = [f"{seed.verdict}: {seed.why}" for seed in wrong]
         print(
             f"{bug!s:<40}{_group(bug):<10}{rig.name:<10}{'yes' if found else 'no':<6}"
             f"{one.cpu_s:6.1f}{len(one.seeds):7}  {[*found, *errors, ''][0]}"

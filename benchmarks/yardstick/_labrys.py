@@ -30,6 +30,8 @@ class Seed(NamedTuple):
     verdict: str
     why: str
     """The kinds of its findings if it is invalid, else what labrys says."""
+    spec: str = ""
+    """The whole test of an invalid seed of a hunt, in YAML."""
 
 
 class Hunt(NamedTuple):
@@ -50,13 +52,14 @@ class Labrys(NamedTuple):
     name: str = "now"
     python: Path = Path(sys.executable)
 
-    def test(self, store: str, spec: Mapping[str, Any]) -> Seed:
-        """Simulate one run."""
+    def test(self, store: str, spec: Mapping[str, Any], flaw: str | None = None) -> Seed:
+        """Simulate one run, with this flaw or none, whatever the spec says."""
+        options = {**spec.get("system_options", {}), "flaw": flaw}
+        options = {name: value for name, value in options.items() if value is not None}
+        spec = {**spec, "env": "sim", "system": str(system_file(store)), "system_options": options}
         with TemporaryDirectory(prefix="yardstick-") as folder:
             path = Path(folder, "spec.yaml")
-            path.write_text(
-                yaml.safe_dump({**spec, "env": "sim", "system": str(system_file(store))})
-            )
+            path.write_text(yaml.safe_dump(spec))
             command = self._command("test", str(path), "--runs-dir", folder)
             done = subprocess.run(command, capture_output=True, text=True, check=False)
         results = json.loads(done.stdout or "{}").get("results")
@@ -95,6 +98,12 @@ class Labrys(NamedTuple):
             if has_ended and not hunt.seeds:
                 sys.exit(f"labrys hunt: exit code {process.returncode}\n{errors.read_text()}")
         return hunt
+
+    def confirmed(self, store: str, seed: Seed) -> Seed:
+        """Return the seed of a hunt; as a `false alarm` if it is invalid without the flaw too."""
+        if seed.spec and self.test(store, yaml.safe_load(seed.spec)).verdict == "invalid":
+            return seed._replace(verdict="false alarm")
+        return seed
 
     def _command(self, *words: str) -> list[str]:
         return [str(self.python), "-m", "labrys", *words, "--json"]
@@ -137,10 +146,11 @@ def _seeds(printed: str) -> list[Seed]:
 
 
 def _seed(line: Mapping[str, Any]) -> Seed:
-    why = line["why"]
-    if line["verdict"] == "invalid" and line["path"]:
-        why = _kinds(json.loads(Path(line["path"], "results.json").read_text()))
-    return Seed(line["seed"], line["verdict"], why)
+    if line["verdict"] != "invalid" or not line["path"]:
+        return Seed(line["seed"], line["verdict"], line["why"])
+    run = Path(line["path"])
+    kinds = _kinds(json.loads((run / "results.json").read_text()))
+    return Seed(line["seed"], "invalid", kinds, (run / "test.yaml").read_text())
 
 
 def _kinds(results: Mapping[str, Any]) -> str:
