@@ -32,12 +32,12 @@ func (d disk) draft(name string, records ...any) file {
 	opened, err := os.Create(d.path(name + ".tmp"))
 	must(err)
 	f := file{opened}
-	if len(records) > 0 {
-		var all []byte
-		for _, record := range records {
-			header, body := frame(record)
-			all = append(append(all, header...), body...)
-		}
+	var all []byte
+	for _, record := range records {
+		header, body := frame(record)
+		all = append(append(all, header...), body...)
+	}
+	if all != nil {
 		f.write(all)
 	}
 	return f

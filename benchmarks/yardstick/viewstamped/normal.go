@@ -44,6 +44,9 @@ func (r *replica) prepare(request Request, replied chan Reply) (reply Reply, isD
 	r.journal.flush() // first, so that a primary may keep its view after a restart
 	r.broadcast(Message{Kind: "Prepare", Op: op, Commit: r.commit, Request: &request})
 	r.waiting[op] = replied
+	if r.quorum() == 1 {
+		r.executeUpTo(op)
+	}
 	return Reply{}, false
 }
 

@@ -56,8 +56,6 @@ class Viewstamped(ProcessSystem):
 
     def install(self, node: str) -> None:
         """Upload the program."""
-        if len(self.nodes) == 1:
-            raise UsageError("--nodes 1: a primary needs a backup; give at least 2")
         self.upload(node, {_PROGRAM: _built().read_bytes()})
         self.run(node, f"chmod +x {self.home(node)}/{_PROGRAM}")
 
