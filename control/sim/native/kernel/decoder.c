@@ -139,3 +139,32 @@ int decode_instruction(const u8 *start, const u8 **opcode) {
         return 0;
     }
 }
+
+bool surely_stores_nothing(const u8 *start) {
+    enum { TEST_EXTENSION = 0, CMP_EXTENSION = 7 };
+    const u8 *opcode;
+    if (!decode_instruction(start, &opcode)) {
+        return false;
+    }
+    int extension = (opcode[1] >> 3) % 8;
+    switch (opcode[0] == 0x0f ? 0x0f00 | opcode[1] : opcode[0]) {
+    case 0x38 ... 0x3d:     /* cmp */
+    case 0x70 ... 0x7f:     /* jcc */
+    case 0x84 ... 0x85:     /* test */
+    case 0x8a ... 0x8b:     /* mov to a register */
+    case 0x90:              /* nop, pause */
+    case 0xa8 ... 0xa9:     /* test */
+    case 0xe9:              /* jmp */
+    case 0xeb:              /* jmp */
+    case 0x0f1f:            /* nop */
+    case 0x0f80 ... 0x0f8f: /* jcc */
+    case 0x0fb6 ... 0x0fb7: /* movzx */
+        return true;
+    case 0x80 ... 0x83:
+        return extension == CMP_EXTENSION;
+    case 0xf6 ... 0xf7:
+        return extension == TEST_EXTENSION;
+    default:
+        return false;
+    }
+}

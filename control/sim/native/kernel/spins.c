@@ -7,6 +7,7 @@
  *
  * Invariant: watching changes nothing that the program can see, so a loop that makes progress runs
  * as if it had not been watched. Each yield costs at least one tick of CPU time. */
+#include "calls.h"
 #include "signals.h"
 #include "traps.h"
 #include <fcntl.h>
@@ -32,6 +33,7 @@ static PRIVATE struct {
     u64 least_registers;
     u64 memory;
     bool is_least_tied;
+    bool may_store; /* otherwise the memory, which can be gigabytes, need not be compared */
 } watch;
 
 static u64 hash_words(u64 hash, const void *start, long size) {
@@ -120,12 +122,13 @@ void on_watch_tick(SignalFrame *frame) {
     watch.phase = SEEKING_ROUND;
     watch.steps = 0;
     watch.changing_rounds = 0;
+    watch.may_store = false;
     watch.first_registers = hash_registers(frame);
     frame->registers.flags |= TRAP_FLAG;
 }
 
 static void end_round(void) {
-    u64 memory = hash_writable_memory();
+    u64 memory = watch.may_store ? hash_writable_memory() : 0;
     if (watch.phase == SEEKING_ROUND) {
         watch.phase = COMPARING;
         watch.memory = memory;
@@ -139,6 +142,8 @@ static void end_round(void) {
 
 bool on_step(SignalFrame *frame) {
     u64 hash = hash_registers(frame);
+    const u8 *next = (const u8 *)frame->registers.rip;
+    watch.may_store |= !can_read(next, 2 * INSTRUCTION_BYTES_MAX) || !surely_stores_nothing(next);
     if (watch.phase == STOPPING && hash == watch.least_registers) {
         return true;
     }

@@ -31,3 +31,5 @@ bool emulate_instruction(const siginfo_t *fault);
 /* Return the size of an instruction, and where its opcode is; or 0 for bytes that no compiler
  * emits. It may read twice INSTRUCTION_BYTES_MAX. */
 int decode_instruction(const u8 *start, const u8 **opcode);
+/* True only for the instructions of which simple loops that wait are made. It reads as much. */
+bool surely_stores_nothing(const u8 *start);

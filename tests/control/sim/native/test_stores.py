@@ -28,9 +28,9 @@ def test_a_correct_store_is_valid_and_repeats(language, tmp_path):
     built.mkdir()
     subprocess.run(BUILDS[language], cwd=built, check=True)
     start = "java Store" if language == "java" else "./store"
-    kinds = ("kill", "power", "partition", "pause")
+    kinds = {"kill": {}, "power": {"targets": ["all"]}, "partition": {}, "pause": {}}
     plan = [
-        {"at_s": 1 + 2 * at, "hold_s": 0.5, "kind": kind, "options": {"targets": ["all"]} if kind == "power" else {}}
+        {"at_s": 1 + 2 * at, "hold_s": 0.5, "kind": kind, "options": kinds[kind]}
         for at, kind in enumerate(kinds)
     ]
     spec = resolve(
