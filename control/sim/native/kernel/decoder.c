@@ -140,12 +140,13 @@ int decode_instruction(const u8 *start, const u8 **opcode) {
     }
 }
 
-bool surely_stores_nothing(const u8 *start) {
+Storing storing_of(const u8 *start) {
     enum { TEST_EXTENSION = 0, CMP_EXTENSION = 7 };
     const u8 *opcode;
     if (!decode_instruction(start, &opcode)) {
-        return false;
+        return MAY_STORE;
     }
+    bool has_register = opcode[1] >> 6 == 3;
     int extension = (opcode[1] >> 3) % 8;
     switch (opcode[0] == 0x0f ? 0x0f00 | opcode[1] : opcode[0]) {
     case 0x38 ... 0x3d:     /* cmp */
@@ -159,12 +160,17 @@ bool surely_stores_nothing(const u8 *start) {
     case 0x0f1f:            /* nop */
     case 0x0f80 ... 0x0f8f: /* jcc */
     case 0x0fb6 ... 0x0fb7: /* movzx */
-        return true;
+        return STORES_NOTHING;
+    case 0x30 ... 0x33: /* xor */
+    case 0x88 ... 0x89: /* mov */
+        return has_register ? STORES_NOTHING : MAY_STORE;
     case 0x80 ... 0x83:
-        return extension == CMP_EXTENSION;
+        return has_register || extension == CMP_EXTENSION ? STORES_NOTHING : MAY_STORE;
     case 0xf6 ... 0xf7:
-        return extension == TEST_EXTENSION;
+        return extension == TEST_EXTENSION ? STORES_NOTHING : MAY_STORE;
+    case 0x0fb0 ... 0x0fb1: /* cmpxchg */
+        return STORES_IF_EQUAL;
     default:
-        return false;
+        return MAY_STORE;
     }
 }

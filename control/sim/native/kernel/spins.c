@@ -16,6 +16,7 @@
 #define CHANGING_ROUNDS_MAX 3
 #define FIRST_PAUSE_NS (100 * US)
 #define PAUSE_DOUBLINGS_MAX 10
+#define EQUAL_FLAG 0x40
 #define PUSHF 0x9c
 #define XMM_AT 160
 #define XMM_BYTES 256
@@ -33,7 +34,8 @@ static PRIVATE struct {
     u64 least_registers;
     u64 memory;
     bool is_least_tied;
-    bool may_store; /* otherwise the memory, which can be gigabytes, need not be compared */
+    Storing storing; /* of the instruction that is stepped */
+    bool may_store;  /* otherwise the memory, which can be gigabytes, need not be compared */
 } watch;
 
 static u64 hash_words(u64 hash, const void *start, long size) {
@@ -100,6 +102,11 @@ static bool can_step(const Registers *registers) {
            *(u8 *)registers->rip != PUSHF;
 }
 
+static Storing storing_at(const Registers *registers) {
+    const u8 *next = (const u8 *)registers->rip;
+    return can_read(next, 2 * INSTRUCTION_BYTES_MAX) ? storing_of(next) : MAY_STORE;
+}
+
 bool is_stepping(void) {
     return watch.phase != UNWATCHED;
 }
@@ -123,6 +130,7 @@ void on_watch_tick(SignalFrame *frame) {
     watch.steps = 0;
     watch.changing_rounds = 0;
     watch.may_store = false;
+    watch.storing = storing_at(&frame->registers);
     watch.first_registers = hash_registers(frame);
     frame->registers.flags |= TRAP_FLAG;
 }
@@ -142,8 +150,9 @@ static void end_round(void) {
 
 bool on_step(SignalFrame *frame) {
     u64 hash = hash_registers(frame);
-    const u8 *next = (const u8 *)frame->registers.rip;
-    watch.may_store |= !can_read(next, 2 * INSTRUCTION_BYTES_MAX) || !surely_stores_nothing(next);
+    watch.may_store |= watch.storing == MAY_STORE ||
+                       (watch.storing == STORES_IF_EQUAL && frame->registers.flags & EQUAL_FLAG);
+    watch.storing = storing_at(&frame->registers);
     if (watch.phase == STOPPING && hash == watch.least_registers) {
         return true;
     }

@@ -31,5 +31,6 @@ bool emulate_instruction(const siginfo_t *fault);
 /* Return the size of an instruction, and where its opcode is; or 0 for bytes that no compiler
  * emits. It may read twice INSTRUCTION_BYTES_MAX. */
 int decode_instruction(const u8 *start, const u8 **opcode);
-/* True only for the instructions of which simple loops that wait are made. It reads as much. */
-bool surely_stores_nothing(const u8 *start);
+typedef enum { MAY_STORE, STORES_IF_EQUAL, STORES_NOTHING } Storing;
+/* It knows only the instructions of simple loops that wait, and reads as much. */
+Storing storing_of(const u8 *start);

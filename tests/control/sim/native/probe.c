@@ -95,6 +95,13 @@ static void spin(void) {
     printf("%llu\n", __builtin_ia32_rdtsc());
 }
 
+static void spin_to_swap(void) {
+    pthread_create(&(pthread_t){0}, NULL, set_later, NULL);
+    while (!__sync_bool_compare_and_swap(&shared, 1, 2)) {
+    }
+    printf("%llu\n", __builtin_ia32_rdtsc());
+}
+
 static void compute(void) {
     for (long i = 0; i < 30000000; i++) {
         shared = shared * 3 + i;
@@ -272,18 +279,31 @@ static const struct {
     const char *name;
     void (*run)(void);
 } programs[] = {
-    PROGRAM(chance),         PROGRAM(random_instructions),
-    PROGRAM(lookalikes),     PROGRAM(race),
-    PROGRAM(spin),           PROGRAM(compute),
-    PROGRAM(count_for_ever), PROGRAM(child_counts_for_ever),
-    PROGRAM(bad_pointers),   PROGRAM(unknown),
-    PROGRAM(append),         PROGRAM(overwrite),
-    PROGRAM(replace),        PROGRAM(reserve),
-    PROGRAM(punch),          PROGRAM(map),
-    PROGRAM(map_then_allow), PROGRAM(map_then_move),
-    PROGRAM(read_into_map),  PROGRAM(map_in_child),
-    PROGRAM(map_and_msync),  PROGRAM(map_and_fsync),
-    PROGRAM(write_through),  PROGRAM(read_late),
+    PROGRAM(chance),
+    PROGRAM(random_instructions),
+    PROGRAM(lookalikes),
+    PROGRAM(race),
+    PROGRAM(spin),
+    PROGRAM(spin_to_swap),
+    PROGRAM(compute),
+    PROGRAM(count_for_ever),
+    PROGRAM(child_counts_for_ever),
+    PROGRAM(bad_pointers),
+    PROGRAM(unknown),
+    PROGRAM(append),
+    PROGRAM(overwrite),
+    PROGRAM(replace),
+    PROGRAM(reserve),
+    PROGRAM(punch),
+    PROGRAM(map),
+    PROGRAM(map_then_allow),
+    PROGRAM(map_then_move),
+    PROGRAM(read_into_map),
+    PROGRAM(map_in_child),
+    PROGRAM(map_and_msync),
+    PROGRAM(map_and_fsync),
+    PROGRAM(write_through),
+    PROGRAM(read_late),
     PROGRAM(send_much),
 };
 

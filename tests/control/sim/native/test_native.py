@@ -107,7 +107,9 @@ def printed(probe: Path, name: str, seed: int = 1) -> list[str]:
 # ---- exactness ---------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("name", ["chance", "spin", "compute", "random_instructions"])
+@pytest.mark.parametrize(
+    "name", ["chance", "spin", "spin_to_swap", "compute", "random_instructions"]
+)
 def test_only_the_seed_decides(probe: Path, name: str) -> None:
     assert output(probe, name) == output(probe, name) != output(probe, name, seed=2)
 
