@@ -8,6 +8,7 @@ from contextlib import closing
 from typing import Final
 
 from labrys.control.environments.base import on_nodes
+from labrys.control.systems._asking import asks_nodes
 from labrys.control.systems.builtin.dqlite_client import DqliteClient
 from labrys.control.systems.health import stored_write_problem
 from labrys.control.systems.packaged import PackagedSystem
@@ -29,9 +30,6 @@ class Dqlite(PackagedSystem):
     program = "dqlite-demo"
     packages = ("go-dqlite", "libdqlite0", "libraft2", "libuv1", "libsqlite3-0", "liblz4-1")
     port = 9001
-    _why_not_simulated = (
-        "labrys has to ask its first node by a real socket before it starts the others"
-    )
     redirects_clients = True
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "sql"})
 
@@ -66,6 +64,7 @@ class Dqlite(PackagedSystem):
             self.sleep(_POLL_S)
         on_nodes(others, self.start)
 
+    @asks_nodes
     def _has_founded(self, node: str) -> bool:
         try:
             Wire((self.address(node), _DEMO_PORT), _HEALTH_TIMEOUT_S).close()

@@ -47,7 +47,6 @@ class Galera(AsInstalled):
     packages = ("mariadb-server", "galera-4", "rsync")
     runs_as_root = False  # As root, rsync would become `nobody`, who may not read the data.
     port = 3306
-    _why_not_simulated = "no test of it has come to its end on the native kernel"
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "sql"})
     healthy_within_s = 90.0
     # A server that cannot join the others, or loses them while it copies their data, asks to be

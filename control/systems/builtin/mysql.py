@@ -63,9 +63,9 @@ class MySql(PackagedSystem):
     packages = ()
     conda_package = "mysql-server"
     port = 3306
-    _why_not_simulated = "no test of it has come to its end on the native kernel"
     redirects_clients = True
     only_env = SHARES_FILES
+    _is_simulated_too = True
     healthy_within_s = 90.0
     # Not `sql`: MySQL has no RETURNING.
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "stale"})

@@ -31,7 +31,6 @@ class Patroni(AsInstalled):
     packages = ("patroni", "python3-pysyncobj", "postgresql")
     runs_as_root = False
     port = 5432
-    _why_not_simulated = "no test of it has come to its end on the native kernel"
     redirects_clients = True
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "sql"})
     healthy_within_s = 90.0

@@ -39,7 +39,6 @@ class RabbitMq(AsInstalled):
 
     packages = ("rabbitmq-server",)
     port = 5672
-    _why_not_simulated = "no test of it has come to its end on the native kernel"
     offers = frozenset({"enqueue", "dequeue"})
     healthy_within_s = 180.0
     option_defaults: ClassVar[Mapping[str, Option]] = {
@@ -104,6 +103,7 @@ class RabbitMq(AsInstalled):
             "MNESIA_BASE": self.data_dir(node),
             "PID_FILE": f"{home}/broker.pid",
             "LOGS": "-",
+            "LOG_BASE": f"{home}/log",  # for that of upgrades, and dumps of crashes
             # Idle schedulers of Erlang would keep the processors busy.
             "SERVER_ADDITIONAL_ERL_ARGS": f"+sbwt none +S 2:2 {ticktime}",
         }
