@@ -113,7 +113,10 @@ class _Logs:
         supervisor = supervisor_of(system.env, system.process_name)
         end = supervisor.log_end(node)
         for line in supervisor.log(node, _LINES_MAX, since=self._read_to[node]):
-            facts = system.events(without_time(line)) or {}
+            try:
+                facts = system.events(without_time(line)) or {}
+            except Exception:  # the line may be torn; the checker of the log reports other errors
+                continue
             if str(facts.get("term")).isdecimal():
                 self._terms[node] = int(facts["term"])
             if facts.get("role") == "leader":

@@ -189,8 +189,6 @@ def test_reads_and_sessions_that_are_not_offered_are_refused(db: Write) -> None:
         (["membership"], "--faults membership: .*: Db has no leaders, members, is_whole, change_m"),
         (["kill", "corrupt"], "--faults corrupt: .*: Db has no data_dir$"),
         (["power"], "--faults power: not supported with --system db: Db has no data_dir$"),
-        ({"kill": {"targets": ["one", "leader"]}}, "--faults kill: .*: leader: Db has no leaders"),
-        ({"partition": {"shapes": ["isolate-leader"]}}, "partition: .*: isolate-leader: Db has no"),
         ({"disk": {"targets": ["leader"]}}, "--faults disk: .*: Db has no data_dir$"),
     ],
 )
@@ -202,8 +200,8 @@ def test_faults_that_a_system_cannot_have_are_refused_by_name(
 
 
 def test_such_a_fault_in_a_fixed_plan_is_refused_too(db: Write) -> None:
-    fault = {"at_s": 1, "hold_s": 1, "kind": "kill", "options": {"targets": ["leader"]}}
-    with pytest.raises(UsageError, match="leader: Db has no leaders"):
+    fault = {"at_s": 1, "hold_s": 1, "kind": "power"}
+    with pytest.raises(UsageError, match="Db has no data_dir"):
         resolved(db(HEAD), fault_plan=[fault])
 
 

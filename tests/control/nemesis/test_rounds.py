@@ -1,0 +1,130 @@
+"""Rounds of faults against a store that is only a function: their times follow what it does."""
+
+from itertools import pairwise
+from types import SimpleNamespace
+from typing import Any
+
+import msgspec
+import pytest
+
+from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.checkers.run.stats import OK_MIN
+from labrys.control.nemesis._rounds import InRounds, Progress, Script
+from labrys.control.nemesis.schedule import Timetable
+from labrys.workloads import generator as gen
+from labrys.workloads.generator.simulate import simulate
+
+SECOND = 10**9
+
+
+def kind(name: str, plan: dict[str, Any], hold_s: float | None = None) -> Any:
+    """What the script needs of a fault package."""
+    return SimpleNamespace(
+        kind=name,
+        start_f=name,
+        stop_f=f"stop-{name}",
+        weight=1,
+        hold_s=hold_s,
+        interval_s=None,
+        env=SimpleNamespace(nodes=("n1", "n2", "n3")),
+        plan=lambda turn, seed: plan,
+    )
+
+
+ISOLATE = kind("partition", {"shape": "isolate-leader", "targets": "leader", "nodes": ["n1"]})
+KILL_ALL = kind("kill", {"targets": "all", "nodes": ["n1", "n2", "n3"]})
+
+
+class Store:
+    """Serves at once after its start, and `election_s` after each fault, or after its undo."""
+
+    def __init__(self, election_s: float, *, harmless_faults: int = 0) -> None:
+        self._election_ns = election_s * SECOND
+        self._harmless_faults = harmless_faults
+        self._serves_from_ns = 0.0
+
+    def __call__(self, op: Op) -> tuple[Op, int]:
+        if op.process != NEMESIS:
+            outcome = OpType.OK if op.time >= self._serves_from_ns else OpType.FAIL
+            return msgspec.structs.replace(op, type=outcome), 1_000_000
+        if op.f.startswith("stop-"):
+            self._serves_from_ns = op.time
+            return op, 0
+        self._serves_from_ns = op.time + self._election_ns
+        self._harmless_faults -= 1
+        return msgspec.structs.replace(op, value={**op.value, "bit": self._harmless_faults < 0}), 0
+
+
+def played(store: Store, *kinds: Any, rounds: int = 6, seed: int = 1, **more: Any) -> list[Op]:
+    clients = gen.stagger(0.05, gen.clients(gen.repeat(gen.template("write"))))
+    timetable = Timetable(5.0, rounds=rounds, **more)
+    script = Script(kinds, timetable, str(seed), Progress(lambda op: True, 0))
+    return simulate(InRounds(clients, script), clients=3, system=store, seed=seed, ops_max=20_000)
+
+
+def faults(history: list[Op]) -> list[Op]:
+    return [op for op in history if op.process == NEMESIS][::2]
+
+
+def starts(history: list[Op]) -> list[Op]:
+    return [op for op in faults(history) if not op.f.startswith("stop-")]
+
+
+def writes(history: list[Op], after: Op, before: Op) -> int:
+    return sum(op.type is OpType.OK for op in history[after.index : before.index])
+
+
+@pytest.mark.parametrize("election_s", [0.2, 5.0])
+def test_each_fault_lasts_until_the_next_leader_has_taken_writes(election_s: float) -> None:
+    history = played(Store(election_s), ISOLATE)
+    ops = faults(history)
+    assert [op.f for op in ops] == ["partition", "stop-partition"] * 6
+    assert all(writes(history, *fault) for fault in zip(ops[::2], ops[1::2], strict=True))
+    assert 6 * election_s < history[-1].time / SECOND < 6 * (2 * election_s + 1)
+
+
+def test_one_partition_may_follow_another_without_a_heal() -> None:
+    ops = faults(played(Store(0.2), ISOLATE, rounds=12))
+    gaps = {start.time - stop.time for stop, start in zip(ops[1::2], ops[2::2], strict=False)}
+    assert 0 in gaps
+    assert max(gaps) > 0
+
+
+def test_without_a_failover_it_waits_long_only_once_and_then_heals() -> None:
+    history = played(Store(float("inf")), ISOLATE)
+    ops = faults(history)
+    held_s = [(b.time - a.time) / SECOND for a, b in zip(ops[::2], ops[1::2], strict=True)]
+    assert held_s[0] == 10
+    assert max(held_s[1:]) < 1
+    assert all(writes(history, *pair) for pair in pairwise(starts(history)))
+
+
+def test_a_killed_majority_is_not_waited_for() -> None:
+    ops = faults(played(Store(float("inf")), KILL_ALL))
+    assert all(b.time - a.time < SECOND / 5 for a, b in zip(ops[::2], ops[1::2], strict=True))
+
+
+def test_a_kind_keeps_its_own_hold() -> None:
+    start, stop = faults(played(Store(0.2), kind("clock", {}, hold_s=3), rounds=1))
+    assert stop.time - start.time == 3 * SECOND
+
+
+@pytest.mark.parametrize(("at_once", "most"), [(None, 2), (1, 1)])
+def test_no_more_faults_are_in_force_than_allowed(at_once: int | None, most: int) -> None:
+    kinds = [kind(name, {}) for name in ("loss", "delay", "clock")]
+    in_force = [0]
+    for op in faults(played(Store(0), *kinds, rounds=20, at_once=at_once)):
+        in_force.append(in_force[-1] + (-1 if op.f.startswith("stop-") else 1))
+    assert (max(in_force), in_force[-1]) == (most, 0)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_single_round_goes_on_until_there_is_evidence(seed: int) -> None:
+    history = played(Store(0.2), ISOLATE, KILL_ALL, rounds=1, seed=seed)
+    assert {op.f for op in starts(history)} == {"partition", "kill"}
+    assert writes(history, history[0], history[-1]) >= OK_MIN - 1
+
+
+@pytest.mark.parametrize(("harmless", "tried"), [(2, 3), (100, 5)])
+def test_a_fault_without_effect_is_tried_a_few_times_more(harmless: int, tried: int) -> None:
+    assert len(starts(played(Store(0, harmless_faults=harmless), ISOLATE, rounds=1))) == tried
