@@ -57,6 +57,9 @@ _DRAWS: Final = 8
 """Among so many plans of a kind, each group of its targets comes up."""
 _EXTRA_ROUNDS: Final = 4
 """How many more rounds a kind of fault gets, if it has not taken effect."""
+_OUTAGE: Final = 6
+"""After so many operations in a row without an answer, only `_LOOKS` begin per election time."""
+_LOOKS: Final = 10
 _STOPPING: Final = frozenset({"kill", "power", "pause", "freeze"})
 _ISOLATING: Final = frozenset({"isolate-leader"})
 
@@ -75,6 +78,10 @@ class Progress:
         """By function that was tried: whether it ever got an answer."""
         self.writes: list[int] = []
         """When writes were acknowledged that began after the last `mark`."""
+        self.begun_ns = self.answered_ns = started_ns
+        """When an operation last began, and when one last got an answer."""
+        self.unanswered = 0
+        """How many have ended since then."""
         self._is_write = is_write
         self._writing: set[int | str] = set()
 
@@ -86,6 +93,7 @@ class Progress:
     def see(self, op: Op) -> None:
         """Take the next op of a client."""
         if op.type is OpType.INVOKE:
+            self.begun_ns = op.time
             self.is_answered.setdefault(op.f, False)
             if self._is_write(op):
                 self._writing.add(op.process)
@@ -93,7 +101,9 @@ class Progress:
         is_ok = op.type is OpType.OK
         self.oks += is_ok
         self.ended += 1
-        self.is_answered[op.f] |= is_ok or error_code(op) in ANSWERS
+        self.unanswered += 1
+        if is_ok or error_code(op) in ANSWERS:
+            self.is_answered[op.f], self.answered_ns, self.unanswered = True, op.time, 0
         if is_ok and op.process in self._writing:
             self.writes.append(op.time)
         self._writing.discard(op.process)
@@ -124,6 +134,15 @@ class Script:
         """Return what the nemesis does now; None after the last round."""
         self._now_ns = now_ns
         return next(self._steps, None)
+
+    def clients_due_ns(self) -> int:
+        """Return when the next operation may begin. While nothing is answered they only look for
+        the end of that: refusals cost as much as answers, and show nothing."""
+        progress = self._progress
+        if progress.unanswered < _OUTAGE:
+            return 0
+        outage_ns = progress.begun_ns - progress.answered_ns
+        return progress.begun_ns + min(max(self._election_ns, outage_ns) // _LOOKS, _SECOND_NS)
 
     def see(self, op: Op) -> None:
         """Take the next op of the history."""
@@ -286,6 +305,8 @@ class InRounds(Generator, frozen=True):
 
     clients: Generator
     script: Script
+    keeps_rate: bool = False
+    """Whether clients never slow down, because the length of outages is judged."""
 
     def op(self, ctx: Context) -> Step | None:
         """Return the next op of the nemesis if one is due, otherwise one of a client."""
@@ -297,15 +318,17 @@ class InRounds(Generator, frozen=True):
             if type(fault) is not Pending:
                 return assign(ctx, fault), self
             until = fault.until
+        if not self.keeps_rate and ctx.time < (due_ns := self.script.clients_due_ns()):
+            return Pending(min(until, due_ns)), self
         op, clients = self.clients.op(ctx) or (Pending(), self.clients)
         if type(op) is Pending:
             op = Pending(min(until, op.until))
-        return op, InRounds(clients, self.script)
+        return op, InRounds(clients, self.script, self.keeps_rate)
 
     def update(self, ctx: Context, event: Op) -> Generator:
         """Show the op to both."""
         self.script.see(event)
-        return InRounds(self.clients.update(ctx, event), self.script)
+        return InRounds(self.clients.update(ctx, event), self.script, self.keeps_rate)
 
 
 def _loses_minority(package: FaultPackage, done: Mapping[str, Any]) -> bool:

@@ -55,11 +55,15 @@ class Store:
         return msgspec.structs.replace(op, value={**op.value, "bit": self._harmless_faults < 0}), 0
 
 
-def played(store: Store, *kinds: Any, rounds: int = 6, seed: int = 1, **more: Any) -> list[Op]:
+def played(
+    store: Store, *kinds: Any, rounds: int = 6, seed: int = 1, keeps_rate: bool = False, **more: Any
+) -> list[Op]:
     clients = gen.stagger(0.05, gen.clients(gen.repeat(gen.template("write"))))
     timetable = Timetable(5.0, rounds=rounds, **more)
     script = Script(kinds, timetable, str(seed), Progress(lambda op: True, 0))
-    return simulate(InRounds(clients, script), clients=3, system=store, seed=seed, ops_max=20_000)
+    return simulate(
+        InRounds(clients, script, keeps_rate), clients=3, system=store, seed=seed, ops_max=20_000
+    )
 
 
 def faults(history: list[Op]) -> list[Op]:
@@ -81,6 +85,14 @@ def test_each_fault_lasts_until_the_next_leader_has_taken_writes(election_s: flo
     assert [op.f for op in ops] == ["partition", "stop-partition"] * 6
     assert all(writes(history, *fault) for fault in zip(ops[::2], ops[1::2], strict=True))
     assert 6 * election_s < history[-1].time / SECOND < 6 * (2 * election_s + 1)
+
+
+def test_clients_slow_down_in_an_outage_unless_its_length_is_judged() -> None:
+    def refused(**more: Any) -> int:
+        return sum(op.type is OpType.FAIL for op in played(Store(5), ISOLATE, **more))
+
+    assert refused() < 6 * 30
+    assert refused(keeps_rate=True) > 6 * 90
 
 
 def test_one_partition_may_follow_another_without_a_heal() -> None:

@@ -1,0 +1,118 @@
+"""Whole runs in rounds, with clients that follow the leader."""
+
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from labrys.checkers.history import HEAL
+from labrys.checkers.op import Op, OpType
+from labrys.control.errors import UsageError
+from labrys.control.interruption import Interruption
+from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.run.replay import as_recorded, compared
+from labrys.control.shrinking.smaller import explicit
+from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
+
+SMALL = {"env": "sim", "nodes": 3, "rate": 20, "concurrency": 6, "seed": 1}
+IN_ROUNDS = {"faults": ["partition", "kill"], "fault_rounds": 4, "follow_leader": True}
+LEADER_ONLY = str(Path(__file__).with_name("leader_only.py"))
+
+
+def run(spec: Spec, folder: Path) -> Outcome:
+    return run_test(spec, folder, interruption=Interruption(), say=lambda line: None, draw=False)
+
+
+def small(folder: Path, **fields: Any) -> Outcome:
+    return run(resolve(SMALL | fields), folder)
+
+
+def main_phase(outcome: Outcome) -> list[Op]:
+    ops = list(outcome.run.read_history().ops)
+    return ops[: next(op.index for op in ops if op.value == HEAL)]
+
+
+@pytest.fixture(scope="module")
+def moved(tmp_path_factory: pytest.TempPathFactory) -> Outcome:
+    return small(tmp_path_factory.mktemp("runs"), **IN_ROUNDS)
+
+
+def test_a_short_run_is_valid_and_ends_after_its_rounds(moved: Outcome) -> None:
+    assert moved.results["verdict"] == "valid"
+    assert len({event.id for event in read_ledger(moved.run.ledger)}) == 4
+    assert moved.results["duration_s"] < 20
+
+
+def test_workers_move_but_no_process_does(moved: Outcome) -> None:
+    places = {(op.process, op.node) for op in moved.run.read_history().ops if op.is_client}
+    assert len({(process % 6, node) for process, node in places}) > 6
+    assert len(places) == len({process for process, _ in places})
+
+
+def test_its_spec_and_its_lists_repeat_it(moved: Outcome, tmp_path: Path) -> None:
+    assert compared(moved.run, run(moved.run.spec(), tmp_path).run).startswith("identical")
+    listed = resolve(msgspec.to_builtins(explicit(moved.run)))
+    assert main_phase(run(listed, tmp_path)) == main_phase(moved)
+    assert as_recorded(moved.run, "netns").fault_rounds is None
+
+
+def test_the_fields_are_stored_and_told_only_if_they_are_set() -> None:
+    assert "--fault-rounds 4 " in rerun_command(resolve(SMALL | IN_ROUNDS))
+    assert "follow_leader: true" in to_yaml(resolve(SMALL | IN_ROUNDS))
+    assert not any(name in to_yaml(resolve(SMALL)) for name in ("fault_rounds", "follow_leader"))
+
+
+@pytest.mark.parametrize(
+    ("fields", "told"),
+    [
+        ({"fault_rounds": 0}, "--fault-rounds 0: must be at least 1"),
+        ({"fault_interval": 1}, "--fault-rounds, --fault-interval: use only one"),
+        ({"fault_quiet": 0}, "--fault-rounds, --fault-quiet: use only one"),
+        ({"operations": []}, "--fault-rounds, --operations: use only one"),
+    ],
+)
+def test_rounds_are_refused_beside_other_times(fields: dict[str, Any], told: str) -> None:
+    with pytest.raises(UsageError, match=told):
+        resolve(SMALL | IN_ROUNDS | fields)
+
+
+def aims(outcome: Outcome) -> list[dict[str, Any]]:
+    plans = (event.plan for event in read_ledger(outcome.run.ledger))
+    return [plan for plan in plans if plan.get("targets") == "leader"]
+
+
+@pytest.mark.slow
+def test_a_leader_that_is_named_is_found_and_its_faults_can_be_listed(tmp_path: Path) -> None:
+    faults = {"kill": {"targets": ["leader"]}}
+    outcome = small(tmp_path, system=LEADER_ONLY, faults=faults, fault_rounds=1)
+    assert outcome.results["verdict"] == "valid"
+    assert [(aim["nodes"], aim["leader_by"]) for aim in aims(outcome)] == [
+        (["n2"], "acknowledgements")
+    ]
+    assert aims(run(explicit(outcome.run), tmp_path)) == aims(outcome)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("follows", [False, True])
+def test_clients_and_default_targets_go_to_the_leader_only_if_asked(
+    tmp_path: Path, *, follows: bool
+) -> None:
+    pauses = {"faults": {"pause": {"hold_s": 0.05}}, "fault_interval": 0.7, "fault_quiet": 0}
+    outcome = small(tmp_path, system=LEADER_ONLY, follow_leader=follows, time_limit=3, **pauses)
+    assert outcome.results["verdict"] == "valid"
+    assert bool(aims(outcome)) is follows
+    assert (outcome.results["checkers"]["availability"]["data"]["answered_rate"] > 0.6) is follows
+    final = outcome.run.read_history().ops[len(main_phase(outcome)) :]
+    assert (sum(op.type is OpType.FAIL for op in final) < 15) is follows
+
+
+@pytest.mark.slow
+def test_a_stale_read_at_a_follower_is_found_and_names_it(tmp_path: Path) -> None:
+    options = {"followers_read": True}
+    outcome = small(
+        tmp_path, system=LEADER_ONLY, system_options=options, follow_leader=True, time_limit=1
+    )
+    (finding, *_) = outcome.results["checkers"]["linearizable"]["findings"]
+    assert finding["message"].startswith(("Stale read: n1 answered", "Stale read: n3 answered"))
