@@ -37,10 +37,12 @@ _STATELESS: Final = OPERATIONS | {"attempt"}
 class _Service(msgspec.Struct):
     """How one node has treated reads, or writes."""
 
+    served_first: bool | None = None
+    """Whether the first operation that ended was served."""
     has_failed: bool = False
-    """Whether the operation that ended last was not served."""
+    """Whether the last one was not."""
     silent_since_ns: int | None = None
-    """When the first operation began after that."""
+    """When the next one began after that."""
 
 
 class Router:
@@ -49,32 +51,38 @@ class Router:
     def __init__(self, nodes: Sequence[str], workload: Workload[Any], rng: random.Random) -> None:
         self._nodes = tuple(nodes)
         self._workload = workload
-        self._is_read = workload.has_no_effect
         self._rng = rng
         is_ours = WORKLOADS.get(workload.name) is workload
         self._is_stateless = is_ours and workload.needs <= _STATELESS
         """Otherwise a connection may hold something, such as a lock or a watch, and its worker
         moves only after an operation that was not served."""
-        self._reads = {node: _Service() for node in nodes}
-        self._writes = {node: _Service() for node in nodes}
-        self._first_reads: dict[str, bool] = {}
-        """By node: whether it was served."""
+        self._services = {
+            is_read: {node: _Service() for node in nodes} for is_read in (True, False)
+        }
+        self._routed = {*self._services}
+        """Whether reads (True) and writes (False) may leave the usual node."""
         self._latency_ns: int | None = None
         self._served_at: dict[int, str] = {}
         """By worker: the node that served its last operation, if one did."""
 
-    def for_final_reads(self, without: Collection[str]) -> "Router | None":
-        """Return a new router if only some nodes served reads from the start. Otherwise each node
-        has to answer its own share of the final reads."""
-        if len({*self._first_reads.values()}) < 2:
-            return None
-        nodes = [node for node in self._nodes if node not in without]
-        return Router(nodes, self._workload, self._rng)
+    def for_final_reads(self, without: Collection[str]) -> "Router":
+        """Return a new router that moves only what some nodes have refused from the start.
+
+        Otherwise each node has to answer its own share of the final reads.
+        """
+        final = Router([n for n in self._nodes if n not in without], self._workload, self._rng)
+        final._routed = {
+            is_read
+            for is_read, services in self._services.items()
+            if {service.served_first for service in services.values()} >= {True, False}
+        }
+        return final
 
     def node_for(self, op: Op, worker: int) -> str:
         """Return the node for an operation that a worker begins now."""
-        node = self._choose(op, worker)
-        service = self._services(op)[node]
+        is_read = self._workload.has_no_effect(op)
+        node = self._choose(worker, op.time, is_read=is_read)
+        service = self._services[is_read][node]
         if service.silent_since_ns is None:
             service.silent_since_ns = op.time
         return node
@@ -82,17 +90,18 @@ class Router:
     def see(self, invocation: Op, completion: Op, worker: int) -> None:
         """Note how an operation ended."""
         node = str(invocation.node)
-        service = self._services(invocation)[node]
+        service = self._services[self._workload.has_no_effect(invocation)][node]
         service.silent_since_ns = None
         is_served = completion.type is OpType.OK or error_code(completion) in _ABOUT_DATA
-        if self._is_read(invocation):
-            self._first_reads.setdefault(node, is_served)
+        if service.served_first is None:
+            service.served_first = is_served
         if not is_served:
             service.has_failed = True
             self._served_at.pop(worker, None)
             return
         if service.has_failed:  # it is back, or the new leader: the other kind is worth a try, too
-            self._reads[node].has_failed = self._writes[node].has_failed = False
+            for services in self._services.values():
+                services[node].has_failed = False
         self._served_at[worker] = node
         taken_ns = completion.time - invocation.time
         mean_ns = taken_ns if self._latency_ns is None else self._latency_ns
@@ -100,20 +109,18 @@ class Router:
         taken_ns = min(taken_ns, _OVERDUE * mean_ns + _OVERDUE_NS)
         self._latency_ns = mean_ns + (taken_ns - mean_ns) // _SMOOTHING
 
-    def _choose(self, op: Op, worker: int) -> str:
+    def _choose(self, worker: int, now_ns: int, *, is_read: bool) -> str:
         if not self._is_stateless and worker in self._served_at:
             return self._served_at[worker]
-        services = self._services(op)
         usual = self._nodes[worker % len(self._nodes)]
-        prompt = [node for node in self._nodes if not self._is_overdue(services[node], op.time)]
-        serving = [node for node in prompt if not services[node].has_failed]
-        best = serving or prompt
+        if is_read not in self._routed:
+            return usual
+        services = self._services[is_read]
+        prompt = [node for node in self._nodes if not self._is_overdue(services[node], now_ns)]
+        best = [node for node in prompt if not services[node].has_failed] or prompt
         if usual in best or not best or self._rng.random() < _TRIED_AGAIN:
             return usual
         return best[worker % len(best)]
-
-    def _services(self, op: Op) -> dict[str, _Service]:
-        return self._reads if self._is_read(op) else self._writes
 
     def _is_overdue(self, service: _Service, now_ns: int) -> bool:
         if service.silent_since_ns is None or self._latency_ns is None:

@@ -9,8 +9,8 @@ fault strikes. If the writes do not come, everything is undone.
 All times are multiples of the election time. At first that is the time from the start of the nodes
 to the first write. It is measured whenever writes stay away during a fault, and then come back.
 
-Kinds and plans depend on the seed alone, and times also on the history. So a simulated run repeats
-exactly, and so does the list of its faults.
+Nothing but the seed and the history decides. So a simulated run repeats exactly, also from the list
+of its faults.
 """
 
 import random
@@ -20,9 +20,9 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.op import NEMESIS, Op, OpType
-from labrys.checkers.run.errors import ANSWERS, error_code
+from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.run.stats import OK_MIN
+from labrys.control.nemesis._progress import Progress
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.schedule import Rounds, Timetable
 from labrys.control.nemesis.targets import LEADER
@@ -41,12 +41,11 @@ _AT_LEADER: Final = 0.5
 _KEPT: Final = 0.5
 """How often the faults in force stay for the next round."""
 _HOLD: Final = (0.0, 1.5)
-_BRIEF_HOLD: Final = (0.0, 1.5)
-_OVERLAP: Final = (0.0, 1.5)
+"""In election times: how long a fault lasts at least, and two together that stop the writes."""
 _PAUSE: Final = (0.0, 0.5)
+"""In election times: from the end of a round to the next fault."""
 _PATIENCE: Final = 3
-"""The least time of a fault, the time before the next one, and the longest wait for a write: all in
-election times."""
+"""In election times: how long a write is awaited during a fault."""
 _ELECTION_MIN_NS: Final = _SECOND_NS // 10
 _ELECTIONS_KEPT: Final = 3
 """The longest of the last so many counts."""
@@ -61,52 +60,9 @@ _OUTAGE: Final = 6
 """After so many operations in a row without an answer, only `_LOOKS` begin per election time."""
 _LOOKS: Final = 10
 _STOPPING: Final = frozenset({"kill", "power", "pause", "freeze"})
-_ISOLATING: Final = frozenset({"isolate-leader"})
+"""The kinds of faults whose targets do nothing at all."""
 
 _Steps = Iterator[Op | Pending]
-
-
-class Progress:
-    """What the clients have achieved so far."""
-
-    def __init__(self, is_write: Callable[[Op], bool], started_ns: int) -> None:
-        """`started_ns`: when the nodes were started."""
-        self.started_ns = started_ns
-        self.oks = 0
-        self.ended = 0
-        self.is_answered: dict[str, bool] = {}
-        """By function that was tried: whether it ever got an answer."""
-        self.writes: list[int] = []
-        """When writes were acknowledged that began after the last `mark`."""
-        self.begun_ns = self.answered_ns = started_ns
-        """When an operation last began, and when one last got an answer."""
-        self.unanswered = 0
-        """How many have ended since then."""
-        self._is_write = is_write
-        self._writing: set[int | str] = set()
-
-    def mark(self) -> None:
-        """Count writes anew."""
-        self.writes = []
-        self._writing.clear()
-
-    def see(self, op: Op) -> None:
-        """Take the next op of a client."""
-        if op.type is OpType.INVOKE:
-            self.begun_ns = op.time
-            self.is_answered.setdefault(op.f, False)
-            if self._is_write(op):
-                self._writing.add(op.process)
-            return
-        is_ok = op.type is OpType.OK
-        self.oks += is_ok
-        self.ended += 1
-        self.unanswered += 1
-        if is_ok or error_code(op) in ANSWERS:
-            self.is_answered[op.f], self.answered_ns, self.unanswered = True, op.time, 0
-        if is_ok and op.process in self._writing:
-            self.writes.append(op.time)
-        self._writing.discard(op.process)
 
 
 class Script:
@@ -188,7 +144,7 @@ class Script:
             yield from self._sleep(brief_ns)
             yield from self._undo([package])
         elif len(self._in_force) > 1:
-            yield from self._await_writes(1, self._span_ns(_OVERLAP))
+            yield from self._await_writes(1, self._span_ns(_HOLD))
             if not progress.writes:
                 yield from self._undo(self._in_force[:-1])
         is_patient = not self._in_force or (is_failover and self._awaits_failover)
@@ -220,7 +176,7 @@ class Script:
             return None
         if _loses_minority(package, self._done) and self._rng.random() >= _BRIEF:
             return None
-        return self._span_ns(_BRIEF_HOLD)
+        return self._span_ns(_HOLD)
 
     def _note_failover(self, began_ns: int, *, was_leader: bool) -> None:
         """Learn from how long writes stayed away after the cluster lost a minority."""
@@ -333,5 +289,5 @@ class InRounds(Generator, frozen=True):
 
 def _loses_minority(package: FaultPackage, done: Mapping[str, Any]) -> bool:
     """Whether a fault takes some nodes away altogether, and leaves a majority."""
-    is_loss = package.kind in _STOPPING or done.get("shape") in _ISOLATING
+    is_loss = package.kind in _STOPPING or done.get("shape") == "isolate-leader"
     return is_loss and 0 < 2 * len(done.get("nodes", ())) < len(package.env.nodes)

@@ -45,7 +45,6 @@ def only(leader: str) -> Callable[[str, str], OpType]:
 def test_where_all_nodes_serve_no_client_moves() -> None:
     clients = Clients()
     assert {*clients.play(lambda f, node: OK).values()} == {100}
-    assert clients.router.for_final_reads(without=()) is None
 
 
 def test_most_operations_go_to_the_leader_and_some_look_for_the_next() -> None:
@@ -54,7 +53,15 @@ def test_most_operations_go_to_the_leader_and_some_look_for_the_next() -> None:
         went = clients.play(only(leader))
         assert min(went["read", leader], went["write", leader]) > 250
         assert len(went) == 6
-    assert clients.router.for_final_reads(without=()) is not None
+
+
+def test_final_reads_move_only_if_some_nodes_refused_them_from_the_start() -> None:
+    clients = Clients()
+    clients.play(lambda f, node: OK if f == "read" or node == "n1" else REFUSED)
+    clients.router = clients.router.for_final_reads(without=())
+    went = clients.play(only("n2"))
+    assert [went["read", node] for node in NODES] == [100] * 3
+    assert went["write", "n2"] > 250
 
 
 def test_reads_stay_at_followers_that_answer_them() -> None:

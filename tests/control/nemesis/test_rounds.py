@@ -9,7 +9,8 @@ import pytest
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.stats import OK_MIN
-from labrys.control.nemesis._rounds import InRounds, Progress, Script
+from labrys.control.nemesis._progress import Progress
+from labrys.control.nemesis._rounds import InRounds, Script
 from labrys.control.nemesis.schedule import Timetable
 from labrys.workloads import generator as gen
 from labrys.workloads.generator.simulate import simulate
