@@ -36,13 +36,13 @@ _AT_ONCE: Final = 2
 """How many faults may be in force together, unless the timetable says."""
 _BRIEF: Final = 0.5
 """How often a fault that stops processes is undone without waiting for writes."""
-_AT_LEADER: Final = 0.5
+_AT_LEADER: Final = 0.7
 """How often a fault is aimed at the leader if it can be, besides its turn for that."""
-_KEPT: Final = 0.5
+_KEPT: Final = 0.85
 """How often the faults in force stay for the next round."""
-_HOLD: Final = (0.0, 1.5)
+_HOLD: Final = (0.0, 0.7)
 """In election times: how long a fault lasts at least, and two together that stop the writes."""
-_PAUSE: Final = (0.0, 0.5)
+_PAUSE: Final = (0.0, 0.1)
 """In election times: from the end of a round to the next fault."""
 _PATIENCE: Final = 3
 """In election times: how long a write is awaited during a fault."""
