@@ -47,7 +47,7 @@ include:
   - {<<: *zookeeper, name: zookeeper-stale-valid, expect: valid, workload_options: {}}
   - &mongodb {name: mongodb-write-skew-invalid, expect: invalid, system: mongodb, workload: list-append, workload_options: {level: serializable}, faults: none, rate: 300, time_limit: 2}
   - {<<: *mongodb, name: mongodb-write-skew-valid, expect: valid, workload_options: {level: strong-snapshot-isolation}}
-  - &concern {name: mongodb-write-invalid, expect: invalid, system: mongodb, system_options: {majority-writes: false}, workload: set, time_limit: 8, fault_plan: [{at_s: 2, hold_s: 5, kind: partition, options: {shapes: [isolate-leader]}}]}
+  - &concern {name: mongodb-write-invalid, expect: invalid, system: mongodb, system_options: {majority-writes: false}, workload: set, time_limit: 14, fault_plan: [{at_s: 2, hold_s: 5, kind: partition, options: {shapes: [isolate-leader]}}]}
   - {<<: *concern, name: mongodb-write-valid, expect: valid, system_options: {}}
   - {<<: *concern, name: mongodb-read-invalid, workload: register, rate: 100, system_options: {read-concern: local}}
   - {<<: *concern, name: mongodb-read-valid, expect: valid, workload: register, rate: 100, system_options: {}}
