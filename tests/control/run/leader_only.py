@@ -27,7 +27,7 @@ while True:
 
 class LeaderOnly(ProcessSystem):
     offers = frozenset({"get", "put"})
-    option_defaults = {"followers_read": False}  # noqa: RUF012 (as users write it)
+    option_defaults = {"followers_read": False, "redirects": False}  # noqa: RUF012 (as users do)
 
     def install(self, node):
         self.upload(node, {"node.py": NODE.encode()})
@@ -37,7 +37,11 @@ class LeaderOnly(ProcessSystem):
         return [self.python(node), "node.py", *serves]
 
     def client(self, node, access):
-        return Client(self.endpoint(node), access.timeout_s)
+        if not self.options["redirects"]:
+            return Client(self.endpoint(node), access.timeout_s)
+        client = Client(self.endpoint("n2"), access.timeout_s)
+        client.answered_by = "n2"
+        return client
 
 
 class Client:

@@ -116,3 +116,9 @@ def test_a_stale_read_at_a_follower_is_found_and_names_it(tmp_path: Path) -> Non
     )
     (finding, *_) = outcome.results["checkers"]["linearizable"]["findings"]
     assert finding["message"].startswith(("Stale read: n1 answered", "Stale read: n3 answered"))
+
+
+@pytest.mark.slow
+def test_a_simulated_client_that_finds_the_leader_itself_names_it(tmp_path: Path) -> None:
+    outcome = small(tmp_path, system=LEADER_ONLY, system_options={"redirects": True}, time_limit=1)
+    assert {op.node for op in main_phase(outcome) if op.type is OpType.OK} == {"n2"}
