@@ -137,7 +137,7 @@ class Linearizable:
             verdict,
             summary,
             hint=hints(one.hint for one in judged),
-            findings=tuple(findings[:_EXPLAINED_MAX]),
+            findings=_explained(findings),
             data=figures,
         )
 
@@ -173,7 +173,7 @@ class Linearizable:
             worst[0].verdict,
             _summary(figures, errors),
             hint=hints(part.hint for part in worst),
-            findings=tuple(findings[:_EXPLAINED_MAX]),
+            findings=_explained(findings),
             data=figures,
         )
 
@@ -330,6 +330,15 @@ def _blind(subject: Subject, spare: Sequence[int]) -> Judged:
         finding,
         "write distinct values, or use more keys and fewer operations on each",
     )
+
+
+def _explained(findings: Sequence[Finding]) -> tuple[Finding, ...]:
+    """Return the first ones, and one of each other kind: a frequent kind must not hide it."""
+    told = list(findings[:_EXPLAINED_MAX])
+    for finding in findings[_EXPLAINED_MAX:]:
+        if all(finding.kind != each.kind for each in told):
+            told.append(finding)
+    return tuple(told)
 
 
 def _clarity(finding: Finding) -> tuple[int, int]:

@@ -230,7 +230,9 @@ def _findings(node: str, life: Life, *, is_crash: bool) -> Iterator[Finding]:
         yield Finding(
             f"Crash of {node}: {text} (log line {life.end_line})."
             + (f"\nIts last line: {said[:_LINE_CHARS_MAX]}" if said else ""),
-            data={"node": node, "line": life.end_line, "text": text},
+            data={"node": node, "line": life.end_line, "text": text}
+            # A signal comes after any line.
+            | ({"last_words": said[:_LINE_CHARS_MAX]} if said and end.signal is None else {}),
             kind=kinds.CRASH,
         )
 

@@ -1,15 +1,20 @@
-"""`labrys hunt`: one simulated test with many seeds."""
+"""`labrys hunt`: one test with many seeds."""
 
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import click
 import msgspec
 
-from labrys.control.commands.options import JOBS, JSON, RUNS_DIR, TO_THE_END, core_count
+from labrys.control.commands.options import JSON, RUNS_DIR, TO_THE_END, core_count
 from labrys.control.commands.spec_options import spec_fields, spec_options
 from labrys.control.errors import UsageError
+
+_OF_CONTAINERS: Final = ("compose", "attach", "services")
+_NO_CONTAINERS: Final = (
+    "a hunt makes its own nodes; for many runs on your containers, use labrys suite with --count"
+)
 
 
 @click.command()
@@ -26,7 +31,12 @@ from labrys.control.errors import UsageError
     metavar="TIME",
     help="End the hunt after this time, e.g. 45m or 1h30m.",
 )
-@JOBS
+@click.option(
+    "--jobs",
+    type=click.IntRange(min=1),
+    metavar="N",
+    help="Number of seeds at a time.  [default: one per core, on real nodes 1]",
+)
 @click.option(
     "--cluster",
     metavar="ADDRESS",
@@ -39,6 +49,13 @@ from labrys.control.errors import UsageError
     show_default=True,
     metavar="N",
     help="Stop after N failing seeds; 0: try all seeds.",
+)
+@click.option(
+    "--set-aside",
+    multiple=True,
+    metavar="NAME",
+    help="Only count failures of this name, as a hunt prints it, e.g. linearizable:stale. "
+    "Repeatable.",
 )
 @TO_THE_END
 @click.option(
@@ -55,20 +72,24 @@ def hunt(
     jobs: int | None,
     cluster: str | None,
     findings: int,
+    set_aside: tuple[str, ...],
     to_the_end: bool,
     swarm: bool | None,
     **given: Any,
 ) -> int:
-    """Simulate one test with many seeds until one fails.
+    """Run one test with many seeds until one fails.
 
     The first seed is --seed, the others follow it. Runs that fail are stored, others are only
-    counted. --json prints a line for each seed.
+    counted. The failures are grouped by their cause. The seeds are simulated, unless --env names
+    real nodes. --json prints a line for each seed.
 
     \b
     Example:  labrys hunt --bug lose-tail --seeds 200
               labrys hunt --faults partition,kill --nodes 5 --seeds 500 --seed 1
               labrys hunt --workload append --time-budget 2h
               labrys hunt spec.yaml --findings 0      # only the seed changes
+              labrys hunt --system ./mydb.py --set-aside linearizable:stale
+              labrys hunt --system ./mydb.py --env netns --time-budget 10m
               labrys hunt --seeds 5000 --cluster tcp://10.0.0.1:8786
     """
     from labrys.control.hunt.command import hunt_and_print
@@ -80,10 +101,14 @@ def hunt(
     if cluster is not None and jobs is not None:
         raise UsageError("--jobs: not with --cluster, whose workers run the seeds")
     fields = _with_defaults(spec_fields(runs_dir, **given), to_stderr=as_json)
+    if any(map(fields.get, _OF_CONTAINERS)):
+        raise UsageError(f"{given['spec_file']}: compose, attach, services: {_NO_CONTAINERS}")
     if fields.get("env", "auto") == "auto":
         fields["env"] = "sim"
     swarm = given["spec_file"] is None if swarm is None else swarm
-    varied = partial(vary, asked_for=frozenset(fields)) if swarm else None
+    # There are only so many hosts.
+    asked_for = frozenset(fields).union(["nodes"] if fields["env"] == "ssh" else [])
+    varied = partial(vary, asked_for=asked_for) if swarm else None
     left_out: list[str] = []
     if fields.get("workload") == "all":
         from labrys.control.suite.every_workload import trial_of_all
@@ -96,12 +121,12 @@ def hunt(
     else:
         trial = Trial(resolve(fields), varied)
     return hunt_and_print(
-        msgspec.structs.replace(trial, to_the_end=to_the_end),
+        msgspec.structs.replace(trial, to_the_end=to_the_end, set_aside=set_aside),
         runs_dir,
         left_out,
         seeds=seeds,
         budget_s=None if time_budget is None else parse_duration(time_budget, "--time-budget"),
-        jobs=jobs or core_count(),
+        jobs=jobs or (core_count() if fields["env"] == "sim" else 1),
         cluster=cluster,
         findings_max=findings,
         as_json=as_json,
@@ -114,13 +139,10 @@ def _with_defaults(fields: dict[str, Any], *, to_stderr: bool) -> dict[str, Any]
     from labrys.control.spec.spec import read_project_defaults
 
     where, defaults = read_project_defaults()
-    added = defaults_for(fields, defaults, but=("env", "hosts"))
-    for field in ("compose", "attach", "services"):
+    added = defaults_for({"env": "sim", **fields}, defaults)
+    for field in _OF_CONTAINERS:
         if added.get(field):
-            raise UsageError(
-                f"{where}: {field}: a hunt runs only in the simulation, which has no containers; "
-                "for many runs on them, use labrys suite with --count"
-            )
+            raise UsageError(f"{where}: {field}: {_NO_CONTAINERS}")
     if added:
         click.echo(defaults_line(where, added), err=to_stderr)
     return {**added, **fields}

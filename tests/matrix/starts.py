@@ -48,10 +48,11 @@ def suite(folder, fields):
 
 def hunt(folder, fields):
     (folder / "spec.yaml").write_text(json.dumps(_besides_defaults(folder, fields)))
-    done = _call(folder, "labrys", "hunt", "spec.yaml", "--seeds", "2", "--jobs", "1")
+    seeds = "2" if fields.get("env") == "sim" else "1"
+    done = _call(folder, "labrys", "hunt", "spec.yaml", "--seeds", seeds, "--jobs", "1")
     for verdict in ("valid", "unknown"):  # it keeps no such run
         if done.returncode == _EXIT_CODES[verdict]:
-            assert f"2 {verdict}" in done.stdout.lower()
+            assert f"{seeds} {verdict}" in done.stdout.lower()
             return Ended(verdict, done.stdout)
     return _of_command(folder, done)
 

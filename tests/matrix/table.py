@@ -60,7 +60,7 @@ CELLS = tuple(product(ROWS, PLACES, STARTS))
 
 SAMPLE = {
     ("no flaw", "sim", "hunt"),
-    ("no flaw", "docker", "hunt"),
+    ("no flaw", "compose", "hunt"),
     ("no flaw, power", "sim", "suite"),
     ("no flaw, power", "compose", "test"),
     ("stale read", "ssh", "test"),
@@ -89,8 +89,8 @@ SAMPLE = {
 
 def refusal(row, place, start):
     """Return words of the error with which a cell is refused before the start, or None."""
-    if start == "hunt" and place not in SIMULATED:
-        return "a hunt runs only in the simulation"
+    if start == "hunt" and place == "compose":
+        return "a hunt makes its own nodes"
     if ROWS[row].fault is not KILL and start == "fixture":
         return "unknown option 'fault_plan'"
     if ROWS[row].fault is POWER and place == "compose":

@@ -123,7 +123,8 @@ def test_all_kinds_of_faults_can_be_hunted_with(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("words", "told"),
     [
-        (("--env", "netns"), "--env netns: a hunt runs only in the simulation"),
+        (("--env", "netns", "--cluster", "tcp://127.0.0.1:1"), "its workers only simulate"),
+        (("--env", "docker", "--jobs", "2"), "in docker a hunt runs one seed at a time"),
         (("--seeds", "0"), "0 is not in the range"),
         (("--faults", "kil"), "did you mean 'kill'"),
     ],

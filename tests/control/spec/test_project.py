@@ -103,7 +103,7 @@ def test_a_hunt_has_the_defaults_except_for_the_place_of_the_nodes(
             main(("hunt", "--env", "sim"))
     out, err = capsys.readouterr()
     assert out == "defaults from labrys.yaml: bug: early-ack, nodes: 1\n"
-    assert "labrys.yaml: compose: a hunt runs only in the simulation" in err
+    assert "labrys.yaml: compose: a hunt makes its own nodes" in err
     (trial,) = trials
     assert {(spec.bug, spec.nodes) for spec in map(trial.spec_of, range(5))} == {("early-ack", 1)}
 

@@ -1,0 +1,71 @@
+"""The seeds of a hunt on real nodes: each run has a process, and is never killed."""
+
+import itertools
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from labrys.control.hunt.trial import FINDINGS, Hunted, RunAll, Trial
+from labrys.control.interruption import Interruption
+from labrys.control.run.attempt import Ended, Forked, wait_forked
+from labrys.control.store.run_directory import RunDirectory
+
+_POLL_S: Final = 0.2
+
+
+@contextmanager
+def real_pool(
+    jobs: int, trial: Trial, runs_dir: Path, interruption: Interruption
+) -> Iterator[RunAll]:
+    """Yield a function that runs `jobs` seeds at a time.
+
+    Runs that are under way at the end undo their faults and remove their nodes first.
+    """
+    under_way: dict[Forked, int] = {}
+
+    def run_all(seeds: Sequence[int]) -> Iterator[Hunted]:
+        to_do = iter(seeds)
+        while not interruption.count:
+            for seed in itertools.islice(to_do, jobs - len(under_way)):
+                spec = trial.spec_of(seed)
+                run = Forked(spec, runs_dir, FINDINGS.__contains__, to_the_end=trial._goes_on)
+                under_way[run] = seed
+            if not under_way:
+                return
+            for run in wait_forked([*under_way], _POLL_S):
+                yield _hunted(trial, under_way.pop(run), run.ended())
+
+    try:
+        yield run_all
+    finally:
+        _end([*under_way], interruption)
+
+
+def _hunted(trial: Trial, seed: int, ended: Ended) -> Hunted:
+    if ended.verdict not in FINDINGS:
+        return Hunted(seed, ended.verdict, 0.0, ended.why)
+    run = None if ended.path is None else RunDirectory(Path(ended.path))
+    results = None if run is None else run.read_results()
+    if run is None or results is None:  # what a dead process left is for `labrys heal`
+        return msgspec.structs.replace(trial.failed(seed, ended.why), path=ended.path)
+    hunted = trial._hunted(run, results)
+    if hunted.path is None:
+        run.remove()
+    return hunted
+
+
+def _end(runs: list[Forked], interruption: Interruption) -> None:
+    """Interrupt the runs, again at each further signal, and remove their directories."""
+    asked = 0
+    while runs:
+        for _, run in itertools.product(range(asked, max(1, interruption.count)), runs):
+            run.interrupt()
+        asked = max(asked, 1, interruption.count)
+        for run in wait_forked(runs, _POLL_S):
+            runs.remove(run)
+            path = run.ended().path
+            if path is not None and (left := RunDirectory(Path(path))).results.exists():
+                left.remove()

@@ -1,0 +1,99 @@
+"""What counts as the same failure, for a hunt and for shrinking."""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+import msgspec
+
+from labrys.checkers import kinds
+from labrys.checkers.verdict import Finding, Verdict
+
+_VAGUE: Final = ("", kinds.MISSING, kinds.NO_ORDER)
+"""Causes that a smaller test may tell more exactly."""
+_NO_FAILURES: Final = (
+    "undecided",
+    "unproven",
+    "too-deep",
+    "checks-disagree",
+    "unreadable-assertion",
+)
+"""Kinds of findings that tell what a check could not judge."""
+_FOLDERS: Final = re.compile(r"[^\s'\"]*/")
+_WORD: Final = re.compile(r"\w+")
+_BY_CHANCE: Final = re.compile(r"\d|^[a-f]{6,}$")
+"""Marks a word that differs from run to run: a number, an address, a node, a key."""
+_WORDS_MAX: Final = 12
+
+
+class Failure(msgspec.Struct, frozen=True):
+    """One way to fail: the checker, its anomaly, and what else tells it from others."""
+
+    checker: str
+    kind: str
+    """The anomaly, or the violated invariant; empty if the checker names none."""
+    cause: str = ""
+    """Without an anomaly the kind of the finding; of a crash or an assertion, its words."""
+
+    def __str__(self) -> str:
+        return ": ".join(filter(None, (self.checker, self.kind, self.cause)))
+
+    @property
+    def name(self) -> str:
+        """The same as one word, for a command line."""
+        return "-".join(":".join(filter(None, (self.checker, self.kind, self.cause))).split())
+
+    def is_shown_by(self, other: "Failure") -> bool:
+        """Whether a run that fails in the other way fails in this one."""
+        is_same_kind = (self.checker, self.kind) == (other.checker, other.kind)
+        return is_same_kind and self.cause in (other.cause, *_VAGUE)
+
+
+def failures_of(results: Mapping[str, Any]) -> dict[Failure, Finding]:
+    """Return all ways in which a run is invalid, each with its first finding.
+
+    A violated invariant comes before all others: it ended the run, and they may be its
+    consequences.
+    """
+    first: dict[Failure, Finding] = {}
+    found = sorted(findings_of(results), key=lambda pair: pair[1].kind != kinds.VIOLATION)
+    for failure, finding in found:
+        first.setdefault(failure, finding)
+    return first
+
+
+def findings_of(results: Mapping[str, Any]) -> Iterator[tuple[Failure, Finding]]:
+    """Yield the findings of the invalid checks of a run, each after its failure."""
+    for checker, result in results["checkers"].items():
+        if result["verdict"] != Verdict.INVALID.value:
+            continue
+        findings = msgspec.convert(result.get("findings", ()), tuple[Finding, ...])
+        forbidden = result.get("data", {}).get("forbidden")
+        convicting = [
+            finding
+            for finding in findings
+            if finding.kind not in _NO_FAILURES and (forbidden is None or finding.kind in forbidden)
+        ]
+        for finding in convicting or [Finding(result["summary"])]:
+            yield _failure(checker, finding), finding
+
+
+def in_plain_words(line: str) -> str:
+    """Return a line without what differs from run to run, as one word."""
+    words = _WORD.findall(_FOLDERS.sub("", line).lower())
+    return "-".join([word for word in words if not _BY_CHANCE.search(word)][:_WORDS_MAX])
+
+
+def _failure(checker: str, finding: Finding) -> Failure:
+    data = finding.data
+    anomaly = str(data.get("anomaly", ""))
+    if anomaly == kinds.VIOLATION:
+        return Failure(checker, str(data["promise"]))
+    if anomaly:
+        return Failure(checker, anomaly, str(data.get("property", "")))
+    if finding.kind not in (kinds.CRASH, kinds.ASSERTION):
+        return Failure(checker, "", finding.kind)
+    line = data.get("last_words") or data.get("text", "")
+    words = in_plain_words(line.rpartition("(most recent call last):")[2]) or finding.kind
+    place = _FOLDERS.sub("", data.get("place", ""))
+    return Failure(checker, "", f"{words}:{place}" if place else words)
