@@ -1,0 +1,45 @@
+"""The options by which kills and power failures fall at events."""
+
+from typing import Any
+
+import pytest
+
+from labrys.control.errors import UsageError
+from labrys.control.run.command import without_impossible
+from labrys.control.spec.spec import resolve
+
+
+@pytest.mark.parametrize(
+    ("env", "event", "said"),
+    [
+        ("sim", "file", "at: file: not available with --env sim: for raftkv it has only"),
+        ("netns", "stall", "at: stall: not available with --env netns: only --env sim"),
+        ("docker", "unflushed", "at: unflushed: not available with --env docker"),
+    ],
+)
+def test_an_event_that_cannot_be_seen_is_refused_by_name(env: str, event: str, said: str) -> None:
+    plan = [{"at_s": 1, "hold_s": 1, "kind": "kill", "options": {"at": [event]}}]
+    for fields in ({"faults": {"kill": {"at": [event]}}}, {"fault_plan": plan}):
+        with pytest.raises(UsageError, match=said):
+            without_impossible(resolve({"env": env, **fields}), print)
+
+
+@pytest.mark.parametrize(
+    ("options", "said"),
+    [
+        ({"at": ["acks"]}, "'acks'"),
+        ({"at": []}, "at: give at least one"),
+        ({"matching": "x"}, "matching: has no effect without an event"),
+        ({"at": ["log"], "matching": "("}, "matching: not a regular expression"),
+        ({"at": ["log"], "within_s": 0}, "within_s: must be above 0"),
+    ],
+)
+def test_bad_options_are_refused(options: dict[str, Any], said: str) -> None:
+    with pytest.raises(UsageError, match=said):
+        resolve({"env": "sim", "faults": {"kill": options}})
+
+
+def test_a_plan_with_an_unknown_event_is_refused() -> None:
+    fault = {"at_s": 1, "hold_s": 1, "kind": "kill", "plan": {"nodes": ["n1"], "at": "soon"}}
+    with pytest.raises(UsageError, match=r"fault 1 \(kill\): plan: at: .*'soon'"):
+        resolve({"env": "sim", "fault_plan": [fault]})

@@ -1,0 +1,174 @@
+"""Kills and power failures at events, in whole runs of `notes.py`."""
+
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+from tests.whole_runs import WholeRun
+
+from labrys.control.disks import layer
+from labrys.control.interruption import Interruption
+from labrys.control.nemesis.fault_plan import _at_their_places
+from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.report.data.faults import fault_lives
+from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.shrinking.smaller import explicit, with_faults
+from labrys.control.sim.native import _requirements
+from labrys.control.sim.own import requirements
+from labrys.control.spec.spec import Spec, resolve
+
+SYSTEM = str(Path(__file__).with_name("notes_system.py"))
+GUESTS = [False, pytest.param(True, marks=pytest.mark.nightly)]
+pytestmark = pytest.mark.slow
+
+
+def spec_of(mode: str, faults: Any, **more: Any) -> Spec:
+    if reason := requirements.obstacle() or (more.get("native") and _requirements.obstacle()):
+        pytest.skip(reason)
+    fields = {"env": "sim", "system": SYSTEM, "system_options": {"mode": mode}, "faults": faults}
+    fields |= {"workload": "read-write", "workload_options": {"threads_per_key": 1}, "seed": 1}
+    fields |= {"concurrency": 2, "rate": 100, "op_timeout": 0.3, "time_limit": 1.5}
+    return resolve(fields | {"fault_interval": 0.1, "fault_quiet": 0.6} | more)
+
+
+def played(spec: Spec, folder: Path) -> Outcome:
+    return run_test(spec, folder, interruption=Interruption(), say=lambda _: None, draw=False)
+
+
+def events_of(outcome: Outcome) -> list[dict[str, Any]]:
+    return [event.at for event in read_ledger(outcome.run.ledger) if event.at]
+
+
+@pytest.mark.parametrize("native", GUESTS)
+@pytest.mark.parametrize(
+    ("mode", "kind", "options", "place"),
+    [
+        ("answer-first", "kill", {"at": ["ack"]}, "write"),
+        ("answer-first", "kill", {"at": ["log"], "matching": "^answered"}, "answered "),
+        ("flush-last", "power", {"at": ["unflushed"]}, "to a client, with state.new"),
+        (
+            "remove-first",
+            "kill",
+            {"at": ["file"], "matching": "^before rename.*flush"},
+            "before rename state.new, after flush state.new and remove state",
+        ),
+    ],
+)
+def test_a_fault_at_its_event_loses_a_write(
+    mode: str, kind: str, options: dict[str, Any], place: str, native: bool, tmp_path: Path
+) -> None:
+    outcome = played(spec_of(mode, {kind: options}, native=native), tmp_path)
+    checkers = outcome.results["checkers"]
+    assert checkers["linearizable"]["verdict"] == "invalid"
+    first = events_of(outcome)[0]
+    assert (first["event"], first["node"]) == (options["at"][0], "n1")
+    assert first["place"].startswith(place)
+    assert place in fault_lives(read_ledger(outcome.run.ledger), ["n1"])[0].plan
+    assert place in outcome.run.history.read_text()
+    assert ("flushes" in checkers) == (mode == "flush-last")
+
+
+@pytest.mark.parametrize(
+    ("native", "place"),
+    [(False, "notes.py:33"), pytest.param(True, "stat", marks=pytest.mark.nightly)],
+)
+def test_a_stalled_thread_lets_another_save_half_a_change(
+    native: bool, place: str, tmp_path: Path
+) -> None:
+    faults = {"kill": {"at": ["stall"], "matching": place}}
+    outcome = played(spec_of("counts-without-lock", faults, native=native), tmp_path)
+    assert outcome.results["verdict"] == "invalid"
+    assert "half a write" in str(outcome.results["checkers"]["logs"])
+    assert place in events_of(outcome)[0]["place"]
+
+
+@pytest.mark.parametrize("native", GUESTS)
+def test_a_correct_store_survives_the_mix_and_its_list_of_faults_is_the_same_run(
+    native: bool, tmp_path: Path
+) -> None:
+    spec = spec_of(
+        "right", ["kill", "power"], native=native, time_limit=4, faults_at_once=1, fault_quiet=0.4
+    )
+    outcome = played(spec, tmp_path)
+    assert outcome.results["verdict"] == "valid"
+    assert "flushes" not in outcome.results["checkers"]
+    assert {at["event"] for at in events_of(outcome) if "place" in at} >= {"file", "ack"}
+    again = played(explicit(outcome.run), tmp_path)
+    assert events_of(again) == events_of(outcome)
+
+
+def test_a_fault_that_is_pinned_falls_at_its_place_without_the_others(tmp_path: Path) -> None:
+    outcome = played(spec_of("right", {"kill": {"at": ["file"], "within_s": 0.2}}), tmp_path)
+    spec = explicit(outcome.run)
+    pinned = _at_their_places(spec.fault_plan, read_ledger(outcome.run.ledger))
+    again = played(resolve(msgspec.to_builtins(with_faults(spec, pinned[1:2]))), tmp_path)
+    assert [at["place"] for at in events_of(again)] == [events_of(outcome)[1]["place"]]
+
+
+@pytest.mark.parametrize(("optional", "verdict"), [(False, "unknown"), (True, "valid")])
+def test_an_event_that_never_came_was_not_tested(
+    optional: bool, verdict: str, tmp_path: Path
+) -> None:
+    options = {"at": ["unflushed"], "within_s": 0.1, "optional": optional}
+    plan = [{"at_s": 0.3, "hold_s": 0.2, "kind": "power", "options": options}]
+    outcome = played(spec_of("right", [], fault_plan=plan), tmp_path)
+    assert outcome.results["verdict"] == verdict
+    assert events_of(outcome) == [{"event": "unflushed", "waited_s": 0.1}]
+    assert "lost power after waiting in vain" in outcome.run.history.read_text()
+
+
+def test_the_hint_needs_no_fault_and_is_no_verdict(tmp_path: Path) -> None:
+    results = played(spec_of("flush-last", []), tmp_path).results
+    assert results["verdict"] == "valid"
+    said = "n1 nearly always answered clients while writes to state.new were unflushed"
+    assert results["checkers"]["flushes"]["summary"] == said
+
+
+def test_raftkv_is_killed_at_an_acknowledgement_and_at_a_line(tmp_path: Path) -> None:
+    plan = [
+        {
+            "at_s": 0.1,
+            "hold_s": 0.1,
+            "kind": "kill",
+            "options": {"at": ["ack"], "targets": ["leader"]},
+        },
+        {
+            "at_s": 0.2,
+            "hold_s": 2,
+            "kind": "kill",
+            "options": {"at": ["log"], "matching": "leader", "targets": ["all"]},
+        },
+    ]
+    fields = {"env": "sim", "nodes": 3, "seed": 1, "rate": 50, "time_limit": 3, "fault_plan": plan}
+    outcome = played(resolve(fields), tmp_path)
+    assert outcome.results["verdict"] == "valid"
+    ack, line = events_of(outcome)
+    assert ack["place"] in ("write", "cas")
+    assert "leader" in line["place"]
+
+
+@pytest.mark.parametrize(
+    ("env", "kind"),
+    [
+        pytest.param("netns", "kill", marks=pytest.mark.netns),
+        pytest.param("netns", "power", marks=[pytest.mark.netns, pytest.mark.nightly]),
+    ],
+)
+def test_real_nodes_fall_between_two_operations_of_their_disk(
+    env: str, kind: str, tmp_path: Path
+) -> None:
+    if reason := layer.obstacle(env):
+        pytest.skip(reason)
+    keep = ", unsynced: [keep]" if kind == "power" else ""
+    options = f"{{at: [file], matching: ^before rename.*remove, within_s: 20{keep}}}"
+    run = WholeRun(
+        tmp_path,
+        *("--env", env, "--system", SYSTEM, "--system-option", "mode=remove-first"),
+        *("--workload", "read-write", "--rate", "50", "--time-limit", "4", "--seed", "1"),
+        *("--fault-plan", f"[{{at_s: 1, hold_s: 0.1, kind: {kind}, options: {options}}}]"),
+    )
+    said = run.end()
+    ledger = read_ledger(run.directory / "faults.jsonl")
+    assert [event.at["place"][:23] for event in ledger if event.at] == ["before rename state.new"]
+    assert run.results()["verdict"] == "invalid", said
