@@ -6,10 +6,13 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import HEAL, MAIN, PHASE
 from labrys.checkers.op import NEMESIS, Op
 from labrys.control.errors import UsageError
+from labrys.control.nemesis import _events
 from labrys.control.nemesis.package import FaultPackage
+from labrys.control.nemesis.process._crash import CrashFault
 from labrys.workloads.booleans import as_boolean
 from labrys.workloads.generator import MARKS, Generator, Pending, Step, assign, template
 from labrys.workloads.generator.context import Context
@@ -57,6 +60,10 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
             )
         if fault.options and fault.plan is not None:
             raise UsageError(f"{where}: give options or a plan, not both")
+        try:
+            msgspec.convert(_events.options_in(fault.plan or {}), _events.EventOptions).check(None)
+        except (UsageError, msgspec.ValidationError) as error:
+            raise UsageError(f"{where}: plan: {error}") from error
     for number, fault in sorted(enumerate(faults, start=1), key=lambda entry: entry[1].at_s):
         if fault.kind in last and fault.at_s < last[fault.kind][1].until_s:
             raise UsageError(
@@ -64,6 +71,17 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
                 f"{last[fault.kind][0]} of the same kind ends, at {last[fault.kind][1].until_s:g} s"
             )
         last[fault.kind] = (number, fault)
+
+
+def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
+    """Return the kinds of a list, each with the events that its faults ask for."""
+    options: dict[str, dict[str, Any]] = {fault.kind: {} for fault in faults}
+    for fault in faults:
+        plan = fault.plan or {}
+        if not as_boolean((plan or fault.options).get("optional")):
+            for event in _events.asked(fault.options or _events.options_in(plan)):
+                options[fault.kind].setdefault("at", []).append(event)
+    return options
 
 
 def faults_of(
@@ -103,6 +121,29 @@ def faults_of(
         hold_ns = next(ends, end_ns) - op.time
         at_s, hold_s = round((op.time - main_ns) / 1e9, 9), round(max(hold_ns, 1000) / 1e9, 9)
         found.append(PlannedFault(at_s=at_s, hold_s=hold_s, kind=kind, plan=dict(op.value or {})))
+    return found
+
+
+def _at_their_places(
+    faults: Sequence[PlannedFault], ledger: Iterable[FaultEvent]
+) -> list[PlannedFault]:
+    """Return all faults of a run, so that each falls where it fell, also if others are left out.
+
+    One that waited in vain falls at the time at which it did; the others wait for their place.
+    """
+    waits = (event.at for event in ledger if event.at)
+    found = []
+    for fault in faults:
+        at = next(waits, {}) if fault.plan and "at" in fault.plan else {}
+        plan = {k: v for k, v in (fault.plan or {}).items() if k not in _events.PLAN_FIELDS}
+        if "place" in at:
+            plan = {**(fault.plan or {}), "matching": re.escape(at["place"])}
+            fault = msgspec.structs.replace(fault, plan=plan)
+        elif at:
+            at_s = min(round(fault.at_s + at["waited_s"], 9), round(fault.until_s - 1e-6, 9))
+            hold_s = round(fault.until_s - at_s, 9)
+            fault = msgspec.structs.replace(fault, at_s=at_s, hold_s=hold_s, plan=plan)
+        found.append(fault)
     return found
 
 
@@ -158,7 +199,8 @@ def play(faults: Sequence[PlannedFault], plans: Sequence[FaultPackage], seed: st
 def _check_plan(number: int, kind: str, plan: Mapping[str, Any], package: FaultPackage) -> None:
     where = f"fault_plan: fault {number} ({kind})"
     drawn = [package.plan(turn, "") for turn in range(DRAWS)]
-    if set(plan) not in [set(one) for one in drawn]:
+    of_event = _events.PLAN_FIELDS if isinstance(package, CrashFault) else ()
+    if plan.keys() - of_event not in [set(one) for one in drawn]:
         example = msgspec.json.encode(drawn[0]).decode()
         raise UsageError(f"{where}: this is not a plan for {kind}; an example: {example}")
     named = set(re.findall(r'"(n[0-9]+)"', msgspec.json.encode(plan).decode()))
