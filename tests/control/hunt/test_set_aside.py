@@ -149,8 +149,8 @@ def test_on_real_nodes_a_finding_ends_the_other_runs_and_is_all_that_stays(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def vary(spec: Spec, seed: int) -> Spec:
-        fields = {"seed": seed, "time_limit": 600.0} if seed == 2 else {"bug": "ack-on-forward"}
-        return resolve({**SMALL, "env": "netns", "rate": 300, **fields})
+        fields = SMALL if seed == 2 else {**STALE, "faults": ["partition"], "rate": 500}
+        return resolve({**fields, "env": "netns", "seed": seed, "time_limit": 100})
 
     trial = Trial(resolve({**SMALL, "env": "netns", "faults": ["kill"]}), vary, to_the_end=False)
     code = hunt_and_print(
