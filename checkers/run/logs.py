@@ -145,7 +145,10 @@ class _Tally:
                 return
             self._counts[node] += len(found) + life.report_count - len(life.reports)
             told = self._findings.setdefault(node, [])
-            told += found[: _TOLD_PER_NODE_MAX - len(told)]
+            for one in found:  # a frequent crash must not hide another
+                is_new = _gist(one) not in map(_gist, told)
+                if len(told) < _TOLD_PER_NODE_MAX * (2 if is_new else 1):
+                    told.append(one)
 
     def result(self) -> CheckResult:
         """Return the verdict."""
@@ -210,6 +213,10 @@ class _Tally:
             f"{', '.join(self._unflushed)}: a file of assertions is empty or cut off, so a broken "
             "one may be missing; the program has to flush each line, because labrys kills it"
         )
+
+
+def _gist(finding: Finding) -> str:
+    return re.sub(r"\d+", "", finding.data.get("last_words") or finding.data["text"])
 
 
 def _is_about_end(life: Life) -> bool:

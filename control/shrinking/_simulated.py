@@ -1,16 +1,23 @@
 """The tries of a search in the simulation, in forked workers."""
 
+import math
 from collections.abc import Sequence
 from pathlib import Path
 from threading import Event
+from typing import Final
 
 from labrys.control.forking import Died, _Pool
 from labrys.control.hunt._own_errors import told_by_line
 from labrys.control.hunt._unfinished import remove_runs, taken
 from labrys.control.shrinking.failure import Failure, Sighting
-from labrys.control.shrinking.trials import Over, _simulate
+from labrys.control.shrinking.trials import Found, Over, _simulate
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
+
+_FINAL_S: Final = 2.0
+"""How long a try repeats final reads, which nodes that do not lead may refuse for ever."""
+_SURE_AT_ONCE: Final = ("linearizable", "transactions", "logs", "properties")
+"""The checkers whose findings no later read takes back."""
 
 
 class SimulatedRuns:
@@ -36,6 +43,7 @@ class SimulatedRuns:
         self._failed = begun / "failed"
         self._stop = stop
         self._to_the_end = to_the_end
+        self._final_s = _FINAL_S if failure.checker in _SURE_AT_ONCE else math.inf
         self._pool = _Pool(self.attempt, jobs)
         self.errors: list[str] = []
         """What ended each try whose process died."""
@@ -43,8 +51,14 @@ class SimulatedRuns:
     def attempt(self, spec: Spec) -> Sighting | None:
         """Run a test in this process; return the failure if it is the same."""
         with told_by_line():
-            link = self._link(spec)
-            return _simulate(self._failure, self._runs_dir, spec, link, to_the_end=self._to_the_end)
+            return _simulate(
+                self._failure,
+                self._runs_dir,
+                spec,
+                self._link(spec),
+                to_the_end=self._to_the_end,
+                final_s=self._final_s,
+            )
 
     def attempt_all(self, specs: Sequence[Spec]) -> list[Sighting | None]:
         """Do so in the workers, for tests with different seeds. Raises Over when stopped."""
@@ -61,6 +75,17 @@ class SimulatedRuns:
         if failed:
             kept.rename(self._failed)
         return sightings
+
+    def complete(self, found: Found) -> Found:
+        """Run the last test that failed again if its final reads were broken off, so that its run
+        can be replayed. Raises Over when stopped."""
+        results = RunDirectory(self._failed).read_results() or {}
+        if results["timings"].get("final_s", 0) < self._final_s:
+            return found
+        self._pool.close()
+        self._final_s = math.inf
+        (sighting,) = self.attempt_all([found.spec])
+        return found if sighting is None else Found(found.spec, sighting)
 
     def take_failed(self) -> RunDirectory | None:
         """Return the run of the last test that failed, which then stays."""

@@ -4,7 +4,8 @@ from collections.abc import Sequence
 
 import msgspec
 
-from labrys.checkers.history import Operation
+from labrys.checkers.history import FINAL, Operation
+from labrys.checkers.op import OpType
 from labrys.checkers.text import counted
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.shrinking import smaller
@@ -35,8 +36,14 @@ class Size(msgspec.Struct, frozen=True):
 
 
 def size_of_run(run: RunDirectory, sighting: Sighting) -> Size:
-    """Return the size of a run that has failed."""
-    operations = run.read_history().operations
+    """Return the size of a run that has failed, without final reads that had to be repeated."""
+    history = run.read_history()
+    operations = [
+        each
+        for each in history.operations
+        if history.phases.of(each.call) != FINAL
+        or (each.completion is not None and each.completion.type is OpType.OK)
+    ]
     return _size(run.spec(), faults_in(run), operations, sighting.key)
 
 

@@ -51,6 +51,14 @@ def test_a_crash_is_named_by_its_words_and_its_place() -> None:
     assert_can_match(one, [resolve(SMALL)])
 
 
+def test_many_crashes_of_one_kind_do_not_hide_another() -> None:
+    said = [*(f"bad record {number}" for number in range(12)), "no snapshot"]
+    lives = [(STARTED, line, End(life=n, code=3).line()) for n, line in enumerate(said, start=1)]
+    evidence = Evidence(logs={"n1": [line for life in lives for line in life]})
+    found = names("logs", LogPatterns().check(History(()), evidence))
+    assert found == ["logs:bad-record", "logs:no-snapshot"]
+
+
 def test_what_a_check_allows_or_cannot_judge_is_no_failure() -> None:
     found = tuple(Finding("", data={"anomaly": name}) for name in ("G1c", "G2-item"))
     weak = CheckResult(Verdict.INVALID, "", findings=found, data={"forbidden": ["G1c"]})

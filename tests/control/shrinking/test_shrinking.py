@@ -572,6 +572,14 @@ def test_a_run_that_does_not_fail_again_is_told(
     assert "did not fail in this way again, with 3 tries" in capsys.readouterr().err
 
 
+def test_a_failure_that_the_run_does_not_have_is_refused(
+    stale: tuple[RunDirectory, dict[str, Any]], tmp_path: Path
+) -> None:
+    how: dict[str, Any] = {"tries": 1, "seconds": 1, "jobs": 1, "as_json": False}
+    with pytest.raises(UsageError, match="--failure logs: the run has only linearizable:stale"):
+        shrink_and_print(str(stale[0].path), tmp_path, failure_name="logs", **how)
+
+
 def test_what_cannot_be_shrunk_is_refused(tmp_path: Path) -> None:
     fine, _ = run(tmp_path, time_limit=1.0)
 
