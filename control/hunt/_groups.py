@@ -29,7 +29,7 @@ class Group(msgspec.Struct, frozen=True):
             "is_set_aside": self.is_set_aside,
             "smallest": {
                 "why": run.failures[self.name],
-                **{f: getattr(run, f) for f in ("seed", "faults", "operations", "rerun", "path")},
+                **{f: getattr(run, f) for f in ("seed", "faults", "operations", "rerun")},
             },
         }
 
