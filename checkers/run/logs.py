@@ -145,7 +145,10 @@ class _Tally:
                 return
             self._counts[node] += len(found) + life.report_count - len(life.reports)
             told = self._findings.setdefault(node, [])
-            told += found[: _TOLD_PER_NODE_MAX - len(told)]
+            for one in found:  # a frequent crash must not hide another
+                is_new = _gist(one) not in map(_gist, told)
+                if len(told) < _TOLD_PER_NODE_MAX * (2 if is_new else 1):
+                    told.append(one)
 
     def result(self) -> CheckResult:
         """Return the verdict."""
@@ -212,6 +215,10 @@ class _Tally:
         )
 
 
+def _gist(finding: Finding) -> str:
+    return re.sub(r"\d+", "", finding.data.get("last_words") or finding.data["text"])
+
+
 def _is_about_end(life: Life) -> bool:
     """Whether all reports of a crash belong to the end of the process itself."""
     return all(one in life.last_lines and not ASSERTION.search(one.text) for one in life.reports)
@@ -230,7 +237,9 @@ def _findings(node: str, life: Life, *, is_crash: bool) -> Iterator[Finding]:
         yield Finding(
             f"Crash of {node}: {text} (log line {life.end_line})."
             + (f"\nIts last line: {said[:_LINE_CHARS_MAX]}" if said else ""),
-            data={"node": node, "line": life.end_line, "text": text},
+            data={"node": node, "line": life.end_line, "text": text}
+            # A signal comes after any line.
+            | ({"last_words": said[:_LINE_CHARS_MAX]} if said and end.signal is None else {}),
             kind=kinds.CRASH,
         )
 
