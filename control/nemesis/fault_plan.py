@@ -134,12 +134,12 @@ def _at_their_places(
     waits = (event.at for event in ledger if event.at)
     found = []
     for fault in faults:
-        at = next(waits, {}) if fault.plan and "at" in fault.plan else {}
-        plan = {k: v for k, v in (fault.plan or {}).items() if k not in _events.PLAN_FIELDS}
+        plan = fault.plan or {}
+        at = {} if plan.get("at", _events.TIME) == _events.TIME else next(waits, {})
         if "place" in at:
-            plan = {**(fault.plan or {}), "matching": re.escape(at["place"])}
-            fault = msgspec.structs.replace(fault, plan=plan)
+            fault = msgspec.structs.replace(fault, plan=plan | {"matching": re.escape(at["place"])})
         elif at:
+            plan = {name: plan[name] for name in plan if name not in _events.PLAN_FIELDS}
             at_s = min(round(fault.at_s + at["waited_s"], 9), round(fault.until_s - 1e-6, 9))
             hold_s = round(fault.until_s - at_s, 9)
             fault = msgspec.structs.replace(fault, at_s=at_s, hold_s=hold_s, plan=plan)

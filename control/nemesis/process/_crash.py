@@ -54,9 +54,10 @@ class CrashFault(ProcessFault):
     def _at_event(self, planned: Planned) -> Iterator[dict[str, Any]]:
         """Wait for the event of a plan; the fault falls in the block. See `FaultEvent.at`."""
         plan = planned.plan
-        watch = self._watches.get(plan.get("at", TIME))
+        event = plan.get("at", TIME)
+        watch = self._watches.get(event)
         if watch is None:
-            yield {}
+            yield {} if event == TIME else {"event": event, "waited_s": 0}
             return
         wish = Wish(
             planned.targets, _events.within_s(plan), plan.get("matching"), str(plan.get("draw"))
@@ -64,7 +65,7 @@ class CrashFault(ProcessFault):
         began_s, self._waiting = self.system.monotonic_s(), watch
         try:
             seen = watch.wait(wish)
-            at = {"event": plan["at"], "waited_s": round(self.system.monotonic_s() - began_s, 6)}
+            at = {"event": event, "waited_s": round(self.system.monotonic_s() - began_s, 6)}
             if seen is not None:
                 at |= {"node": seen.node, "place": seen.place[:_PLACE_CHARS_MAX]}
             yield at

@@ -1,7 +1,7 @@
 """Reports the places at which a thread could be stalled, and stalls it where labrys says.
 
-The places are the calls in the program's own files: there a real interpreter may let another
-thread run, too.
+The places are the calls in the program's own files: before a function in Python, and after one in
+C. There a real interpreter may let another thread run, too.
 """
 
 import os
@@ -22,7 +22,7 @@ def watch(home: str, wait: Callable[[int], object]) -> None:
     _chosen.clear()
 
     def look(frame: FrameType, event: str, _: Any) -> None:
-        caller = frame if event == "c_call" else frame.f_back if event == "call" else None
+        caller = frame if event == "c_return" else frame.f_back if event == "call" else None
         if caller is None or not _is_own(file := caller.f_code.co_filename, home):
             return
         line = file, caller.f_lineno
@@ -40,8 +40,7 @@ def watch(home: str, wait: Callable[[int], object]) -> None:
 
 def unwatch() -> None:
     """Look no more."""
-    if _numbers:
-        sys.setprofile(None)
+    sys.setprofile(None)
 
 
 def _is_own(file: str, home: str) -> bool:

@@ -125,6 +125,7 @@ def test_the_hint_needs_no_fault_and_is_no_verdict(tmp_path: Path) -> None:
     assert results["checkers"]["flushes"]["summary"] == said
 
 
+@pytest.mark.nightly
 def test_raftkv_is_killed_at_an_acknowledgement_and_at_a_line(tmp_path: Path) -> None:
     plan = [
         {
@@ -148,23 +149,35 @@ def test_raftkv_is_killed_at_an_acknowledgement_and_at_a_line(tmp_path: Path) ->
     assert "leader" in line["place"]
 
 
-@pytest.mark.parametrize(
-    ("env", "kind"),
-    [
-        pytest.param("netns", "kill", marks=pytest.mark.netns),
-        pytest.param("netns", "power", marks=[pytest.mark.netns, pytest.mark.nightly]),
-    ],
-)
-def test_real_nodes_fall_between_two_operations_of_their_disk(
-    env: str, kind: str, tmp_path: Path
-) -> None:
-    if reason := layer.obstacle(env):
+@pytest.mark.netns
+@pytest.mark.nightly
+def test_real_nodes_are_killed_after_an_acknowledgement_and_a_line(tmp_path: Path) -> None:
+    events = ("[ack]", "[log], matching: answered")
+    faults = (
+        f"{{at_s: {at_s}, hold_s: 0.1, kind: kill, options: {{at: {at}, within_s: 20}}}}"
+        for at_s, at in zip((0.5, 0.6), events, strict=True)
+    )
+    run = WholeRun(
+        tmp_path,
+        *("--env", "netns", "--system", SYSTEM, "--system-option", "mode=answer-first"),
+        *("--workload", "read-write", "--rate", "20", "--time-limit", "15", "--to-the-end"),
+        *("--fault-plan", f"[{', '.join(faults)}]"),
+    )
+    run.end()
+    ack, line = (event.at for event in read_ledger(run.directory / "faults.jsonl") if event.at)
+    assert (ack["place"], line["place"].split()[0]) == ("write", "answered")
+
+
+@pytest.mark.parametrize("kind", ["kill", pytest.param("power", marks=pytest.mark.nightly)])
+@pytest.mark.netns
+def test_real_nodes_fall_between_two_operations_of_their_disk(kind: str, tmp_path: Path) -> None:
+    if reason := layer.obstacle("netns"):
         pytest.skip(reason)
     keep = ", unsynced: [keep]" if kind == "power" else ""
     options = f"{{at: [file], matching: ^before rename.*remove, within_s: 20{keep}}}"
     run = WholeRun(
         tmp_path,
-        *("--env", env, "--system", SYSTEM, "--system-option", "mode=remove-first"),
+        *("--env", "netns", "--system", SYSTEM, "--system-option", "mode=remove-first"),
         *("--workload", "read-write", "--rate", "50", "--time-limit", "4", "--seed", "1"),
         *("--fault-plan", f"[{{at_s: 1, hold_s: 0.1, kind: {kind}, options: {options}}}]"),
     )
