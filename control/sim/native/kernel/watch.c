@@ -62,11 +62,11 @@ void report_naming(void) {
         const char *verb;
         int argument; /* which one has the path */
     } namings[] = {
-        {SYS_open, "create", 0},     {SYS_creat, "create", 0},     {SYS_openat, "create", 1},
-        {SYS_mkdir, "create", 0},    {SYS_mkdirat, "create", 1},   {SYS_link, "create", 1},
-        {SYS_linkat, "create", 3},   {SYS_symlink, "create", 1},   {SYS_symlinkat, "create", 2},
-        {SYS_unlink, "remove", 0},   {SYS_unlinkat, "remove", 1},  {SYS_rmdir, "remove", 0},
-        {SYS_rename, "rename", 0},   {SYS_renameat, "rename", 1},  {SYS_renameat2, "rename", 1},
+        {SYS_open, "create", 0},   {SYS_creat, "create", 0},    {SYS_openat, "create", 1},
+        {SYS_mkdir, "create", 0},  {SYS_mkdirat, "create", 1},  {SYS_link, "create", 1},
+        {SYS_linkat, "create", 3}, {SYS_symlink, "create", 1},  {SYS_symlinkat, "create", 2},
+        {SYS_unlink, "remove", 0}, {SYS_unlinkat, "remove", 1}, {SYS_rmdir, "remove", 0},
+        {SYS_rename, "rename", 0}, {SYS_renameat, "rename", 1}, {SYS_renameat2, "rename", 1},
     };
     const Registers *registers = &current->registers;
     const u64 arguments[] = {registers->rdi, registers->rsi, registers->rdx, registers->r10};
