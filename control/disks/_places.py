@@ -33,6 +33,11 @@ class Steps:
     def __init__(self) -> None:
         self._last: deque[str] = deque(maxlen=_STEPS)
 
+    @property
+    def is_first(self) -> bool:
+        """Whether nothing is known before the last one. Such a place only seems rare."""
+        return len(self._last) == 1
+
     def before(self, verb: str, name: str) -> str:
         """Note an operation that is about to begin, and return the place."""
         self._last.append(f"{verb} {without_numbers(name)}".strip())
@@ -57,10 +62,15 @@ class Places:
         self._matching = matching
         self._rng = random.Random(seed)
 
-    def chooses(self, place: str, waited_s: float) -> bool:
-        """Note that a place is passed so long after `begin`; return whether the fault falls."""
+    def chooses(self, place: str, waited_s: float, *, is_poor: bool = False) -> bool:
+        """Note that a place is passed so long after `begin`; return whether the fault falls.
+
+        One that `is_poor` is chosen only when any will do.
+        """
         if self._matching is not None:
             return re.search(self._matching, place) is not None
+        if is_poor and waited_s < self._choosy_s:
+            return False
         if place not in self._passed_s:
             self._weights += 1
         self._now_s = self._began_s + waited_s

@@ -196,7 +196,8 @@ class Server:
         operation = None if self._is_cut else self._files.operation(request)
         if operation is not None and self._stopped is None:
             place = self._steps.before(*operation)
-            if self._places.chooses(place, time.monotonic() - self._watched_since):
+            waited_s = time.monotonic() - self._watched_since
+            if self._places.chooses(place, waited_s, is_poor=self._steps.is_first):
                 self._stopped = request.unique, place
         return operation is not None and self._stopped is not None
 

@@ -106,8 +106,9 @@ class _File(_Watch):
         super()._wait(within_ns)
 
     def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
-        place = self._steps[process.name].before(verb, name)
-        if self._seen is None and self._places.chooses(place, self._waited_s):
+        steps = self._steps[process.name]
+        place = steps.before(verb, name)
+        if not self._seen and self._places.chooses(place, self._waited_s, is_poor=steps.is_first):
             process.hold(Hold.EVENT)
             self._see(process.name, place)
 
