@@ -16,11 +16,11 @@
 typedef struct {
     u64 number;
     bool is_chosen;
-} Place;
+} CodePlace;
 
 static bool wants_files;
 static bool wants_calls;
-static Place places[PLACES_MAX]; /* by the end of their numbers; the first one stays */
+static CodePlace places[PLACES_MAX]; /* by the end of their numbers; the first one stays */
 
 void on_watch(void) {
     wants_files = take_number();
@@ -30,7 +30,7 @@ void on_watch(void) {
 
 void on_stall(void) {
     u64 number = take_number();
-    places[number % PLACES_MAX] = (Place){number, true};
+    places[number % PLACES_MAX] = (CodePlace){number, true};
 }
 
 /* ---- files ---- */
@@ -120,7 +120,7 @@ void watch_call(void) {
     }
     number = mix(number, count == 1 ? registers->rsp % DEPTH_BYTES : 0) >> 2;
 
-    Place *place = &places[number % PLACES_MAX];
+    CodePlace *place = &places[number % PLACES_MAX];
     if (place->number == number && place->is_chosen) {
         place->is_chosen = false;
         request("stalled", "nn", (long)current->tid, number);
