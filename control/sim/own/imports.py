@@ -2,7 +2,7 @@
 
 import ast
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from functools import lru_cache
 from pathlib import Path
 
 
@@ -12,9 +12,16 @@ def imported_by(files: Iterable[Path]) -> set[str]:
     own = {path.stem for path in files} | {path.parent.name for path in files}
     found: set[str] = set()
     for source in {path.read_bytes() for path in files}:
-        with suppress(SyntaxError, ValueError):  # the program itself will report it
-            found.update(_imported(ast.parse(source).body))
+        found.update(_imported_in(source))
     return {name for name in found if name.partition(".")[0] not in own}
+
+
+@lru_cache(maxsize=256)
+def _imported_in(source: bytes) -> tuple[str, ...]:
+    try:
+        return tuple(_imported(ast.parse(source).body))
+    except (SyntaxError, ValueError):  # the program itself will report it
+        return ()
 
 
 def _imported(body: Iterable[ast.stmt]) -> Iterator[str]:

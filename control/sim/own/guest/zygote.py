@@ -44,7 +44,15 @@ def _main() -> NoReturn:
     import greenlet  # noqa: F401
 
     del sys.path[0]
-    from labrys.control.sim.own.guest import _disk, kernel, polls, sockets, system_calls, threads
+    from labrys.control.sim.own.guest import (
+        _compiled,
+        _disk,
+        kernel,
+        polls,
+        sockets,
+        system_calls,
+        threads,
+    )
     from labrys.control.sim.own.guest.clock import facts, library
     from labrys.control.sim.own.guest.escapes import refuse
     from labrys.control.sim.own.guest.life import live
@@ -59,7 +67,7 @@ def _main() -> NoReturn:
     import site
 
     site.main()
-    for name in modules.split(","):
+    for name in ("pkgutil", *modules.split(",")):  # `runpy` needs the first
         parent, _, inside = name.rpartition(".")
         with suppress(Exception):  # the program itself will meet it, or do without the module
             __import__(parent or name, fromlist=[inside])
@@ -68,10 +76,12 @@ def _main() -> NoReturn:
         real_execute(sys.executable, [sys.executable, "-I", "-S", *again])
     if "ssl" in sys.modules:  # its C code wants a real socket; asyncio's TLS does without
         sys.modules["ssl"].SSLContext.wrap_socket = refuse("opens TLS on a blocking socket")
-    with open(f"{os.path.dirname(os.environ['LD_PRELOAD'])}/imported", "w") as file:
+    place = os.path.dirname(os.environ["LD_PRELOAD"])
+    _compiled.install(f"{place}/sources")
+    with open(f"{place}/imported", "w") as file:
         files = (getattr(module, "__file__", None) for module in sys.modules.values())
         file.writelines(f"{name}\n" for name in files if name)
-    # What a process imports by itself is compiled each time, whatever an earlier run left.
+    # What else a process imports is compiled each time, whatever an earlier run left.
     sys.dont_write_bytecode = True
     sys.pycache_prefix = "/nowhere"
     gc.collect()
