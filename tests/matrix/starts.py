@@ -47,8 +47,9 @@ def suite(folder, fields):
 
 
 def hunt(folder, fields):
+    fields = {"env": "docker", **fields}  # by itself it simulates
     (folder / "spec.yaml").write_text(json.dumps(_besides_defaults(folder, fields)))
-    seeds = "2" if fields.get("env") == "sim" else "1"
+    seeds = "2" if fields["env"] == "sim" else "1"
     done = _call(folder, "labrys", "hunt", "spec.yaml", "--seeds", seeds, "--jobs", "1")
     for verdict in ("valid", "unknown"):  # it keeps no such run
         if done.returncode == _EXIT_CODES[verdict]:
