@@ -11,7 +11,7 @@ from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.shrinking import smaller
 from labrys.control.shrinking.failure import Sighting
 from labrys.control.spec.spec import Spec
-from labrys.control.store.plans import faults_in
+from labrys.control.store.plans import faults_in, time_limit_of
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads.generator.operation_plan import PlannedOperation
 
@@ -44,7 +44,10 @@ def size_of_run(run: RunDirectory, sighting: Sighting) -> Size:
         if history.phases.of(each.call) != FINAL
         or (each.completion is not None and each.completion.type is OpType.OK)
     ]
-    return _size(run.spec(), faults_in(run), operations, sighting.key)
+    spec = run.spec()
+    if spec.fault_rounds is not None:  # its time limit is far away
+        spec = msgspec.structs.replace(spec, time_limit=time_limit_of(run))
+    return _size(spec, faults_in(run), operations, sighting.key)
 
 
 def size_of_spec(spec: Spec, key: str | None = None) -> Size:
