@@ -25,7 +25,7 @@ from labrys.control.run.lifecycle import run_test
 from labrys.control.shrinking import smaller
 from labrys.control.shrinking.command import _in_yaml, shrink_and_print
 from labrys.control.shrinking.ddmin import ddmin
-from labrys.control.shrinking.failure import Failure, Sighting, failure_of, sighting_of
+from labrys.control.shrinking.failure import Failure, Sighting, _planned, failure_of, sighting_of
 from labrys.control.shrinking.search import Search
 from labrys.control.shrinking.size import size_of_spec
 from labrys.control.shrinking.story import story
@@ -570,6 +570,17 @@ def test_a_run_that_does_not_fail_again_is_told(
     code = shrink_and_print(str(other.path), tmp_path, tries=2, seconds=9, jobs=1, as_json=False)
     assert code == 3
     assert "did not fail in this way again, with 3 tries" in capsys.readouterr().err
+
+
+def test_evidence_stays_at_the_node_to_which_its_client_had_moved(tmp_path: Path) -> None:
+    operations = [write(0.1 * turn, 0, turn) for turn in range(1, 20)]
+    how = {"fault_plan": [kill(0, "n1", hold_s=2)], "operations": operations, "time_limit": 2}
+    done, _ = run(tmp_path, follow_leader=True, **how)
+    history = done.read_history()
+    moved = next(each for each in history.operations if each.invoke.node != "n1")
+    (evidence,), _ = _planned(done, history, [moved.call])
+    assert done.spec().node_names[evidence.worker % 3] == moved.invoke.node
+    assert evidence.value == moved.invoke.value
 
 
 def test_a_failure_that_the_run_does_not_have_is_refused(
