@@ -41,6 +41,8 @@ static const Option known_options[] = {
     {IPPROTO_TCP, TCP_MAXSEG, false, 1448},
     {IPPROTO_TCP, TCP_NOTSENT_LOWAT, false, 0},
     {IPPROTO_TCP, TCP_SYNCNT, false, 6},
+    {IPPROTO_TCP, TCP_LINGER2, false, 60},
+    {IPPROTO_TCP, TCP_WINDOW_CLAMP, false, 0},
     {IPPROTO_IP, IP_TOS, false, 0},
     {IPPROTO_IP, IP_TTL, false, 64},
     {IPPROTO_IP, IP_MTU_DISCOVER, false, IP_PMTUDISC_WANT},
@@ -171,10 +173,15 @@ static long set_low_water(File *file, u32 least_bytes) {
     return 0;
 }
 
+/* These can only be off. Erlang copies them from a listener to each connection. */
+static bool tells_header(int level, int name) {
+    return level == IPPROTO_IP && (name == IP_RECVTTL || name == IP_RECVTOS);
+}
+
 static long set_number(File *file, int level, int name, int value) {
     int index = option_index(level, name);
     if (index < 0) {
-        return refuse_option(level, name);
+        return tells_header(level, name) && !value ? 0 : refuse_option(level, name);
     }
     if (index == SEND_BUFFER || index == RECEIVE_BUFFER) {
         set_buffer(file, index, value);
@@ -260,8 +267,8 @@ static long sys_getsockopt(File *file, int level, int name, void *to, u32 *room)
     if (level == IPPROTO_IP && name == IP_OPTIONS) {
         return tell_option(to, room, "", 0);
     }
-    if (level == IPPROTO_IP && (name == IP_RECVTTL || name == IP_RECVTOS)) {
-        return tell_number(to, room, 0); /* they cannot be set */
+    if (tells_header(level, name)) {
+        return tell_number(to, room, 0);
     }
     switch (level == SOL_SOCKET ? name : 0) {
     case SO_ERROR:

@@ -48,6 +48,8 @@ _NUMBERS: Final = {
     (real.IPPROTO_TCP, real.TCP_DEFER_ACCEPT): 0,
     (real.IPPROTO_TCP, real.TCP_MAXSEG): 1448,
     (real.IPPROTO_TCP, real.TCP_SYNCNT): 6,
+    (real.IPPROTO_TCP, real.TCP_LINGER2): 60,
+    (real.IPPROTO_TCP, real.TCP_WINDOW_CLAMP): 0,
     (real.IPPROTO_TCP, 23): 0,  # TCP_FASTOPEN
     (real.IPPROTO_TCP, 25): 0,  # TCP_NOTSENT_LOWAT
     (real.IPPROTO_IP, real.IP_TOS): 0,

@@ -114,6 +114,7 @@ CASE(headers_of_packets_are_not_told) {
     int end = bound_socket(SOCK_STREAM), is_on = 1;
     TRY(getsockopt, end, IPPROTO_IP, IP_RECVTTL, &is_on, &(socklen_t){sizeof is_on});
     SEE(is_on);
+    TRY(setsockopt, end, IPPROTO_IP, IP_RECVTTL, &is_on, sizeof is_on);
 }
 
 CASE(several_datagrams_at_once) {
