@@ -7,10 +7,12 @@ more often, for the bugs that need them.
 
 import random
 from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
+from labrys.control.nemesis import _events
 from labrys.control.spec.spec import Spec, stream
-from labrys.control.systems.registry import find_system
+from labrys.control.systems.registry import SIMULATED, find_system
 
 NODES: Final = 3
 _ONLY_SMALL: Final = 16
@@ -18,7 +20,7 @@ _ONLY_SMALL: Final = 16
 _LARGER_MAX: Final = 0.25
 _LARGER_MAX_AFTER: Final = 200
 """How often a seed is a larger one at most, and after how many seeds."""
-_RATE: Final = (8.0, 15.0, 30.0)
+_RATE: Final = (15.0, 30.0, 50.0)
 _CONCURRENCY: Final = 6
 _ROUNDS: Final = (6, 9, 12)
 _TIME_LIMIT_S: Final = 120.0
@@ -34,12 +36,12 @@ _USUAL: Final[Mapping[str, tuple[Mapping[str, Any], ...]]] = {
     "partition": ({}, {"shapes": ["isolate-leader", "isolate-one"]}),
     "kill": (
         {},
-        {"at": ["file"], "optional": True},
-        {"at": ["stall"], "optional": True, "targets": ["one", "leader"]},
+        {"at": ["file"]},
+        {"at": ["stall"], "targets": ["one", "leader"]},
     ),
     "power": (
         {},
-        {"at": ["unflushed", "ack"], "optional": True, "targets": ["all", "majority"]},
+        {"at": ["unflushed", "ack"], "targets": ["all", "majority"]},
     ),
 }
 """The kinds of faults of which each seed has some, and options to draw from."""
@@ -74,11 +76,19 @@ def sizes(asked_for: Collection[str], rng: Callable[[str], random.Random]) -> di
     return drawn
 
 
-def faults(possible: Sequence[str], rng: random.Random) -> dict[str, dict[str, Any]]:
+def faults(spec: Spec, possible: Sequence[str], rng: random.Random) -> dict[str, dict[str, Any]]:
     """Return some of the usual kinds of faults with their options, and at times another."""
     usual = [kind for kind in possible if kind in _USUAL]
     others = [kind for kind in possible if kind not in _USUAL]
     kinds = [kind for kind in usual if rng.random() < _KEPT] or [rng.choice(usual or others)]
     if others and rng.random() < _WITH_ANOTHER:
         kinds.append(rng.choice(others))
-    return {kind: dict(rng.choice(_USUAL.get(kind, ({},)))) for kind in kinds}
+    return {kind: _seen_in(spec, rng.choice(_USUAL.get(kind, ({},)))) for kind in kinds}
+
+
+def _seen_in(spec: Spec, options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options of a fault without the events that cannot be seen in this test."""
+    obstacle = partial(_events.obstacle, environment=spec.env, is_raftkv=spec.system == SIMULATED)
+    events = [event for event in options.get("at", ()) if obstacle(event) is None]
+    others = {name: value for name, value in options.items() if name != "at"}
+    return others | {"at": events, "optional": True} if events else others
