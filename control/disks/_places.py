@@ -14,7 +14,7 @@ import random
 import re
 from collections import Counter, deque
 
-_CHANCE_MAX = 1 / 3
+_CHANCE_MAX = 1 / 6
 """Of one pass. Or of some rare operations in a row only the first would be chosen."""
 _CHOOSY = 0.8
 """After this part of the wait, any place will do."""
