@@ -66,15 +66,15 @@ class Router:
         """By worker: the node that served its last operation, if one did."""
 
     def for_final_reads(self, without: Collection[str]) -> "Router":
-        """Return a new router that moves only what some nodes have refused from the start.
+        """Return a new router that does not move what all nodes treated alike from the start.
 
-        Otherwise each node has to answer its own share of the final reads.
+        Each node then has to answer its own share of the final reads.
         """
         final = Router([n for n in self._nodes if n not in without], self._workload, self._rng)
         final._routed = {
             is_read
             for is_read, services in self._services.items()
-            if {service.served_first for service in services.values()} >= {True, False}
+            if {service.served_first for service in services.values()} not in ({True}, {False})
         }
         return final
 

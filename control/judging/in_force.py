@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.fault import FaultEvent, FaultStage, _event_text
 from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import node_of
@@ -31,10 +31,13 @@ class Applied(NamedTuple):
     end_ns: int
     is_unseen: bool
     """Whether no node was seen to be affected."""
+    event: Mapping[str, Any] | None = None
+    """The event at which it fell."""
 
     def words(self, node: str | None) -> str:
         """Return the fault, and whether its effect was looked for in vain."""
-        return self._what(node) + (" (no effect seen)" if self.is_unseen else "")
+        event = f" ({_event_text(self.event)})" if self.event else ""
+        return self._what(node) + event + (" (no effect seen)" if self.is_unseen else "")
 
     def _what(self, node: str | None) -> str:
         """Return it as `partition n1 | n2,n3` or `disk:full n2`; `node` is the one concerned."""
@@ -99,7 +102,8 @@ def applied(events: Sequence[FaultEvent]) -> list[Applied]:
         end_ns = at.get(FaultStage.UNDONE, FOREVER)
         is_unseen = bool(looked) and not any(looked)
         start_ns = at[FaultStage.APPLIED]
-        faults.append(Applied(story[0].kind, targets, plan, start_ns, end_ns, is_unseen))
+        fell_at = next((event.at for event in story if "place" in event.at), None)
+        faults.append(Applied(story[0].kind, targets, plan, start_ns, end_ns, is_unseen, fell_at))
     return sorted(faults, key=lambda fault: fault.start_ns)
 
 

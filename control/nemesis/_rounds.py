@@ -22,6 +22,7 @@ import msgspec
 
 from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.run.stats import OK_MIN
+from labrys.control.nemesis._events import PLAN_FIELDS
 from labrys.control.nemesis._progress import Progress
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.schedule import Rounds, Timetable
@@ -53,9 +54,9 @@ _LONG_WAIT_NS: Final = 10 * _SECOND_NS
 """How long a write is awaited without a fault; also for the first failover, since a cluster may
 start much faster than it elects."""
 _DRAWS: Final = 8
-"""Among so many plans of a kind, each group of its targets comes up."""
+"""Among so many plans of a kind, each group of its targets comes up, and each event."""
 _EXTRA_ROUNDS: Final = 4
-"""How many more rounds a kind of fault gets, if it has not taken effect."""
+"""How many more rounds a kind of fault gets, if it has not shown all that was asked for."""
 _OUTAGE: Final = 6
 """After so many operations in a row without an answer, only `_LOOKS` begin per election time."""
 _LOOKS: Final = 10
@@ -81,7 +82,8 @@ class Script:
         """Of the last op of the nemesis."""
         self._in_force: list[FaultPackage] = []
         self._turns: Counter[str] = Counter()
-        self._effective: set[str] = set()
+        self._seen: set[tuple[str, str | None]] = set()
+        """Kinds of faults with an event that came, or with None if they took effect."""
         self._elections_ns: deque[int] = deque(maxlen=_ELECTIONS_KEPT)
         self._awaits_failover = True
         self._steps = self._all_steps()
@@ -130,7 +132,7 @@ class Script:
             kind = next(k for k in weights if rounds.of_turn(k, self._turns[k]) == number)
             yield self._packages[kind]
         for kind in list(weights) * _EXTRA_ROUNDS:
-            if kind not in self._effective:
+            if not self._has_shown(self._packages[kind]):
                 yield self._packages[kind]
 
     def _round(self, package: FaultPackage) -> _Steps:
@@ -161,12 +163,15 @@ class Script:
         yield from self._sleep(self._span_ns(_PAUSE))
 
     def _plan(self, package: FaultPackage) -> dict[str, Any]:
-        kind, turn = package.kind, self._turns[package.kind]
-        if self._rng.random() < _AT_LEADER:
-            drawn = (package.plan(n, f"{self._seed}/{kind}/{turn}") for n in range(_DRAWS))
-            if aimed := next((plan for plan in drawn if plan.get("targets") == LEADER), None):
-                return aimed
-        return package.plan(turn, f"{self._seed}/{kind}")
+        """Return the next plan of a kind, or one at the leader. Either way events take turns."""
+        seed, turn = f"{self._seed}/{package.kind}", self._turns[package.kind]
+        plan = package.plan(turn, seed)
+        if self._rng.random() >= _AT_LEADER:
+            return plan
+        drawn = (package.plan(number, f"{seed}/{turn}") for number in range(_DRAWS))
+        aimed = next((each for each in drawn if each.get("targets") == LEADER), plan)
+        event = {name: plan[name] for name in PLAN_FIELDS if name in plan}
+        return {name: value for name, value in aimed.items() if name not in PLAN_FIELDS} | event
 
     def _brief_ns(self, package: FaultPackage) -> int | None:
         """Return how long the fault that has just struck lasts, unless it waits for writes."""
@@ -208,7 +213,9 @@ class Script:
         yield msgspec.structs.replace(op, process=NEMESIS)
         self._progress.mark()
         if self._done.get("bit") and not self._done.get("no_leader"):
-            self._effective.add(package.kind)
+            self._seen.add((package.kind, None))
+        if self._done.get("has_event"):
+            self._seen.add((package.kind, self._done["at"]))
 
     def _await_writes(self, count: int, patience_ns: int) -> _Steps:
         """Wait for so many writes since the last op of the nemesis, for each at most so long."""
@@ -247,6 +254,12 @@ class Script:
 
     def _span_ns(self, elections: tuple[float, float]) -> int:
         return round(self._election_ns * self._rng.uniform(*elections))
+
+    def _has_shown(self, package: FaultPackage) -> bool:
+        """Whether a kind has taken effect, and has fallen at each event that was asked for."""
+        plans = (package.plan(turn, self._seed) for turn in range(_DRAWS))
+        events = {plan.get("at") for plan in plans if not plan.get("optional")}
+        return all((package.kind, event) in self._seen for event in {None, *events})
 
     def _has_evidence(self) -> bool:
         """Whether enough has succeeded for a verdict; see `Stats`."""

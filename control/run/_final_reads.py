@@ -1,7 +1,7 @@
 """The reads after recovery: every key once more, and every node until it answers."""
 
 from collections.abc import Callable, Collection
-from typing import Any, Protocol
+from typing import Any, Final, Protocol
 
 from labrys.checkers.history import History
 from labrys.checkers.live.long_history import LongHistory, paired
@@ -17,6 +17,9 @@ from labrys.workloads._converging import ConvergingReads
 from labrys.workloads.generator import Generator, Source
 from labrys.workloads.keyed_workload import FINAL_RETRY_S
 from labrys.workloads.workload import Workload
+
+_FOLLOWERS_S: Final = 1.0
+"""How long nodes are asked again that may be followers: a list of operations need not show that."""
 
 
 class Play(Protocol):
@@ -79,6 +82,8 @@ class FinalReads:
         last = {node: one.invoke for node, one in after.silent().items() if is_read(one.invoke)}
         if not last or (seconds := left_s()) <= 0:
             return after
+        if self._spec.follow_leader and self._spec.operations is not None and after.answering:
+            seconds = min(seconds, _FOLLOWERS_S)
         asked = [last[node] for node in nodes if node in last]
         reads = generator.any_of(*map(_until_answered, range(len(asked)), asked))
         self._play(generator.time_limit(seconds, reads), without={*nodes} - {*last})

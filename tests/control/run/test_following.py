@@ -58,6 +58,13 @@ def test_its_spec_and_its_lists_repeat_it(moved: Outcome, tmp_path: Path) -> Non
     assert as_recorded(moved.run, "netns").fault_rounds is None
 
 
+def test_a_single_round_goes_on_until_each_event_has_come(tmp_path: Path) -> None:
+    outcome = small(tmp_path, faults={"kill": {"at": ["ack", "time"]}}, fault_rounds=1, seed=1)
+    assert outcome.results["verdict"] == "valid"
+    plans = [event.plan for event in read_ledger(outcome.run.ledger) if event.plan]
+    assert [plan.get("at") for plan in plans] == [None, "ack"]
+
+
 def test_the_fields_are_stored_and_told_only_if_they_are_set() -> None:
     assert "--fault-rounds 4 " in rerun_command(resolve(SMALL | IN_ROUNDS))
     assert "follow_leader: true" in to_yaml(resolve(SMALL | IN_ROUNDS))
