@@ -174,6 +174,7 @@ ON DUPLICATE KEY UPDATE v = CAST(v AS INTEGER) + CAST(VALUES(v) AS INTEGER) RETU
                 user=self.user,
                 database=self.database,
                 autocommit=True,
+                ssl_disabled=True,  # or it loads all certificates of this machine, each time
                 connect_timeout=min(_CONNECT_TIMEOUT_S, self._timeout_s),
                 read_timeout=min(_CONNECT_TIMEOUT_S, self._timeout_s),  # while it connects
                 write_timeout=self._timeout_s,

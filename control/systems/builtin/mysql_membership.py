@@ -107,6 +107,7 @@ def _call(name: str, user: str, statements: tuple[str, ...], timeout_s: float) -
         port=int(port),
         user=user,
         autocommit=True,
+        ssl_disabled=True,  # or it loads all certificates of this machine, each time
         connect_timeout=_ASKED_WITHIN_S,
         read_timeout=timeout_s,
     )
