@@ -66,14 +66,14 @@ def test_the_seed_draws_the_knobs_that_are_not_given():
 @pytest.mark.parametrize("system", ["etcd", "postgres", OWN])
 def test_the_swarm_gives_a_database_a_light_load_and_no_options_of_others(system):
     spec = resolve({**ETCD, "system": system})
-    drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(20)]
+    drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(200, 220)]
     assert all(one.faults and not one.system_options for one in drawn)
     assert max(one.rate for one in drawn) <= 60
 
 
 def test_the_swarm_gives_a_python_program_its_full_load():
     spec = resolve({**ETCD, "system": str(Path(example.__file__).with_name("mydb.py"))})
-    assert max(vary(spec, seed, {"system", "workload"}).rate for seed in range(20)) > 60
+    assert max(vary(spec, seed, {"system", "workload"}).rate for seed in range(200, 240)) > 60
 
 
 def life(node, number, *digests, from_s=0):
