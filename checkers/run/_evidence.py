@@ -88,6 +88,15 @@ def completed(results: Mapping[str, CheckResult], of_history: Sequence[str]) -> 
     return result
 
 
+def with_followers(evidence: CheckResult) -> CheckResult:
+    """Accept silent nodes: a few listed operations need not show how a healthy follower refuses."""
+    nodes = evidence.data.get("nodes", {})
+    if not nodes.get("silent"):
+        return evidence
+    says = f"{', '.join(nodes['silent'])} served nothing, and may be followers"
+    return _result({**evidence.data, "nodes": {**nodes, **_item(True, says)}})
+
+
 def operations_of(checkers: Mapping[str, CheckResult]) -> int | None:
     """Return how many operations the run with these results had, if they tell."""
     if "whole" in (items := checkers[NAME].data if NAME in checkers else {}):

@@ -147,6 +147,7 @@ def as_regression(results: dict[str, CheckResult], spec: "Spec") -> dict[str, Ch
     that: then it does not matter that the cluster refused what it once got wrong. Without any
     operations, an invariant or a log had shown the failure, and has to be valid now.
     """
+    from labrys.checkers.run import _evidence
     from labrys.checkers.run.availability import Availability
     from labrys.checkers.run.coverage import FaultCoverage
     from labrys.checkers.run.stats import Stats
@@ -174,6 +175,8 @@ def as_regression(results: dict[str, CheckResult], spec: "Spec") -> dict[str, Ch
         for name in (main_checker(spec).name, Availability.name):
             if results[name].verdict is Verdict.UNKNOWN:
                 accepted[name] = "no operations, as planned"
+    if spec.follow_leader and is_read_again:
+        results = results | {_evidence.NAME: _evidence.with_followers(results[_evidence.NAME])}
     return results | {
         name: CheckResult(Verdict.VALID, summary, data=results[name].data)
         for name, summary in accepted.items()

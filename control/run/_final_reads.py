@@ -1,6 +1,6 @@
 """The reads after recovery: every key once more, and every node until it answers."""
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from typing import Any, Final, Protocol
 
 from labrys.checkers.history import History
@@ -18,6 +18,8 @@ from labrys.workloads.generator import Generator, Source
 from labrys.workloads.keyed_workload import FINAL_RETRY_S
 from labrys.workloads.workload import Workload
 
+_OTHERS_S: Final = 10.0
+"""How long the reads may take at nodes that had no client."""
 _FOLLOWERS_S: Final = 1.0
 """How long nodes are asked again that may be followers: a list of operations need not show that."""
 
@@ -73,7 +75,24 @@ class FinalReads:
             return self._after_heal() if summary.fail else None
         reads = generator.time_limit(max(left_s(), FINAL_RETRY_S), generator.clients(reads))
         summary = self._play(reads, without=without, router=router)
-        return self._ask_silent_nodes(left_s) if summary.fail or summary.info else None
+        if not summary.fail and not summary.info:
+            return None
+        if not summary.ok:
+            self._ask_nodes_without_client([n for n in spec.node_names if n not in without])
+        return self._ask_silent_nodes(left_s)
+
+    def _ask_nodes_without_client(self, nodes: Sequence[str]) -> None:
+        """Read there, too, until one answers: it may be the leader, and no other serves."""
+        spec = self._spec
+        for first in range(spec.concurrency, len(nodes), spec.concurrency):
+            reads = self._workload.final_generator(
+                self._options, spec.concurrency, self._recorded().ops
+            )
+            others = {*spec.node_names} - {*nodes[first:]}
+            if self._play(
+                generator.time_limit(_OTHERS_S, generator.clients(reads)), without=others
+            ).ok:
+                return
 
     def _ask_silent_nodes(self, left_s: Callable[[], float]) -> AfterHeal:
         """Repeat the last read at each node that has answered none: it may only need longer."""

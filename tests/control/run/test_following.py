@@ -123,3 +123,23 @@ def test_a_stale_read_at_a_follower_is_found_and_names_it(tmp_path: Path) -> Non
     )
     (finding, *_) = outcome.results["checkers"]["linearizable"]["findings"]
     assert finding["message"].startswith(("Stale read: n1 answered", "Stale read: n3 answered"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("follows", "verdict"), [(True, "valid"), (False, "unknown")])
+def test_the_final_reads_of_a_single_client_reach_the_leader(
+    tmp_path: Path, verdict: str, *, follows: bool
+) -> None:
+    """And a regression test that follows it need not show how followers refuse."""
+    write = {"at_s": 0.1, "worker": 0, "f": "write", "key": "k0", "value": 1}
+    listed = {
+        "operations": [write, write | {"at_s": 0.3, "value": 2}],
+        "fault_plan": [{"at_s": 0, "hold_s": 0.05, "kind": "pause"}],
+        "regression": True,
+    }
+    outcome = small(
+        tmp_path, system=LEADER_ONLY, concurrency=1, time_limit=1, follow_leader=follows, **listed
+    )
+    assert outcome.results["verdict"] == verdict
+    ops = outcome.run.read_history().ops
+    assert ("read", "n2") in {(op.f, op.node) for op in ops if op.type is OpType.OK}
