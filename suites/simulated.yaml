@@ -4,12 +4,14 @@ test: {env: sim, nodes: 3, rate: 30, time_limit: 10, fault_interval: 2}
 include:
   - &etcd-stale {name: etcd-stale-invalid, expect: invalid, system: etcd, workload_options: {consistency: serializable}, faults: partition}
   - {<<: *etcd-stale, name: etcd-stale-valid, expect: valid, workload_options: {}}
-  - &etcd-lock {name: etcd-lock-invalid, expect: invalid, system: etcd, workload: lock, workload_options: {fencing: false}, faults: pause, time_limit: 20, fault_interval: 3}
+  - &etcd-lock {name: etcd-lock-invalid, expect: invalid, system: etcd, workload: lock, workload_options: {fencing: false}, faults: pause, time_limit: 20, fault_interval: 3, rate: 100}
   - {<<: *etcd-lock, name: etcd-lock-valid, expect: valid, workload_options: {}}
   - &etcd-watch {name: etcd-watch-invalid, expect: invalid, system: etcd, workload: watch, workload_options: {resume: now}, faults: "partition,kill"}
   - {<<: *etcd-watch, name: etcd-watch-valid, expect: valid, workload_options: {}}
   - &etcd-bookmark {name: etcd-bookmark-invalid, expect: invalid, system: etcd, workload: watch, workload_options: {resume: bookmark}, faults: none, rate: 200, time_limit: 3}
   - {<<: *etcd-bookmark, name: etcd-bookmark-valid, expect: valid, workload_options: {}}
+  - &etcd-index {name: etcd-index-invalid, expect: invalid, system: etcd, system_options: {version: 3.5.1}, cores: 2, workload: read-write, faults: {kill: {at: [stall], targets: [one]}}, fault_interval: 0.1, fault_quiet: 0.7, time_limit: 12, rate: 100, concurrency: 6}
+  - {<<: *etcd-index, name: etcd-index-valid, expect: valid, system_options: {version: 3.4.16}}
   - &consul {name: consul-stale-invalid, expect: invalid, system: consul, workload_options: {consistency: stale}, faults: partition}
   - {<<: *consul, name: consul-stale-valid, expect: valid, workload_options: {}}
   - &pysyncobj {name: pysyncobj-stale-invalid, expect: invalid, system: pysyncobj, workload_options: {consistency: stale}, faults: partition}

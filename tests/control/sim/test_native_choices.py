@@ -22,18 +22,10 @@ OWN = str(Path(__file__).parent / "native/registers.py")
 
 
 @pytest.mark.parametrize("name", SYSTEMS)
-def test_each_system_is_simulated_or_refused_as_the_page_says(name):
-    page = (Path(__file__).parents[3] / "docs/simulation.md").read_text()
+def test_each_system_can_be_simulated(name):
     fields = {"system": name, "env": "sim"}
     fields |= {"system_options": {"binary": "/bin/true"}} if name == "goraft" else {}
-    reason = SYSTEMS[name]._why_not_simulated
-    if reason is None:
-        assert resolve(fields).env == "sim"
-        assert f"`{name}`" in page.partition("These are refused")[0]
-    else:
-        with pytest.raises(UsageError, match=f"{name} cannot be simulated: {reason}"):
-            resolve(fields)
-        assert f"`{name}`" in page.partition("These are refused")[2]
+    assert resolve(fields).env == "sim"
 
 
 @pytest.mark.parametrize(

@@ -251,11 +251,8 @@ def test_methods_switch_faults_on(db: Write) -> None:
     assert spec.fault_kinds == ("kill", "power")
 
 
-def test_own_files_are_simulated_and_a_hunt_names_the_reason_of_a_refusal(db: Write) -> None:
+def test_own_files_are_simulated(db: Write) -> None:
     assert resolved(db(HEAD), env="sim").env == "sim"
-    said = labrys("hunt", "--system", "dqlite", "--seeds", "1")
-    assert said.returncode == 2
-    assert "--env sim: dqlite cannot be simulated: " in said.stderr
 
 
 def test_fault_that_is_not_simulated_for_own_files_is_refused_by_name(db: Write) -> None:
