@@ -137,13 +137,14 @@ def test_a_finding_that_the_seed_does_not_decide_is_not_called_repeatable(
 ):
     pace = tmp_path / "pace"
     pace.write_text("0.01")
-    second = Trial._difference_of_next
+    run = Trial._outcome
 
-    def after_a_change(trial, first):
+    def before_a_change(*args):
+        outcome = run(*args)
         pace.write_text("0.02")
-        return second(trial, first)
+        return outcome
 
-    monkeypatch.setattr(Trial, "_difference_of_next", after_a_change)
+    monkeypatch.setattr(Trial, "_outcome", before_a_change)
     spec = spec_of(start=f"sh -c 'sleep $(cat {pace}); exec ./registers forgets'")
     hunted = Trial(spec, to_the_end=False).run(tmp_path / "runs", 1)
     assert hunted.is_repeatable is False
