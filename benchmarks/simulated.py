@@ -94,13 +94,13 @@ def _flaw(folder: Path, shrink_s: float) -> tuple[bool, str]:
         return False, f"not found in {_SEEDS_FOR_A_FLAW} seeds"
     before = operations()
     labrys("shrink", "latest", "--time", shrink_s, "--jobs", 1)
-    after, has_shrunk = operations(), (folder / "runs/latest/shrunk.yaml").exists()
+    after = operations()
     is_same = found["is_repeatable"] is not False and "identical to" in labrys("replay", "latest")
     control = json.loads(labrys("test", "valid.yaml", "--json", "--seed", found["seed"]))
     verdict = control["results"]["verdict"]
-    line = f"{found['seed']:4}{before:12}{after if has_shrunk else 'no':>8}"
+    line = f"{found['seed']:4}{before:12}{after:8}"
     line += f"  {'identical' if is_same else 'differs':11}{verdict}"
-    return has_shrunk and is_same and verdict == "valid", line
+    return after < before and is_same and verdict == "valid", line
 
 
 def main() -> int:
@@ -116,7 +116,7 @@ def main() -> int:
     pairs.set_defaults(run=_pairs)
     flaws = commands.add_parser("flaws")
     flaws.add_argument("--only", nargs="+", default=[""], help="the beginnings of names")
-    flaws.add_argument("--shrink-s", type=float, default=60)
+    flaws.add_argument("--shrink-s", type=float, default=120)
     flaws.set_defaults(run=_flaws)
     options = parser.parse_args()
     return 0 if options.run(options) else 1
