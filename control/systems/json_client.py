@@ -1,7 +1,7 @@
 """The common part of clients for JSON APIs over HTTP: one request, sent once.
 
-It speaks HTTP/1.1 itself: `requests` takes as much CPU for an operation as three members of etcd,
-and the reader of `http.client` a third of that.
+It speaks HTTP/1.1 itself: `requests`, and even the reader of `http.client`, took most of the CPU
+time of the clients.
 """
 
 import select
