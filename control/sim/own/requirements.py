@@ -56,4 +56,5 @@ def obstacle() -> str | None:
 
 def library() -> bytes:
     """Return the library that is preloaded into simulated processes. Raises MachineError."""
-    return shim.compile_c(Path(__file__).with_name("guest.c"), "-O2", "-shared", "-fPIC")
+    # Each start of labrys compiles it, and optimizing takes longer than it would ever save.
+    return shim.compile_c(Path(__file__).with_name("guest.c"), "-O0", "-shared", "-fPIC")
