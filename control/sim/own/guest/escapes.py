@@ -30,11 +30,20 @@ _FORBIDDEN: Final = (
 """System calls of x86-64."""
 _LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
 _ALLOW, _TRAP = 0x7FFF0000, 0x00030000
+_FILTER: Final = (
+    (_LOAD, 0, 0, 0),  # the number of the system call
+    *((_JUMP_IF_EQUAL, len(_FORBIDDEN) - at, 0, call) for at, call in enumerate(_FORBIDDEN)),
+    *((_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _TRAP)),
+)
+_CODE: Final = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *word) for word in _FILTER))
+_PROGRAM: Final = struct.pack("HP", len(_FILTER), ctypes.addressof(_CODE))
+"""A `sock_fprog`."""
 _PR_SET_PDEATHSIG = 1
 _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS, _MODE_FILTER = 22, 38, 2
 _CURIOUS: Final = frozenset({"ctypes.util", "platform", "uuid"})
 """Modules that ask other programs about the machine, and do without an answer."""
 
+_prctl = ctypes.CDLL(None).prctl
 _said: set[str] = set()
 
 
@@ -79,19 +88,7 @@ def bar(where: str) -> None:
     faulthandler.register(signal.SIGUSR1, file)  # labrys asks where a process hangs
     faulthandler.register(signal.SIGSYS, file, chain=True)
     faulthandler.enable(file, all_threads=False)  # labrys is not the parent, which gets the signal
-    libc = ctypes.CDLL(None)
-    libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)  # it may compute for ever, and labrys be gone
-    if _MACHINE != "x86_64":
-        return
-
-    class Program(ctypes.Structure):
-        _fields_ = (("size", ctypes.c_ushort), ("at", ctypes.c_void_p))
-
-    count = len(_FORBIDDEN)
-    words = [(_LOAD, 0, 0, 0)]  # the number of the system call
-    words += [(_JUMP_IF_EQUAL, count - at, 0, call) for at, call in enumerate(_FORBIDDEN)]
-    words += [(_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _TRAP)]
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *word) for word in words))
-    program = Program(len(words), ctypes.addressof(code))
-    libc.prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
-    libc.prctl(_PR_SET_SECCOMP, _MODE_FILTER, ctypes.byref(program), 0, 0)
+    _prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)  # it may compute for ever, and labrys be gone
+    if _MACHINE == "x86_64":
+        _prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
+        _prctl(_PR_SET_SECCOMP, _MODE_FILTER, _PROGRAM, 0, 0)
