@@ -8,10 +8,12 @@ are lost, kept, torn or full of holes.
 What was installed counts as flushed, and so does what a script changes while no program runs.
 """
 
+import os
 import random
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from operator import attrgetter
 from pathlib import Path
 
 from labrys.control.disks import volume
@@ -190,6 +192,12 @@ class Files:
 
 def _files(folder: Path) -> Iterator[tuple[int, Path]]:
     """Yield the regular files below a folder with their inodes, in the order of their paths."""
-    for path in sorted(folder.rglob("*")):
-        if path.is_file() and not path.is_symlink():
-            yield path.stat().st_ino, path
+    try:
+        entries = sorted(os.scandir(folder), key=attrgetter("name"))
+    except (FileNotFoundError, PermissionError):
+        return
+    for entry in entries:
+        if entry.is_dir(follow_symlinks=False):
+            yield from _files(folder / entry.name)
+        elif entry.is_file(follow_symlinks=False):
+            yield entry.inode(), folder / entry.name

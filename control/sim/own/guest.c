@@ -177,6 +177,7 @@ static int is_data(const char *path) {
 
 static int is_data_file(int file) {
     char link[64], path[4096];
+    if (file == labrys_sim.kernel) return 0; /* each turn reads and writes it */
     snprintf(link, sizeof link, "/proc/self/fd/%d", file);
     ssize_t size = readlink(link, path, sizeof path - 1);
     if (size <= 0) return 0;

@@ -32,7 +32,7 @@ class _State:
     home = ""
     has_failed = False
     """Whether a flush has failed, so that labrys has to see the bytes of each write."""
-    is_watched = was_watched = False
+    is_faulty = is_watched = was_watched = False
     naming: tuple[str, bytes, bool] | None = None
     """What Python is about to do with a name: verb, path, and whether it truncates."""
 
@@ -68,6 +68,8 @@ def _operate(letter: bytes, file: int, more: int, at: int) -> int:
             return 0
     elif _State.is_watched and (operation := _operation(letter, file, more)):
         _ask("operation", *operation)
+    if letter in b"RWNO" and not _State.is_faulty:
+        return more  # a sound disk admits all of it
     answer = _ask("disk", letter.decode(), file, more, at)
     if letter in b"FS" and threads.get_ident() not in _in_os and threads.others_are_due():
         escapes.prefer_native("flushes in C code while another thread could run")
@@ -101,10 +103,16 @@ def _watch(files: int, calls: int) -> None:
     if not _State.was_watched:
         sys.addaudithook(_audit)  # it cannot be removed, so only a watched process gets it
     _State.is_watched, _State.was_watched, _State.naming = bool(files), True, None
+    facts.asks = _State.is_faulty or _State.is_watched
     if calls:
         _stalls.watch(_State.home, lambda place: _ask("stalled", place, lets_others_run=True))
     else:
         _stalls.unwatch()
+
+
+def _spoil(is_faulty: int) -> None:
+    _State.is_faulty = bool(is_faulty)
+    facts.asks = _State.is_faulty or _State.is_watched
 
 
 def _ask(word: str, *args: Any, lets_others_run: bool = False) -> int:
@@ -132,7 +140,8 @@ _callback = ctypes.CFUNCTYPE(ctypes.c_int64, ctypes.c_char, *[ctypes.c_int64] * 
 
 def begin(wish: dict[str, Any]) -> None:
     """Take the disk of a new process."""
-    facts.asks, facts.data = wish["asks"], wish["data"].encode()
+    _spoil(wish["asks"])
+    facts.data = wish["data"].encode()
     facts.tells = bool(wish["data"])
     _State.home, _State.has_failed = wish["home"], wish["tells"]
 
@@ -140,7 +149,7 @@ def begin(wish: dict[str, Any]) -> None:
 def install() -> None:
     """Let `guest.c` and `os` ask labrys."""
     facts.operate = ctypes.cast(_callback, ctypes.c_void_p).value or 0
-    kernel.handlers |= {"operated": _has_operated, "watch": _watch}
+    kernel.handlers |= {"disk": _spoil, "operated": _has_operated, "watch": _watch}
     for name in _HOLD_NO_LOCK:
         if hasattr(os, name):
             setattr(os, name, _LetsOthersRun(getattr(os, name)))

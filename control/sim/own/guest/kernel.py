@@ -18,10 +18,7 @@ _AT_ONCE: Final = 1 << 16
 
 requests: list[tuple[Any, ...]] = []
 """What the process did since the last frame."""
-handlers: dict[str, Callable[..., None]] = {
-    "tick": lambda: None,
-    "disk": lambda is_faulty: setattr(facts, "asks", is_faulty),
-}
+handlers: dict[str, Callable[..., None]] = {"tick": lambda: None}
 """By the first word of an event: who handles it."""
 
 
