@@ -1,9 +1,11 @@
 """What the backends of simulated runs share: virtual time and greenlets; see `run.stage`."""
 
+import gc
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
+from typing import Final
 
 from labrys.control.clients.worker import Crew
 from labrys.control.environments.base import Environment, side_by_side
@@ -11,6 +13,10 @@ from labrys.control.sim._fence import fenced
 from labrys.control.sim.simulator import World
 from labrys.control.sim.worker_pool import GreenletCrew
 from labrys.control.spec.spec import Spec
+
+COLLECT_EVERY: Final = 100_000
+"""How many new objects trigger a garbage collection. A simulation creates reference cycles only
+for a process or a connection, so collections can be rare."""
 
 
 class BaseStage:
@@ -33,10 +39,13 @@ class BaseStage:
         """See `Stage`."""
         began_s = time.perf_counter()
         token = side_by_side.set(self.world.all_of)
+        threshold = gc.get_threshold()
+        gc.set_threshold(COLLECT_EVERY, *threshold[1:])
         try:
             with fenced(self.world, {node: self.env.address(node) for node in self.env.nodes}):
                 yield
         finally:
+            gc.set_threshold(*threshold)
             side_by_side.reset(token)
         self._say(self.world.pace(time.perf_counter() - began_s))
 

@@ -1,6 +1,5 @@
 """The backend of a simulated run of raftkv; see `labrys.control.run.stage`."""
 
-import gc
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
@@ -11,6 +10,7 @@ import requests
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.package import FaultPackage
+from labrys.control.sim.base_stage import COLLECT_EVERY as COLLECT_EVERY
 from labrys.control.sim.base_stage import BaseStage
 from labrys.control.sim.faults.registry import SIM_FAULTS
 from labrys.control.sim.raftkv.corrupt_fault import SimCorrupt
@@ -23,9 +23,6 @@ from labrys.control.sim.raftkv.system import SimRaftKv
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.spec.spec import Spec
 
-COLLECT_EVERY: Final = 100_000
-"""How many new objects trigger a garbage collection. A simulation creates reference cycles only
-when a process dies, so collections can be rare."""
 LIVENESS_S: Final = 20.0
 """How much more time a cluster gets that did not recover, without any fault in force, and nodes
 that have work left after the last operation."""
@@ -69,13 +66,8 @@ class SimStage(BaseStage):
     @contextmanager
     def entered(self) -> Iterator[None]:
         """See `Stage`."""
-        threshold = gc.get_threshold()
-        gc.set_threshold(COLLECT_EVERY, *threshold[1:])
-        try:
-            with super().entered(), guarded():
-                yield
-        finally:
-            gc.set_threshold(*threshold)
+        with super().entered(), guarded():
+            yield
 
     def has_not_recovered(self, try_again: Callable[[], object] | None = None) -> None:
         """See `Stage`: a cluster that has not recovered now, with every process running, never
