@@ -30,6 +30,7 @@ _SIGNALS: Final = (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP, signal.SIGTERM)
 
 def _main() -> NoReturn:
     _begin_again_without_ignored_signals()
+    gc.set_threshold(_COLLECT_EVERY, *gc.get_threshold()[1:])
     _, door, greenlets, modules, time = sys.argv
     if int(door) != _DOOR:
         os.dup2(int(door), _DOOR)
@@ -86,7 +87,6 @@ def _main() -> NoReturn:
     sys.pycache_prefix = "/nowhere"
     gc.collect()
     gc.freeze()
-    gc.set_threshold(_COLLECT_EVERY, *gc.get_threshold()[1:])
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # labrys itself notices their ends
     facts.kernel = library.labrys_fork(_DOOR)
     live(kernel.receive())
