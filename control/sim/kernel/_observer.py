@@ -9,6 +9,9 @@ if TYPE_CHECKING:
 class Observer:
     """Is told at the moment itself, so `process.hold(Hold.EVENT)` stops the program right there."""
 
+    wants_files = True
+    """Whether the guest waits before each operation on its data, which costs a turn. Without that
+    there is no `will_operate`, and a program that is held may have changed files since."""
     wants_calls = False
     """Whether the guest reports the places at which a thread could be stalled."""
 

@@ -158,11 +158,10 @@ class GuestProcess(ABC):
     def observe(self, observer: Observer | None) -> None:
         """Tell an observer what it does from now on; None: nobody, and it goes on as before."""
         self._observer = observer
-        self.add_event(
-            "watch", int(observer is not None), int(bool(observer and observer.wants_calls))
-        )
-        self.tell_of_disk()
-        if observer is None:
+        if observer is not None:
+            self.add_event("watch", int(observer.wants_files), int(observer.wants_calls))
+        else:
+            self.add_event("watch", 0, 0)
             flushes, self._stalled_flushes = self._stalled_flushes or [], None
             for flushed in flushes:
                 flushed()
@@ -174,8 +173,7 @@ class GuestProcess(ABC):
 
     def tell_of_disk(self) -> None:
         """Let the guest know whether it has to ask about each operation on its data."""
-        asks = self._machine.condition is not None or self._observer is not None
-        self.add_event("disk", int(asks))
+        self.add_event("disk", int(self._machine.condition is not None))
 
     def kill(self) -> None:
         """End it, and return when it is gone, so that its files no longer change."""

@@ -16,9 +16,6 @@
 #define ZEROS_BYTES (64 * KIB)
 
 long operate_disk(const char *letter, const File *file, long growth) {
-    if (same_text(letter, DISK_NAME)) {
-        report_naming();
-    }
     request("operate", "ntnnn", (long)current->tid, letter, file ? file->inode->real_number : 0,
             growth, (long)(!file || file->is_data));
     return suspend(NULL, NULL, NEVER, false);

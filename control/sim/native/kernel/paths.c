@@ -1,14 +1,19 @@
 /* The calls that open files and change names. */
 #include "calls.h"
 #include "places.h"
+#include "watch.h"
 #include <linux/fs.h>
 #include <sys/mman.h>
 
-/* Let a faulty disk delay or fail an operation on a name. */
+/* Let a fault that waits see an operation on a name, and a faulty disk delay or fail it. */
 static long meet_disk_fault(const char *letter, const Place *place) {
-    return setup.has_disk_fault && is_below(place->whole, setup.data)
-               ? operate_disk(letter, NULL, 0)
-               : 0;
+    if (!is_below(place->whole, setup.data)) {
+        return 0;
+    }
+    if (same_text(letter, DISK_NAME)) {
+        report_naming();
+    }
+    return setup.has_disk_fault ? operate_disk(letter, NULL, 0) : 0;
 }
 
 /* Return why a name cannot be made or removed, or 0. */

@@ -12,7 +12,7 @@ typedef struct {
     char *home;
     char **arguments;
     char **environment;
-    bool has_disk_fault; /* or a fault waits: then labrys is asked about each operation in `data` */
+    bool has_disk_fault; /* then labrys is asked about each operation in `data` */
     long cores;
     long preempt;
     long stall;
