@@ -6,6 +6,7 @@ doing, and can kill any of them at any moment: they share no queue and no lock.
 Signals are for the parent to act on. A child only counts them, and ends when its parent does.
 """
 
+import gc
 import os
 import signal
 import sys
@@ -186,6 +187,7 @@ class _Pool(Generic[_A, _R]):
         import pickle
 
         global _shares_cores
+        gc.freeze()  # or each full collection would search all that the parent has imported
         _shares_cores |= self._jobs > 1
         if self._on_own_cores:
             cores = sorted(os.sched_getaffinity(0))
