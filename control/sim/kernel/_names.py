@@ -83,11 +83,12 @@ class Names:
 
     def _list(self) -> _Tree:
         """Return the names of now. If the folder itself is a new one, they are durable."""
-        if not self._folder.is_dir():
+        try:
+            root = os.stat(f"{self._folder}/").st_ino  # with the slash only of a folder
+        except (FileNotFoundError, NotADirectoryError):
             self._root, self._paths = _NO_FOLDER, {}
             self._keep({})
             return {}
-        root = self._folder.stat().st_ino
         tree: _Tree = {}
         self._paths, waiting = {root: str(self._folder)}, [root]
         while waiting:

@@ -103,6 +103,8 @@ class GuestProcess(ABC):
         """What happens once the process is no longer held."""
         self._requests: deque[tuple[Any, ...]] = deque()
         """What is left of its last turn, because it was stopped at an event."""
+        self._methods: dict[str, Callable[..., object]] = {}
+        """By the word of a request: what carries it out."""
         self._observer: Observer | None = None
         self._stalled_flushes: list[Callable[[], None]] | None = None
         """The ends of flushes that wait for a fault; None: flushes take their usual time."""
@@ -262,12 +264,16 @@ class GuestProcess(ABC):
             if holds and Hold.EVENT in holds:
                 for request in [each for each in requests if each[0] in _DONE_ALREADY]:
                     requests.remove(request)
-                    getattr(self, f"_on_{request[0]}")(*request[1:])
+                    self._method(request[0])(*request[1:])
                 return
             word, *args = requests.popleft()
-            (getattr(self.sockets, word, None) or getattr(self, f"_on_{word}"))(*args)
+            (self._methods.get(word) or self._method(word))(*args)
             if (writes or self._observer) and word in _SENDS:
                 self._has_sent(self._target(word, *args))
+
+    def _method(self, word: str) -> Callable[..., object]:
+        self._methods[word] = getattr(self.sockets, word, None) or getattr(self, f"_on_{word}")
+        return self._methods[word]
 
     def _resume(self) -> None:
         self._carry_out()
@@ -306,6 +312,8 @@ class GuestProcess(ABC):
                 more = b""
             if not more:
                 return memoryview(b"")
+            if not data and len(more) == int.from_bytes(more[:4], "little") + 5:
+                return memoryview(more)[4:]  # nearly always, and without a copy
             data += more
             size = int.from_bytes(data[:4], "little") + 5
         return memoryview(data)[4:]
@@ -425,4 +433,4 @@ class GuestProcess(ABC):
 
 
 def _name(path: bytes) -> str:
-    return os.path.basename(path).decode(errors="replace")
+    return path.rpartition(b"/")[2].decode(errors="replace")
