@@ -7,14 +7,14 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 from tests.control.viewer.viewer_runs import Runs
 from tests.matrix.table import printed
 
 from labrys.control.environments import netns
 
 # A test asserts no time, and a busy machine is no bug.
-settings.register_profile("labrys", deadline=None)
+settings.register_profile("labrys", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("labrys")
 
 
@@ -86,7 +86,8 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Skip what needs network namespaces where there are none."""
+    """Skip what needs network namespaces where there are none, and undo what Hypothesis leaves."""
+    gc.callbacks.clear()  # they would swallow what a signal raises at a limit of time or memory
     if item.get_closest_marker("netns") and (reason := _no_namespaces()):
         pytest.skip(reason)
 

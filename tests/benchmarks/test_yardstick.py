@@ -23,7 +23,7 @@ def yardstick(*words):
 
 @pytest.mark.slow
 def test_a_hunt_prints_the_finding_and_what_it_cost():
-    done = yardstick("hunt", *ONE_BUG, *ITS_SCRIPT)
+    done = yardstick("hunt", *ONE_BUG, *ITS_SCRIPT, "--no-swarm")
     assert done.returncode == 0, done.stderr
     assert re.search(r"raft/ack-before-flush +tuned +now +yes +[\d.]+ +\d+  lost\n", done.stdout)
     assert re.search(r"now +tuned +1 of +1 found", done.stdout)
@@ -31,7 +31,7 @@ def test_a_hunt_prints_the_finding_and_what_it_cost():
 
 @pytest.mark.slow
 def test_a_hunt_ends_when_its_budget_is_used_up():
-    no_end = ("--", "--no-swarm", "--time-limit", "1h")
+    no_end = ("--", "--no-swarm", "--faults", "none", "--time-limit", "1h")
     done = yardstick("hunt", *ONE_BUG, "--budget", "1", *no_end)
     assert done.returncode == 0, done.stderr
     assert re.search(r"now +all +0 of +1 found", done.stdout)

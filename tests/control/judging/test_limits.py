@@ -1,5 +1,6 @@
 """A check ends at its limits, whatever it is doing, and keeps the violation that it has found."""
 
+import gc
 import signal
 import tempfile
 from pathlib import Path
@@ -112,6 +113,7 @@ def test_small_objects_are_stopped_before_the_kernel_refuses_one(
 ) -> None:
     """Python cannot handle that error without another small object, and tries for ever."""
     monkeypatch.setattr(memory, "_RESERVE_MIB", 256)
+    gc.collect()  # or the signal may meet a finalizer of what other tests have left
     with memory.limited(2), pytest.raises(memory.OutOfMemory, match="reached 2 MiB of memory"):
         apart(grow) if is_forked else grow()  # the kernel's refusal would be a plain MemoryError
     assert signal.getitimer(signal.ITIMER_PROF) == (0, 0)

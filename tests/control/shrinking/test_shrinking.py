@@ -567,7 +567,7 @@ def test_a_run_that_does_not_fail_again_is_told(
         (other.path / name).symlink_to(torn[0].path / name)
     text = (torn[0].path / "test.yaml").read_text()
     (other.path / "test.yaml").write_text(text.replace("bug: lose-tail", "bug: null"))
-    code = shrink_and_print(str(other.path), tmp_path, tries=2, seconds=9, jobs=1, as_json=False)
+    code = shrink_and_print(str(other.path), tmp_path, tries=2, seconds=600, jobs=1, as_json=False)
     assert code == 3
     assert "did not fail in this way again, with 3 tries" in capsys.readouterr().err
 

@@ -79,7 +79,7 @@
 #define RW (PROT_READ | PROT_WRITE)
 /* For a wait that is meant to run out, and for one that is not. */
 #define MOMENT (&(struct timespec){0, 20 * MS})
-#define LONG (&(struct timespec){3, 0})
+#define LONG (&(struct timespec){25, 0})
 /* A set of signals as the kernel takes it. */
 #define SET_OF(signal) (&(unsigned long){1UL << ((signal) - 1)})
 

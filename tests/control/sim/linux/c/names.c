@@ -181,13 +181,20 @@ static long modified_ns(const char *name) {
     return status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec;
 }
 
+/* Files get their times from a clock that moves only with the ticks of the kernel. */
+static void await_tick_after(long time_ns) {
+    do {
+        settle();
+    } while (now_ns(CLOCK_REALTIME_COARSE) <= time_ns);
+}
+
 CASE(names_change_the_time_of_their_folder) {
     long before = modified_ns(".");
-    nanosleep(MOMENT, NULL);
+    await_tick_after(before);
     file_with("empty", "");
     SEE(modified_ns(".") > before && modified_ns("empty") > before);
     before = modified_ns(".");
-    nanosleep(MOMENT, NULL);
+    await_tick_after(before);
     unlink("empty");
     SEE(modified_ns(".") > before);
 }

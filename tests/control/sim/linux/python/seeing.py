@@ -11,7 +11,7 @@ CASES = {}
 HERE = "127.0.0.1"
 MOMENT_S = 0.02
 """For a wait that is meant to run out."""
-LONG_S = 3
+LONG_S = 25
 """For a wait that is not."""
 _EVENTS = ("IN", "PRI", "OUT", "ERR", "HUP", "NVAL", "RDHUP")
 _ALL_EVENTS = select.POLLIN | select.POLLPRI | select.POLLOUT | select.POLLRDHUP

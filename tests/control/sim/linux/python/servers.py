@@ -143,9 +143,10 @@ def event_loop_in_a_thread():
 
 @case
 def futures_run_out_and_are_cancelled():
-    go = threading.Event()
+    began, go = threading.Event(), threading.Event()
     with futures.ThreadPoolExecutor(1) as pool:
-        first, second = pool.submit(go.wait), pool.submit(int)
+        first, second = pool.submit(lambda: began.set() or go.wait()), pool.submit(int)
+        began.wait()
         yield error_of(first.result, MOMENT_S), second.cancel(), first.cancel(), go.set()
         yield first.result()
 
