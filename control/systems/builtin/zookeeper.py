@@ -46,9 +46,18 @@ class ZooKeeper(AsInstalled):
             *(f"clientPortAddress={self.address(node)}", "admin.enableServer=false"),
             *("4lw.commands.whitelist=srvr", *servers),
         ]
-        number = self.nodes.index(node) + 1
-        files = {"zoo.cfg": "\n".join([*settings, ""]), "data/myid": f"{number}\n"}
+        files = {"zoo.cfg": "\n".join([*settings, ""]), "data/myid": f"{self._number(node)}\n"}
         self.upload(node, {name: text.encode() for name, text in files.items()})
+
+    def _number(self, node: str) -> int:
+        return self.nodes.index(node) + 1
+
+    def first_start(self, node: str) -> Sequence[str]:
+        """Return the same, but write the number again: a real faulty disk begins empty."""
+        if self.env.name == "sim":
+            return self.command(node)
+        script = f'echo {self._number(node)} >data/myid && exec "$@"'
+        return ["/bin/sh", "-c", script, "sh", *self.command(node)]
 
     def command(self, node: str) -> Sequence[str]:
         """Return the command that starts the server; its output is its log."""

@@ -1,5 +1,7 @@
 """What a session with ZooKeeper makes of the server's answers."""
 
+import subprocess
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -10,7 +12,9 @@ from kazoo.exceptions import (
     NodeExistsError,
     NoNodeError,
 )
+from tests.control.nemesis.nemesis_fakes import FakeEnvironment
 
+from labrys.control.systems.builtin.zookeeper import ZooKeeper
 from labrys.control.systems.builtin.zookeeper_client import ZooKeeperClient
 from labrys.workloads.client import DefiniteError, IndefiniteError
 
@@ -69,3 +73,12 @@ def test_refusals_are_definite_and_lost_connections_are_not() -> None:
         client(set=[NoNodeError], create=[NodeExistsError])[0].put("k", 1)
     with pytest.raises(IndefiniteError, match="broken"):
         client(set=[ConnectionLoss])[0].put("k", 1)
+
+
+def test_server_finds_its_number_on_an_empty_disk(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "data").mkdir()
+    monkeypatch.setattr(ZooKeeper, "command", lambda self, node: ["cat", "data/myid"])
+    command = ZooKeeper(FakeEnvironment()).start_command("n2")
+    assert subprocess.check_output(command, cwd=tmp_path) == b"2\n"
