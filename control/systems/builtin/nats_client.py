@@ -1,4 +1,10 @@
-"""A client of one NATS server: requests to JetStream, each sent once."""
+"""A client of one NATS server: requests to JetStream, each sent once.
+
+A server answers a read from its own copy for as long as it regards itself as the leader, and asks
+no quorum. So the messages that it returns are right, but "there are no more" may be out of date.
+A linearizable read therefore publishes a marker, and reads on until it arrives there. Messages of
+the key `k` have the subject `l.k`, and its markers `m.k`.
+"""
 
 import itertools
 import json
@@ -11,7 +17,12 @@ from labrys.control.systems.wire import Wire
 from labrys.workloads.client import DefiniteError, IndefiniteError
 
 _NAME: Final = "labrys"
-STREAM: Final = {"name": _NAME, "subjects": ["l.>"], "storage": "file", "retention": "limits"}
+STREAM: Final = {
+    "name": _NAME,
+    "subjects": ["l.>", "m.>"],
+    "storage": "file",
+    "retention": "limits",
+}
 _NO_MESSAGE: Final = 10037
 _READ_MAX: Final = 50
 """Messages in the answer to a read: the server is asked for one after the other."""
@@ -40,8 +51,11 @@ class _Delivery(NamedTuple):
 class NatsClient:
     """Lists and logs in a stream. An answer that does not come leaves the outcome open."""
 
-    def __init__(self, endpoint: tuple[str, int], timeout_s: float) -> None:
-        """Connect only when opened."""
+    def __init__(
+        self, endpoint: tuple[str, int], timeout_s: float, *, is_marked: bool = False
+    ) -> None:
+        """Connect only when opened. Reads are linearizable only if `is_marked`."""
+        self._is_marked = is_marked
         self._endpoint = endpoint
         self._timeout_s = timeout_s
         self._inbox = f"_LABRYS_{next(_clients)}"
@@ -73,12 +87,15 @@ class NatsClient:
         self.send(key, value)
 
     def get(self, key: str) -> list[Any] | None:
-        """Return all messages of a subject, as the leader of the stream knows them."""
+        """Return all messages of a subject."""
         return [value for _, value in self._messages(key, 0)] or None
 
     def send(self, key: str, value: Any) -> int:
         """Publish a message, and return its sequence number."""
-        answer = self._ask(f"l.{key}", value)
+        return self._store(f"l.{key}", value)
+
+    def _store(self, subject: str, value: Any) -> int:
+        answer = self._ask(subject, value)
         if "error" in answer:
             raise IndefiniteError("refused", answer["error"].get("description", ""))
         return int(answer["seq"])
@@ -88,16 +105,31 @@ class NatsClient:
         return list(islice(self._messages(key, offset), _READ_MAX))
 
     def _messages(self, key: str, number: int) -> Iterator[list[Any]]:
-        while True:
-            wanted = {"seq": max(number, 1), "next_by_subj": f"l.{key}"}
-            answer = self._ask(f"$JS.API.STREAM.MSG.GET.{_NAME}", wanted)
-            if "error" in answer:
-                if answer["error"].get("err_code") == _NO_MESSAGE:
-                    return
-                raise DefiniteError("refused", answer["error"].get("description", ""))
-            message = answer["message"]
-            yield [message["seq"], json.loads(b64decode(message["data"]))]
+        while message := self._stored(f"l.{key}", number):
+            yield _entry(message)
             number = message["seq"] + 1
+        if not self._is_marked:
+            return
+        # Only this last part meets the markers of earlier reads, each at the cost of a request.
+        marker = self._store(f"m.{key}", None)
+        while number <= marker:
+            message = self._stored(f"*.{key}", number)
+            if message is None:
+                raise DefiniteError("behind", "the server that answered lacks the read's marker")
+            if message["subject"] == f"l.{key}":
+                yield _entry(message)
+            number = message["seq"] + 1
+
+    def _stored(self, subjects: str, number: int) -> dict[str, Any] | None:
+        """Return the first message of these subjects from a sequence number on, or None."""
+        wanted = {"seq": max(number, 1), "next_by_subj": subjects}
+        answer = self._ask(f"$JS.API.STREAM.MSG.GET.{_NAME}", wanted)
+        if "error" in answer:
+            if answer["error"].get("err_code") == _NO_MESSAGE:
+                return None
+            raise DefiniteError("refused", answer["error"].get("description", ""))
+        message: dict[str, Any] = answer["message"]
+        return message
 
     def poll(self, key: str, group: str) -> list[list[Any]]:
         """Return the next messages that a durable consumer of a subject has not delivered yet."""
@@ -187,3 +219,8 @@ class NatsClient:
                     return _Delivery(subject, words[3] if has_reply else "", is_status, data)
                 case ["MSG" | "HMSG", *_]:
                     raise self._wire.malformed(f"a message without a size: {' '.join(words):.100}")
+
+
+def _entry(message: dict[str, Any]) -> list[Any]:
+    """Return the sequence number and the value of a stored message."""
+    return [message["seq"], json.loads(b64decode(message["data"]))]

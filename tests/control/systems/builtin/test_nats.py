@@ -5,13 +5,19 @@ import socket
 import threading
 from base64 import b64encode
 from collections.abc import Callable, Iterator
+from fnmatch import fnmatch
+from pathlib import Path
+from typing import Any
 
 import pytest
+from tests.control.nemesis.nemesis_fakes import FakeEnvironment
 
 from labrys.control.errors import UsageError
 from labrys.control.systems.builtin.nats import Nats
-from labrys.control.systems.builtin.nats_client import NatsClient
+from labrys.control.systems.builtin.nats_client import STREAM, NatsClient
+from labrys.control.systems.process_system import Access
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
+from labrys.workloads.store import Consistency
 
 Answer = Callable[[str, bytes], bytes]
 """From the subject and the inbox of a request to the lines of the server."""
@@ -92,6 +98,65 @@ def test_refused_read_has_no_effect(served: Callable[[Answer], NatsClient]) -> N
     with pytest.raises(DefiniteError):
         client.get("k")
     client.close()
+
+
+Stream = list[tuple[str, Any]]
+"""Subjects and values; the first has the sequence number 1."""
+
+
+def client_of(
+    stream: Stream, lacking: list[int], consistency: Consistency, patch: pytest.MonkeyPatch
+) -> NatsClient:
+    """Return a client whose reads are answered by copies that lack so many messages, in turn."""
+
+    def ask(subject: str, body: Any) -> dict[str, Any]:
+        if "MSG.GET" not in subject:
+            assert any(fnmatch(subject, each.replace(">", "*")) for each in STREAM["subjects"])
+            stream.append((subject, body))
+            return {"seq": len(stream)}
+        copy = stream[: len(stream) - (lacking.pop(0) if lacking else 0)]
+        for number, (name, value) in enumerate(copy, start=1):
+            if number >= body["seq"] and fnmatch(name, body["next_by_subj"]):
+                data = b64encode(json.dumps(value).encode()).decode()
+                return {"message": {"seq": number, "subject": name, "data": data}}
+        return {"error": {"err_code": 10037}}
+
+    patch.setattr(Nats, "endpoint", lambda self, node: ("127.0.0.1", 0))
+    client = Nats(FakeEnvironment()).client("n1", Access(0.5, consistency))
+    patch.setattr(client, "_ask", ask)
+    return client
+
+
+@pytest.mark.parametrize(
+    ("consistency", "values"), [(Consistency.LINEARIZABLE, [7, 8]), (Consistency.STALE, [7])]
+)
+def test_only_a_stale_read_ends_where_a_deposed_leader_does(
+    consistency: Consistency, values: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    stream: Stream = [("l.k", 7), ("m.k", None), ("l.other", 1), ("l.k", 8)]
+    assert client_of(stream, [1, 1], consistency, monkeypatch).get("k") == values
+
+
+def test_read_fails_if_it_does_not_reach_its_marker(monkeypatch: pytest.MonkeyPatch) -> None:
+    client = client_of([("l.k", 7), ("l.k", 8)], [1, 1, 2], Consistency.LINEARIZABLE, monkeypatch)
+    with pytest.raises(DefiniteError, match="behind"):
+        client.read("k", 0)
+
+
+def test_log_is_empty_beyond_the_end_of_the_stream(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert client_of([("l.k", 7)], [], Consistency.LINEARIZABLE, monkeypatch).read("k", 9) == []
+
+
+def test_minutes_between_flushes_are_not_taken_for_millions(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    uploaded: dict[str, bytes] = {}
+    (tmp_path / "server").touch()
+    monkeypatch.setattr(Nats, "_server", lambda self, options: tmp_path / "server")
+    monkeypatch.setattr(Nats, "upload", lambda self, node, files: uploaded.update(files))
+    monkeypatch.setattr(Nats, "run", lambda self, node, script: "")
+    Nats(FakeEnvironment()).install("n1")
+    assert b'sync_interval: "2m"' in uploaded["nats.conf"]
 
 
 def test_where_nobody_listens_nothing_happened() -> None:
