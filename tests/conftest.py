@@ -43,12 +43,16 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
-    """Keep the collector of garbage away from the tests themselves, which stay to the end."""
+    """Keep the collector of garbage away from the tests themselves, which stay to the end.
+
+    After that let it run seldom: its usual pace slows the tests that compute.
+    """
     gc.disable()
     try:
         return (yield)
     finally:
         gc.freeze()
+        gc.set_threshold(20_000)
         gc.enable()
 
 
@@ -103,7 +107,7 @@ def _group(item: pytest.Item) -> str:
     return str(mark.args[0] if mark.args else mark.kwargs["name"])
 
 
-_SHARES = {"first": (0, 10), "more": (10, 40), "first and more": (0, 40), "others": (40, 100)}
+_SHARES = {"first": (0, 10), "more": (10, 20), "first and more": (0, 20), "others": (20, 100)}
 """In percent."""
 
 

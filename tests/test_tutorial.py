@@ -43,7 +43,7 @@ def test_example_of_the_readme_finds_the_stale_read(
     python = [sys.executable, "-m"]
     subprocess.run([*python, "labrys", "new", "mydb"], cwd=tmp_path, check=True)
     done = subprocess.run(
-        [*python, "pytest", "test_example.py"],
+        [*python, "pytest", "-p", "no:hypothesispytest", "test_example.py"],
         cwd=tmp_path,
         capture_output=True,
         text=True,

@@ -12,6 +12,8 @@ from pathlib import Path
 from typing import Any
 
 LABRYS = Path(sys.executable).with_name("labrys")
+LIGHT = ("--nodes", "3", "--rate", "50")
+"""For a run whose size does not matter; it takes half the CPU time of a usual one."""
 _MARK = "LABRYS_TEST_MARK"
 
 
@@ -116,6 +118,7 @@ def check_correct_run(folder: Path, env: str) -> WholeRun:
         folder,
         *("--env", env, "--faults", "partition,delay,loss,reset,kill,pause,leadership"),
         *("--time-limit", "20", "--fault-interval", "2", "--faults-at-once", "7", "--seed", "4"),
+        *("--rate", "100"),
     )
     out = run.end()
     assert run.process.returncode == 0, out
@@ -220,10 +223,10 @@ def check_clocks(folder: Path, env: str) -> None:
     assert "consistency: lease" in stored
 
 
-def check_interrupted_run(folder: Path, env: str, number: int, *more: str) -> WholeRun:
+def check_interrupted_run(folder: Path, env: str, number: int) -> WholeRun:
     """Ctrl-C and SIGTERM undo the faults and keep, check and report what was recorded."""
     run = WholeRun(
-        folder, *("--env", env, "--faults", "partition,kill"), *("--fault-interval", "2", *more)
+        folder, *("--env", env, "--faults", "partition,kill"), *("--fault-interval", "2", *LIGHT)
     )
     run.await_fault()
     run.process.send_signal(number)
@@ -240,7 +243,7 @@ def check_interrupted_run(folder: Path, env: str, number: int, *more: str) -> Wh
 
 def check_two_runs_at_once(folder: Path, env: str) -> None:
     """Two runs on one machine do not touch each other: each hurts, and heals, its own nodes."""
-    words = ("--env", env, "--faults", "partition,kill", "--fault-interval", "1")
+    words = ("--env", env, "--faults", "partition,kill", "--fault-interval", "1", *LIGHT)
     runs = [
         WholeRun(folder / str(seed), *words, "--time-limit", str(limit_s), "--seed", str(seed))
         for seed, limit_s in ((1, 4), (2, 9))

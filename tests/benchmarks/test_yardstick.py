@@ -23,7 +23,7 @@ def yardstick(*words):
 
 @pytest.mark.slow
 def test_a_hunt_prints_the_finding_and_what_it_cost():
-    done = yardstick("hunt", *ONE_BUG, *ITS_SCRIPT, "--no-swarm")
+    done = yardstick("hunt", *ONE_BUG, *ITS_SCRIPT)
     assert done.returncode == 0, done.stderr
     assert re.search(r"raft/ack-before-flush +tuned +now +yes +[\d.]+ +\d+  lost\n", done.stdout)
     assert re.search(r"now +tuned +1 of +1 found", done.stdout)

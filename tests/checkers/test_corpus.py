@@ -73,12 +73,21 @@ _BLIND = "synthetic/rw-register-read-committed-"
 """Histories of a store without isolation, of which Elle misses anomalies between blind writes."""
 
 
-def _transactional() -> list[tuple[str, str]]:
+_LONG = {
+    (f"{_BLIND}s1.jsonl", level)
+    for level in (
+        "serializable", "strict-serializable", "strong-session-serializable", "repeatable-read"
+    )
+}  # fmt: skip
+"""Each takes seconds, as the same history does under snapshot isolation."""
+
+
+def _transactional() -> list[Any]:
     if not EXPECTED.exists():
         return []
     entries = json.loads(EXPECTED.read_text())
     return [
-        (path, level)
+        pytest.param(path, level, marks=pytest.mark.nightly if (path, level) in _LONG else ())
         for path, entry in sorted(entries.items())
         if entry["model"] in _TRANSACTIONS
         for level in entry["elle"]

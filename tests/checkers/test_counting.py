@@ -208,16 +208,17 @@ def test_counter_bounds_move_while_a_read_is_under_way() -> None:
 
 
 @pytest.mark.slow
-def test_counter_bounds_convict_nothing_that_is_linearizable() -> None:
+@pytest.mark.parametrize("count", [600, pytest.param(3_000, marks=pytest.mark.nightly)])
+def test_counter_bounds_convict_nothing_that_is_linearizable(count: int) -> None:
     convicted = 0
-    for seed in range(3_000):
+    for seed in range(count):
         rng = random.Random(seed)
         ops = random_ops(rng, random_counter_op)
         exact = judged(ops, "counter").verdict
         bounds = judged(ops, "counter-bounds").verdict
         assert not (bounds is INVALID and exact is VALID), seed
         convicted += bounds is INVALID
-    assert convicted > 500
+    assert convicted > count / 6
 
 
 MOVE = ("transfer", {"from": "a", "to": "b", "amount": 3}, None)

@@ -119,8 +119,12 @@ def test_window_refutes_a_stale_read_by_itself(family: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", [medium, crashed])
 @pytest.mark.parametrize("family", ["register", "values"])
+@pytest.mark.parametrize("count", [250, pytest.param(700, marks=pytest.mark.nightly)])
 def test_driver_agrees_when_only_beams_and_windows_are_left(
-    monkeypatch: pytest.MonkeyPatch, family: str, kind: Callable[..., tuple[list[Act], int]]
+    monkeypatch: pytest.MonkeyPatch,
+    family: str,
+    kind: Callable[..., tuple[list[Act], int]],
+    count: int,
 ) -> None:
     monkeypatch.setattr(driver, "_SHORT", 0)
     monkeypatch.setattr(driver, "_BEAM", 1)
@@ -129,7 +133,7 @@ def test_driver_agrees_when_only_beams_and_windows_are_left(
     monkeypatch.setattr(driver, "_WINDOW_EVENTS", 1)
     monkeypatch.setattr(driver, "_LEVELS", 3)
     starts = 0
-    for seed in range(700):
+    for seed in range(count):
         acts, _ = kind(random.Random(f"driver {seed}"))
         outcome = decide(*fresh(acts, family))
         assert not isinstance(outcome, GaveUp)

@@ -29,6 +29,7 @@ finally:
 """
 
 
+@pytest.mark.nightly
 @pytest.mark.skipif(shim.compiler() is None, reason="no C compiler")
 def test_clocks_bite_and_heal_in_containers(tmp_path: Path) -> None:
     done = subprocess.run(

@@ -18,7 +18,8 @@ def flaw(row):
 @pytest.fixture
 def assert_cell(row, place, start, store_fields, tmp_path, request):
     def assert_it():
-        plan = {"fault_plan": [PARTITION, ROWS[row].fault], "time_limit": 4, "rate": 100}
+        rate = 40 if place in table.SIMULATED else 100  # there a flaw that shows once always does
+        plan = {"fault_plan": [PARTITION, ROWS[row].fault], "time_limit": 4, "rate": rate}
         ended = getattr(starts, start)(tmp_path, {**store_fields, **plan, **ROWS[row].fields})
         request.node.user_properties.append(("matrix", (row, place, start, ended.outcome)))
         refusal = table.refusal(row, place, start)

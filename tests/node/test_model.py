@@ -60,20 +60,14 @@ def test_promises_hold_in_every_schedule(
     assert fruitless >= seeds or size == 1, f"{fruitless} of no consequence in {seeds} schedules"
 
 
-_LATE: Final = {"LeaseFromReply"}
-"""Mutants that break a promise in few schedules."""
+_LATE: Final = {"LeaseFromReply": 608, "lease-after-handing-over": 150, "ignore-previous-term": 104}
+"""Mutants that break a promise in few schedules, and the seed to try first."""
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param(name, marks=pytest.mark.slow if name in _LATE else ())
-        for name in sorted(MUTANTS.keys() - ONLY_DIRECTED)
-    ],
-)
+@pytest.mark.parametrize("name", sorted(MUTANTS.keys() - ONLY_DIRECTED))
 def test_a_wrong_core_is_convicted(name: str) -> None:
-    for seed in range(2500):
+    for seed in (_LATE.get(name, 0), *range(2500)):
         try:
             play(seed, size=3 + 2 * (seed % 2), must_recover=False, **MUTANTS[name])
         except Violation:

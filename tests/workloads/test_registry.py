@@ -18,8 +18,14 @@ ALL = list(WORKLOADS.values())
 OTHERS = {"watch", "enqueue", "dequeue", "attempt", "sql", "send", "read", "poll", "commit"}
 
 
+_RUNS: dict[tuple[str, int], History] = {}
+
+
 def run(workload: Workload[Any], *, seed: int) -> History:
-    return History(whole_run(workload, seed=seed))
+    """Return the history of a seed, which the tests share."""
+    if (workload.name, seed) not in _RUNS:
+        _RUNS[workload.name, seed] = History(whole_run(workload, seed=seed))
+    return _RUNS[workload.name, seed]
 
 
 @pytest.mark.parametrize("workload", ALL, ids=lambda workload: workload.name)
@@ -38,8 +44,8 @@ class TestEvery:
 
     @pytest.mark.slow
     def test_one_seed_gives_one_history(self, workload: Workload[Any]) -> None:
-        assert run(workload, seed=5).ops == run(workload, seed=5).ops
-        assert run(workload, seed=5).ops != run(workload, seed=6).ops
+        assert run(workload, seed=1).ops == History(whole_run(workload, seed=1)).ops
+        assert run(workload, seed=1).ops != run(workload, seed=2).ops
 
     def test_its_checker_accepts_what_a_correct_store_does(self, workload: Workload[Any]) -> None:
         for seed in range(3):

@@ -10,7 +10,7 @@ import pytest
 from tests.control.disks.disk_scenarios import ALWAYS, EXPECTED, PLANS
 from tests.control.environments.inside import run_inside
 from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSystem
-from tests.whole_runs import WholeRun, eventually
+from tests.whole_runs import LIGHT, WholeRun, eventually
 
 from labrys.control.disks import fuse, layer
 from labrys.control.errors import UsageError
@@ -222,7 +222,7 @@ tell([differences(Path(play.system.data_dir("n1"), f"r{seed}"), plain / f"r{seed
         run = WholeRun(
             tmp_path,
             *("--env", "netns", "--faults", "disk,power", "--fault-interval", "1.5"),
-            *("--time-limit", "15", "--seed", "3"),
+            *("--time-limit", "15", "--seed", "3", *LIGHT),
         )
         out = run.end()
         assert run.process.returncode == 0, out

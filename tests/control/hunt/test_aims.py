@@ -15,7 +15,7 @@ SEEDS_MAX = 40
 FIELDS = {"env": "sim", "seed": 1, "time_limit": 6.0, "nodes": 5, "rate": 200.0, "concurrency": 10}
 
 
-_LATE = ("short-isolation", "late-messages", "isolation-during-change")
+_LATE = ("short-isolation", "late-messages", "isolation-during-change", "isolation-and-snapshots")
 """Aims whose rarest state takes many seeds."""
 
 

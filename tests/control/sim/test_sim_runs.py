@@ -32,7 +32,7 @@ for seed in map(int, sys.argv[2:]):
         "fault_interval": 1.0, "faults": some, "name": f"seed-{seed}",
         "system_options": {"snapshot-entries": 50} if seed % 3 == 0 else {},
     })
-    run_test(spec, Path("runs"), interruption=Interruption(), say=lambda line: None)
+    run_test(spec, Path("runs"), interruption=Interruption(), say=lambda line: None, draw=False)
 """
 
 
@@ -111,7 +111,7 @@ def _labrys(folder: Path, *words: str) -> "subprocess.CompletedProcess[str]":
 @pytest.mark.slow
 def test_a_run_as_a_user_starts_it(folder: Path) -> None:
     words = ("--faults", "partition,kill,pause", "--fault-interval", "2", "--time-limit", "15")
-    done = _labrys(folder, *words, "--seed", "3")
+    done = _labrys(folder, *words, "--rate", "50", "--seed", "3")
     assert done.returncode == 0, done.stdout + done.stderr
     assert "x real time" in done.stdout
     run = folder / "latest"

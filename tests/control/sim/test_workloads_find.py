@@ -53,7 +53,7 @@ def found(folder: Path, workload: str, first: int = 1, **fields: Any) -> Outcome
         ("list-append", "txn-in-pieces", 1, "transactions"),
         ("rw-register", "txn-in-pieces", 1, "transactions"),
         ("bank", "txn-in-pieces", 1, "bank"),
-        ("unique-ids", "answer-by-index", 3, "unique-ids"),
+        ("unique-ids", "answer-by-index", 14, "unique-ids"),
         ("queue", "cas-at-propose", 1, "total-queue"),
     ],
 )

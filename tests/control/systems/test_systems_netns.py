@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from tests.control.systems.needs import needs_package_of
-from tests.whole_runs import WholeRun, find_flaw, labrys
+from tests.whole_runs import LIGHT, WholeRun, find_flaw, labrys
 
 from labrys.control.commands.new import write
 
@@ -30,6 +30,7 @@ def test_what_new_writes_is_found_to_read_old_copies(tmp_path: Path) -> None:
     assert (run.directory / "system.py").read_text() == system.read_text()
 
 
+@pytest.mark.nightly
 def test_what_new_writes_is_valid_once_it_is_strict(tmp_path: Path) -> None:
     system, _ = write("mydb", tmp_path)
     words = ("--system", str(system), "--option", "strict=true", "--faults", "partition,kill,pause")
@@ -63,19 +64,20 @@ def test_program_that_ends_is_an_error_with_its_last_words(tmp_path: Path) -> No
 def test_a_system_is_linearizable_unless_it_is_told_not_to_be(tmp_path: Path, system: str) -> None:
     needs_package_of(system)
     words = ("--system", system, "--nodes", "3", *CUT_OFF)
-    assert_valid(WholeRun(tmp_path, *words))
+    assert_valid(WholeRun(tmp_path, *words, *LIGHT))
     find_flaw(tmp_path, "linearizable", *words, "--option", "consistency=stale")
 
 
 def test_etcd_tells_watchers_of_every_change(tmp_path: Path) -> None:
     needs_package_of("etcd")
-    run = WholeRun(tmp_path, "--system", "etcd", "--workload", "watch", "--nodes", "3", *CUT_OFF)
+    run = WholeRun(tmp_path, "--system", "etcd", "--workload", "watch", *LIGHT, *CUT_OFF)
     out = run.end()
     assert run.results()["errors"] == [], out
     found = run.results()["checkers"]["watch"]
     assert found["verdict"] == "valid", out
 
 
+@pytest.mark.nightly
 def test_pysyncobj_reads_what_is_old(tmp_path: Path) -> None:
     needs_package_of("pysyncobj")
     words = ("--system", "pysyncobj", "--option", "consistency=stale", "--nodes", "3")
