@@ -22,7 +22,7 @@ ANEW := --clear
 endif
 endif
 
-.PHONY: demo check test lint lint-kernel types layers quick thorough containers nightly chromium clean
+.PHONY: demo check test collected lint lint-kernel types layers quick thorough containers nightly chromium clean
 
 # Remade whenever the dependencies or the extension change; an interrupted installation leaves no stamp.
 $(VENV)/stamp: pyproject.toml setup.py checkers/linearizability/_kernel.c
@@ -46,8 +46,13 @@ demo: $(VENV)/stamp
 check: lint types layers quick
 
 # The tests of `quick`, `thorough` and `containers` at once, so that no process idles between them.
-test: lint types layers chromium
+test:
+	$(MAKE) --jobs $$(nproc) --output-sync --no-print-directory chromium types collected lint layers
 	$(PYTEST) -m "not nightly"
+
+# Compiles the tests once; otherwise each process of pytest would. They tell of errors.
+collected: $(VENV)/stamp
+	$(BIN)/python -m pytest --collect-only --quiet >/dev/null || true
 
 lint: $(VENV)/stamp lint-kernel
 	$(BIN)/ruff format --check .

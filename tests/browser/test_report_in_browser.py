@@ -189,12 +189,11 @@ def test_a_link_brings_the_view_back(page: Page, context: BrowserContext, report
     expect(page.locator("#detail")).not_to_contain_text("r→1201")
 
 
-@pytest.mark.parametrize(
-    "link", ["#op=x", "#op=99999999", "#t=9-1", "#t=-", "#filter=%00", "#=&&", "#%"]
-)
-def test_a_link_that_means_nothing_opens_the_page(page: Page, report: str, link: str) -> None:
-    opened(page, report + link)
-    assert colours(page, "overview") > 4
+def test_a_link_that_means_nothing_opens_the_page(page: Page, report: str) -> None:
+    links = ("#op=x", "#op=99999999", "#t=9-1", "#t=-", "#filter=%00", "#=&&", "#%")
+    for number, link in enumerate(links):
+        opened(page, f"{report}?{number}{link}")  # with another query it is loaded anew
+        assert colours(page, "overview") > 4, link
 
 
 @pytest.mark.parametrize(

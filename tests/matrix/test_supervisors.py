@@ -12,7 +12,10 @@ from labrys.control.testing.nodes import StagedNodes
 @pytest.mark.parametrize("flaw", ["none"])
 @pytest.mark.parametrize(
     "place",
-    [pytest.param(each, marks=marks_of(each)) for each in ("docker", "image", "compose", "sim")],
+    [
+        *(pytest.param(each, marks=marks_of(each)) for each in ("docker", "compose", "sim")),
+        pytest.param("image", marks=[*marks_of("image"), pytest.mark.nightly]),  # as in compose
+    ],
 )
 def test_a_program_of_the_user(store_fields, tmp_path):
     assert first_lines_of_a_new_life(store_fields, tmp_path) == ("n1 has 0 lists",)

@@ -46,7 +46,15 @@ def environ(*, unbuffered: bool) -> dict[str, str]:
 
 @pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
-@pytest.mark.parametrize("words", PRINTING, ids=" ".join)
+@pytest.mark.parametrize(
+    "words",
+    [
+        pytest.param(
+            words, id=" ".join(words), marks=pytest.mark.nightly if "--json" in words[2:] else ()
+        )
+        for words in PRINTING
+    ],
+)
 def test_a_full_disk_behind_standard_output_is_a_machine_error(
     home: Path, words: tuple[str, ...]
 ) -> None:

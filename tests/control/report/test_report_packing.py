@@ -57,6 +57,7 @@ def _shouted(ops: Any) -> Any:
 
 
 @pytest.mark.slow
+@pytest.mark.nightly
 def test_a_hundred_thousand_operations_fit_into_a_megabyte_and_a_half(tmp_path: Path) -> None:
     data = report_data(read_run(make_run(tmp_path / "run", operation_count=99_990)))
     assert len(data.ops.index) == 99_995

@@ -50,7 +50,9 @@ def test_lease_reads_of_the_correct_node_bear_wrong_clocks(tmp_path: Path) -> No
 
 
 @pytest.mark.timeout(400)
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize(
+    "number", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.nightly)]
+)
 def test_interruption_keeps_what_was_recorded(tmp_path: Path, number: int) -> None:
     assert_nothing_runs(whole_runs.check_interrupted_run(tmp_path, "netns", number))
 

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from labrys.control.commands.cli import main
 from labrys.control.errors import UsageError
 from labrys.control.spec.spec import Spec
 from labrys.control.suite.every_workload import specs_of_all, trial_of_all, trial_of_any
@@ -72,10 +73,12 @@ def test_one_invalid_run_is_the_exit_code_and_json_tells_each(tmp_path: Path) ->
     ],
 )
 def test_what_does_not_go_with_all_is_a_usage_error(
-    tmp_path: Path, words: tuple[str, ...], message: str
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], words: tuple[str, ...], message: str
 ) -> None:
-    done = labrys("test", "--workload", "all", "--runs-dir", str(tmp_path), *words)
-    assert (done.returncode, message in done.stderr) == (2, True), done.stderr
+    with pytest.raises(SystemExit) as ended:
+        main(("test", "--workload", "all", "--runs-dir", str(tmp_path), *words))
+    err = capsys.readouterr().err
+    assert (ended.value.code, message in err) == (2, True), err
 
 
 def test_an_option_is_for_the_workloads_that_have_it() -> None:

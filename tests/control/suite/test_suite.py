@@ -287,12 +287,15 @@ cat {suite.home}/latest/summary.json
     ],
 )
 def test_what_cannot_be_run_is_refused_before_anything_is_done(
-    tmp_path: Path, text: str, words: tuple[str, ...], told: str
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, words: tuple[str, ...], told: str
 ) -> None:
     suite = Suite(tmp_path, text)
-    done = suite.run(*words)
-    assert (done.returncode, done.stdout) == (2, ""), done.stdout
-    assert told in done.stderr
+    with pytest.raises(SystemExit) as ended:
+        main(suite.argv(*words)[1:])
+    out, err = capsys.readouterr()
+    assert (ended.value.code, out) == (2, ""), out
+    assert told in err
+    assert "Traceback" not in err
     assert not suite.runs_dir.exists()
 
 

@@ -63,9 +63,9 @@ def test_program_that_ends_is_an_error_with_its_last_words(tmp_path: Path) -> No
 @pytest.mark.parametrize("system", ["etcd", pytest.param("consul", marks=pytest.mark.nightly)])
 def test_a_system_is_linearizable_unless_it_is_told_not_to_be(tmp_path: Path, system: str) -> None:
     needs_package_of(system)
-    words = ("--system", system, "--nodes", "3", *CUT_OFF)
+    words = ("--system", system, *CUT_OFF)
     assert_valid(WholeRun(tmp_path, *words, *LIGHT))
-    find_flaw(tmp_path, "linearizable", *words, "--option", "consistency=stale")
+    find_flaw(tmp_path, "linearizable", *words, "--nodes", "3", "--option", "consistency=stale")
 
 
 def test_etcd_tells_watchers_of_every_change(tmp_path: Path) -> None:
@@ -89,7 +89,7 @@ def test_redis_loses_what_the_old_master_acknowledged(tmp_path: Path, system: st
     needs_package_of(system)
     # Longer than a failover takes. Two sentinels may vote for themselves, and then all goes well.
     plan = "[{at_s: 1, hold_s: 7, kind: partition, options: {shapes: [isolate-leader]}}]"
-    words = ("--system", system, "--workload", "set", "--nodes", "3", "--fault-plan", plan)
+    words = ("--system", system, "--workload", "set", *LIGHT, "--fault-plan", plan)
     run = find_flaw(
         tmp_path, "set-full", *words, "--env", "netns", "--time-limit", "9", "--to-the-end"
     )
