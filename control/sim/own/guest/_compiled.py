@@ -1,6 +1,5 @@
 """The program's own files, compiled once in the zygote: else that takes half of each start."""
 
-import _imp
 import marshal
 import runpy
 import sys
@@ -26,9 +25,10 @@ def install(file: str) -> None:
 
 
 def _compile(source: Any, path: str, *args: Any, **more: Any) -> Any:
-    # It gets its path in place, so a second file with the same source needs code of its own.
-    code = _codes.pop(source, None) if isinstance(source, bytes) else None
-    if code is None:
-        return compile(source, path, *args, **more)
-    _imp._fix_co_filename(code, path)  # type: ignore[attr-defined]  # as importlib does
-    return code
+    code = _codes.get(source) if isinstance(source, bytes) else None
+    return compile(source, path, *args, **more) if code is None else _of_file(code, path)
+
+
+def _of_file(code: CodeType, path: str) -> CodeType:
+    inner = (_of_file(c, path) if isinstance(c, CodeType) else c for c in code.co_consts)
+    return code.replace(co_filename=path, co_consts=tuple(inner))
