@@ -17,8 +17,12 @@ u64 pending_signals(const Thread *thread) {
     return thread->pending | thread->process->pending;
 }
 
+/* As in Linux, a signal for the process is left to its first thread, unless that blocks it. */
 u64 deliverable_signals(const Thread *thread) {
-    return pending_signals(thread) & ~(thread->mask & ~UNBLOCKABLE);
+    u64 signals = pending_signals(thread) & ~(thread->mask & ~UNBLOCKABLE);
+    const Thread *first = signals ? find_thread(thread->process->pid) : NULL;
+    return first && first != thread ? signals & (thread->pending | first->mask | UNBLOCKABLE)
+                                    : signals;
 }
 
 static int lowest_signal(u64 set) {

@@ -66,7 +66,7 @@ def signal_wakes_a_loop():
 @case
 def handler_interrupts_a_sleep():
     before = signal.signal(SIGUSR2, lambda *_: int("interrupted"))
-    yield tried(lambda: (later(os.kill, os.getpid(), SIGUSR2), time.sleep(3), "slept")[2])
+    yield tried(lambda: (later(os.kill, os.getpid(), SIGUSR2), time.sleep(LONG_S), "slept")[2])
     signal.signal(SIGUSR2, before)
 
 
