@@ -61,7 +61,7 @@ def settle(plan: Plan, leaders: Sequence[str]) -> dict[str, Any]:
     """
     if not needs_leader(plan):
         return dict(plan)
-    if "order" in plan:
+    if plan["targets"] != LEADER:
         return _minority(plan, leaders)
     if leaders:
         return {**plan, "nodes": [leaders[0]]}

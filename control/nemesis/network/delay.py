@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
+from labrys.control.nemesis import targets
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network._fault import AimedRuleFault
@@ -60,6 +61,14 @@ class Delay(AimedRuleFault):
         delay_ms = random.Random(f"{seed}/delay/{turn}").choice(self._delays_ms)
         more = {"delay_ms": delay_ms, "jitter_ms": round(delay_ms * self._jitter, 3)}
         return {**super().plan(turn, seed), **more, "order": self._order, "seed": f"{seed}/{turn}"}
+
+    def _with_leader(self, plan: Mapping[str, Any]) -> dict[str, Any]:
+        """The `order` of this plan is that of packets, so the one of nodes is drawn again."""
+        if not targets.needs_leader(plan):
+            return dict(plan)
+        drawn = targets.choose(plan["targets"], self.env.nodes, random.Random(plan["seed"]))
+        settled = super()._with_leader({**plan, "order": drawn.get("order")})
+        return settled | {"order": plan["order"]}
 
     def hurt_word(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""
