@@ -10,6 +10,7 @@ _EVENT_WORDS: Final = {
     "ack": "right after {node} acknowledged a {place}",
     "log": 'right after {node} logged "{place}"',
     "file": "with {node} {place}",
+    "send": "right after {node} sent {place}",
     "unflushed": "after {node} sent {place} unflushed",
     "stall": "with a thread of {node} stalled: {place}",
 }

@@ -14,6 +14,8 @@ import random
 import re
 from collections import Counter, deque
 
+CAN_TEAR = "across sectors"
+"""In the place of a flush: the file has grown into another sector, so it can be torn."""
 _CHANCE_MAX = 1 / 6
 """Of one pass. Or of some rare operations in a row only the first would be chosen."""
 _CHOOSY = 0.8
@@ -38,17 +40,19 @@ class Steps:
         """Whether nothing is known before the last one. Such a place only seems rare."""
         return len(self._last) == 1
 
-    def before(self, verb: str, name: str) -> str:
+    def before(self, verb: str, name: str, *, can_tear: bool = False) -> str:
         """Note an operation that is about to begin, and return the place."""
         self._last.append(f"{verb} {without_numbers(name)}".strip())
         *done, step = self._last
+        step += f" {CAN_TEAR}" if can_tear else ""
         return f"before {step}" + (f", after {' and '.join(done)}" if done else "")
 
 
 class Places:
     """The places that the faults of one run have seen. Time counts only while a fault waits."""
 
-    def __init__(self) -> None:
+    def __init__(self, chance_max: float = _CHANCE_MAX) -> None:
+        self._chance_max = chance_max
         self._passed_s: dict[str, float] = {}
         self._falls: Counter[str] = Counter()
         self._weights = 0.0
@@ -78,7 +82,7 @@ class Places:
         self._passed_s[place] = self._now_s
         left_s, weight = self._choosy_s - waited_s, self._weight(place)
         if left_s > 0:
-            chance = min(gap_s * weight / self._weights / left_s, _CHANCE_MAX)
+            chance = min(gap_s * weight / self._weights / left_s, self._chance_max)
             if self._rng.random() >= chance:
                 return False
         self._falls[place] += 1

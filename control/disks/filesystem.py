@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 
 from labrys.control.disks import wire
-from labrys.control.disks.volume import CAPACITY_BYTES, Directory, File, Link, Node, Volume
+from labrys.control.disks.volume import CAPACITY_BYTES, Directory, File, Link, Node, Volume, tears
 from labrys.control.disks.wire import Op, Request, attributes, name_in
 
 FALLOC_KEEP_SIZE = 1
@@ -82,6 +82,11 @@ class FileSystem:
         if opcode == Op.SETATTR and wire.U32.unpack_from(body)[0] & wire.SET_SIZE:
             return "truncate", self._name(request.number)
         return ("flush", self._name(request.number)) if opcode in (Op.FSYNC, Op.FSYNCDIR) else None
+
+    def can_tear(self, request: Request) -> bool:
+        """Whether it flushes a file that has grown into another sector."""
+        file = self._nodes.get(request.number) if request.opcode == Op.FSYNC else None
+        return isinstance(file, File) and bool(tears(file.synced_size, file.size))
 
     def _name(self, number: int) -> str:
         directories = [self._volume.root]

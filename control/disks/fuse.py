@@ -195,7 +195,7 @@ class Server:
         assert self._watched_since is not None
         operation = None if self._is_cut else self._files.operation(request)
         if operation is not None and self._stopped is None:
-            place = self._steps.before(*operation)
+            place = self._steps.before(*operation, can_tear=self._files.can_tear(request))
             waited_s = time.monotonic() - self._watched_since
             if self._places.chooses(place, waited_s, is_poor=self._steps.is_first):
                 self._stopped = request.unique, place

@@ -41,8 +41,8 @@ from typing import NamedTuple
 SECTOR_BYTES = 512
 PAGE_BYTES = 4096
 """The smallest unit that is written."""
-LOSE, TEAR, HOLES, KEEP = "lose", "tear", "holes", "keep"
-UNSYNCED = (LOSE, TEAR, HOLES, KEEP)
+LOSE, TEAR, HOLES, KEEP, ALWAYS_TEAR = "lose", "tear", "holes", "keep", "always-tear"
+UNSYNCED = (LOSE, TEAR, HOLES, KEEP, ALWAYS_TEAR)
 """What happens to unflushed data; see `Volume.power_failure`."""
 JOURNAL, POSIX = "journal", "posix"
 NAMES = (JOURNAL, POSIX)
@@ -454,7 +454,8 @@ class Volume:
         their order up to some point, and of each file nothing, all, or a part. With `tear` the part
         is what a file system leaves that writes data before sizes: the beginning of appended data,
         and any sectors of overwritten data. With `holes` it is any sectors of both: the file may
-        have its new size without the data, which then reads as zeros.
+        have its new size without the data, which then reads as zeros. With `always-tear` a file
+        that has grown into another sector is always cut.
         """
         self.write_back()
         rng = random.Random(seed)
@@ -584,7 +585,10 @@ def surviving(file: File, unsynced: str, rng: random.Random) -> tuple[bytearray,
     lost_before = SECTOR_BYTES * len(file.lost)
     if not file.is_dirty:
         return new, lost_before, False
-    if unsynced not in (LOSE, KEEP):
+    borders = tears(len(old), len(new))
+    must_tear = unsynced == ALWAYS_TEAR and bool(borders)
+    unsynced = TEAR if unsynced == ALWAYS_TEAR else unsynced
+    if unsynced not in (LOSE, KEEP) and not must_tear:
         # Each file is decided for itself.
         unsynced = rng.choice((LOSE, KEEP, unsynced, unsynced))
     if unsynced == KEEP:
@@ -595,9 +599,7 @@ def surviving(file: File, unsynced: str, rng: random.Random) -> tuple[bytearray,
         size = len(old)
     elif unsynced == TEAR:
         # A larger size is written after the data, a smaller one before or after it.
-        borders = [len(old), len(new)]
-        borders += [sector * SECTOR_BYTES for sector in _sectors(len(old), len(new))][1:]
-        size = rng.choice(borders)
+        size = rng.choice(borders if must_tear else [len(old), len(new), *borders])
         kept = {sector for sector in changed if sector * SECTOR_BYTES >= len(old)}
         kept |= {sector for sector in changed if sector in file.saved and rng.random() < 0.5}
         if len(old) % SECTOR_BYTES and size > len(old):
@@ -619,6 +621,11 @@ def surviving(file: File, unsynced: str, rng: random.Random) -> tuple[bytearray,
             written_from = start if sector in file.saved else max(start, len(old))
             lost_bytes += max(0, min(end, len(new)) - written_from)
     return found, lost_bytes, found not in (old, new)
+
+
+def tears(old_size: int, new_size: int) -> list[int]:
+    """Return the sizes between the two at which a power failure can leave a file."""
+    return [sector * SECTOR_BYTES for sector in _sectors(old_size, new_size)][1:]
 
 
 def _sectors(low: int, high: int) -> range:

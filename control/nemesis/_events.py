@@ -16,15 +16,18 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.package import deal
 
-TIME, ACK, LOG, FILE, UNFLUSHED, STALL = "time", "ack", "log", "file", "unflushed", "stall"
-EVENTS: Final = (TIME, ACK, LOG, FILE, UNFLUSHED, STALL)
-OF_FILES: Final = (FILE, UNFLUSHED, STALL)
+KINDS: Final = ("kill", "power")
+"""The faults that know events. The plans of others may use the same fields in their own way."""
+TIME, ACK, LOG, FILE = "time", "ack", "log", "file"
+SEND, UNFLUSHED, STALL = "send", "unflushed", "stall"
+EVENTS: Final = (TIME, ACK, LOG, FILE, SEND, UNFLUSHED, STALL)
+OF_FILES: Final = (FILE, SEND, UNFLUSHED, STALL)
 """The events that need to know the data folder."""
 PLAN_FIELDS: Final = ("at", "within_s", "matching", "draw", "optional")
 
 _WITHIN_S: Final = 2.0
 _OPTIONAL_WITHIN_S: Final = 0.5
-_WITHIN_MAX_S: Final = 20
+WITHIN_MAX_S: Final = 20
 """The nemesis is given up on after a minute, and does nothing else while it waits."""
 
 
@@ -32,8 +35,8 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     """Options of faults that can fall at an event."""
 
     at: tuple[str, ...] | None = None
-    """The events to draw from: `ack`, `log`, `file`, `unflushed`, `stall`, or `time` for none. By
-    default `time`; for a simulated program other than raftkv, a mix."""
+    """The events to draw from: `ack`, `log`, `file`, `send`, `unflushed`, `stall`, or `time` for
+    none. By default `time`; for a simulated program other than raftkv, a mix."""
     within_s: float | None = None
     """How long a fault waits for its event before it falls without it: 2 s; in the mix 0.5 s."""
     matching: str | None = None
@@ -52,9 +55,9 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
         for name in ("within_s", "matching", "optional"):
             if getattr(self, name) and not asked({"at": self.at}):
                 raise UsageError(f"{name}: has no effect without an event; add at: [{LOG}], say")
-        if self.within_s is not None and not 0 < self.within_s <= _WITHIN_MAX_S:
+        if self.within_s is not None and not 0 < self.within_s <= WITHIN_MAX_S:
             raise UsageError(
-                f"within_s: must be above 0 and at most {_WITHIN_MAX_S}, not {self.within_s:g}"
+                f"within_s: must be above 0 and at most {WITHIN_MAX_S}, not {self.within_s:g}"
             )
         try:
             re.compile(self.matching or "")
@@ -96,6 +99,11 @@ def draw(options: EventOptions, mix: Sequence[str], turn: int, seed: str) -> dic
         return plan | {"within_s": _OPTIONAL_WITHIN_S, "optional": True}
     more = {"matching": options.matching, "optional": options.optional}
     return plan | {name: value for name, value in more.items() if value}
+
+
+def without_event(plan: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the plan of a fault that falls at once."""
+    return {name: value for name, value in plan.items() if name not in PLAN_FIELDS}
 
 
 def within_s(plan: Mapping[str, Any]) -> float:

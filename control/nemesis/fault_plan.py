@@ -61,7 +61,7 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
         if fault.options and fault.plan is not None:
             raise UsageError(f"{where}: give options or a plan, not both")
         try:
-            msgspec.convert(_events.options_in(fault.plan or {}), _events.EventOptions).check(None)
+            msgspec.convert(_events.options_in(_of_event(fault)), _events.EventOptions).check(None)
         except (UsageError, msgspec.ValidationError) as error:
             raise UsageError(f"{where}: plan: {error}") from error
     for number, fault in sorted(enumerate(faults, start=1), key=lambda entry: entry[1].at_s):
@@ -73,11 +73,16 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
         last[fault.kind] = (number, fault)
 
 
+def _of_event(fault: PlannedFault) -> dict[str, Any]:
+    """Return the plan of a fault, if it is one that may name an event."""
+    return (fault.plan or {}) if fault.kind in _events.KINDS else {}
+
+
 def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
     """Return the kinds of a list, each with the events that its faults ask for."""
     options: dict[str, dict[str, Any]] = {fault.kind: {} for fault in faults}
     for fault in faults:
-        plan = fault.plan or {}
+        plan = _of_event(fault)
         if not as_boolean((plan or fault.options).get("optional")):
             for event in _events.asked(fault.options or _events.options_in(plan)):
                 options[fault.kind].setdefault("at", []).append(event)
@@ -134,12 +139,12 @@ def _at_their_places(
     waits = (event.at for event in ledger if event.at)
     found = []
     for fault in faults:
-        plan = fault.plan or {}
+        plan = _of_event(fault)
         at = {} if plan.get("at", _events.TIME) == _events.TIME else next(waits, {})
         if "place" in at:
             fault = msgspec.structs.replace(fault, plan=plan | {"matching": re.escape(at["place"])})
         elif at:
-            plan = {name: plan[name] for name in plan if name not in _events.PLAN_FIELDS}
+            plan = _events.without_event(plan)
             at_s = min(round(fault.at_s + at["waited_s"], 9), round(fault.until_s - 1e-6, 9))
             hold_s = round(fault.until_s - at_s, 9)
             fault = msgspec.structs.replace(fault, at_s=at_s, hold_s=hold_s, plan=plan)

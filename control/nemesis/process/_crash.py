@@ -1,6 +1,6 @@
 """The common part of kills and power failures: they can wait for an event, and fall at it."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, ClassVar, Final, cast
 
@@ -49,6 +49,10 @@ class CrashFault(ProcessFault):
         has_mix = {*self._mix} <= {TIME, *self._watches}
         event = _events.draw(self._options, self._mix if has_mix else (TIME,), turn, seed)
         return super().plan(turn, seed) | event
+
+    def _free_events(self) -> Collection[str]:
+        """Return the events that can be seen, unless the options name some."""
+        return () if self._options.at else (TIME, *self._watches)
 
     @contextmanager
     def _at_event(self, planned: Planned) -> Iterator[dict[str, Any]]:

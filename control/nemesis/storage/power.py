@@ -27,7 +27,7 @@ class PowerOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_onl
 
     unsynced: tuple[str, ...] = (volume.LOSE, volume.TEAR)
     """What happens to writes and file names that were not flushed; each fault draws one: `lose`,
-    `tear` or `holes`. Not even a correct database has to survive `holes`."""
+    `tear`, `always-tear` or `holes`. Not even a correct database has to survive `holes`."""
     names: str | None = None
     """When the names of files are durable. `journal`: with any later flush, as on ext4 and XFS; the
     default. `posix`: only with a flush of their directory, which is stricter than all common file
@@ -124,6 +124,9 @@ class Power(CrashFault):
         """Restore the disk, and start the process if it is dead."""
         self._layer.restore(node)
         return self.start(node)
+
+    def _has_disks(self) -> bool:
+        return True
 
     def set_up(self) -> None:
         """Mount a faulty disk under every node's data. Raises MachineError if that fails."""

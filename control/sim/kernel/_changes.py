@@ -66,6 +66,11 @@ class Changes:
         """Whether a flush would have something to write."""
         return bool(self._steps) and isinstance(self._steps[-1], Change)
 
+    @property
+    def flushed_size(self) -> int:
+        """The size before the first of them."""
+        return self._changes()[0].size
+
     def add(self, change: Change) -> None:
         """Note a change."""
         self._steps.append(change)

@@ -152,6 +152,15 @@ class Files:
     def _is_dirty(self, inode: int) -> bool:
         return inode in self._changes and self._changes[inode].is_dirty
 
+    def _can_tear(self, path: Path) -> bool:
+        """Whether a file has grown into another sector since it was flushed."""
+        facts = path.stat()
+        if changes := self._changes.get(facts.st_ino):
+            return bool(volume.tears(changes.flushed_size, facts.st_size))
+        if self._compared is None:
+            return False
+        return bool(volume.tears(len(self._compared.get(facts.st_ino, b"")), facts.st_size))
+
     def _exists(self, inode: int) -> bool:
         """Whether a file has a name."""
         with suppress(KeyError, OSError):

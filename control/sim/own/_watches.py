@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from labrys.checkers.op import Op
-from labrys.control.disks._places import Places, Steps
-from labrys.control.nemesis._events import ACK, FILE, LOG, OF_FILES, STALL, UNFLUSHED
+from labrys.control.disks._places import Places, Steps, without_numbers
+from labrys.control.nemesis._events import ACK, FILE, LOG, OF_FILES, SEND, STALL, UNFLUSHED
 from labrys.control.nemesis._watches import Sighting, Watch, Wish, is_the_line
 from labrys.control.sim.base_machine import Hold
 from labrys.control.sim.kernel._observer import Observer
@@ -24,6 +24,8 @@ _ANSWER_NS: Final = 2 * MS_NS
 """How long an answer may need to reach its client."""
 _SPREAD_NS: Final = (MS_NS, 8 * MS_NS)
 """How long the others get to act on what was sent too early."""
+_SEND_CHANCE_MAX: Final = 0.6
+"""Of one message. Few of them follow each other."""
 _STALL_NS: Final = 200 * MS_NS
 _LOOK_NS: Final = 100 * MS_NS
 """How long places are collected before the first is chosen."""
@@ -39,7 +41,7 @@ def watches(
     world: World, machines: Mapping[str, OwnMachine], *, has_data: bool
 ) -> dict[str, Watch]:
     """Return a watch for each event that can be seen."""
-    kinds = {ACK: _Ack, LOG: _Log, FILE: _File, UNFLUSHED: _Unflushed, STALL: _Stall}
+    kinds = {ACK: _Ack, LOG: _Log, FILE: _File, SEND: _Send, UNFLUSHED: _Unflushed, STALL: _Stall}
     return {
         event: kind(world, machines)
         for event, kind in kinds.items()
@@ -107,14 +109,41 @@ class _File(_Watch):
 
     def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
         steps = self._steps[process.name]
-        place = steps.before(verb, name)
+        can_tear = verb == "flush" and self._machines[process.name]._can_tear(name)
+        place = steps.before(verb, name, can_tear=can_tear)
         if not self._seen and self._places.chooses(place, self._waited_s, is_poor=steps.is_first):
             process.hold(Hold.EVENT)
             self._see(process.name, place)
 
 
+class _Send(_Watch):
+    """A message that follows a change of the files is a promise, such as a vote: is it kept?"""
+
+    def __init__(self, world: World, machines: Mapping[str, OwnMachine]) -> None:
+        super().__init__(world, machines)
+        self._places = Places(_SEND_CHANCE_MAX)
+
+    def _wait(self, within_ns: float) -> None:
+        self._changed: defaultdict[str, set[str]] = defaultdict(set)
+        """By node: the files that it has changed since its last message to a peer."""
+        super()._wait(within_ns)
+
+    def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
+        if verb != "flush":
+            self._changed[process.name].add(without_numbers(name))
+
+    def has_sent(self, process: GuestProcess, target: str, unflushed: list[str]) -> None:
+        if target != CLIENTS and (names := self._changed.pop(process.name, None)):
+            place = f"to a peer, having changed {', '.join(sorted(names))}"
+            if not self._seen and self._places.chooses(place, self._waited_s):
+                process.hold(Hold.EVENT)
+                self._see(process.name, place)
+
+
 class _Unflushed(_Watch):
     """The flushes of each target that sends too early take until the fault, as on a slow disk."""
+
+    wants_files = False  # a pause before each flush would let it come before the send
 
     def _wait(self, within_ns: float) -> None:
         if self._world.wait(self._news, within_ns):

@@ -9,6 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labrys.control.disks.volume import (
+    ALWAYS_TEAR,
     CAPACITY_BYTES,
     HOLES,
     KEEP,
@@ -180,6 +181,21 @@ def test_every_fate_of_a_torn_file_is_met() -> None:
         assert facts["torn_files"] == (700 < len(found) < 2700)
         fates.add(len(found))
     assert fates == {700, 1024, 1536, 2048, 2560, 2700}
+
+
+@pytest.mark.parametrize(("added", "sizes"), [(2000, {1024, 1536, 2048, 2560}), (20, {700, 720})])
+def test_always_tear_cuts_each_file_that_has_grown_into_another_sector(added, sizes) -> None:
+    def size_after(seed: int) -> int:
+        volume = Volume()
+        file = volume.create(volume.root, b"log", 0o644, 0, 0)
+        volume.write(file, 0, b"s" * 700)
+        file.sync()
+        volume.sync_directory(volume.root)
+        volume.write(file, 700, b"n" * added)
+        volume.power_failure(ALWAYS_TEAR, str(seed))
+        return len(contents(volume)[b"log"])
+
+    assert {*map(size_after, range(40))} == sizes
 
 
 def test_the_same_seed_is_the_same_loss() -> None:

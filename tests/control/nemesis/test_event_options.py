@@ -14,6 +14,7 @@ from labrys.control.spec.spec import resolve
     [
         ("sim", "file", "at: file: not available with --env sim: for raftkv it has only"),
         ("netns", "stall", "at: stall: not available with --env netns: only --env sim"),
+        ("netns", "send", "at: send: not available with --env netns: only --env sim"),
         ("docker", "unflushed", "at: unflushed: not available with --env docker"),
     ],
 )

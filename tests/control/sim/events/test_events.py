@@ -17,8 +17,10 @@ from labrys.control.shrinking.smaller import explicit, with_faults
 from labrys.control.sim.native import _requirements
 from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import Spec, resolve
+from labrys.control.systems import example
 
 SYSTEM = str(Path(__file__).with_name("notes_system.py"))
+MYDB = str(Path(example.__file__).with_name("mydb.py"))
 GUESTS = [False, pytest.param(True, marks=pytest.mark.nightly)]
 pytestmark = pytest.mark.slow
 
@@ -106,6 +108,29 @@ def test_a_fault_that_is_pinned_falls_at_its_place_without_the_others(tmp_path: 
     assert [at["place"] for at in events_of(again)] == [events_of(outcome)[1]["place"]]
 
 
+@pytest.mark.parametrize("native", GUESTS)
+def test_a_power_failure_waits_for_a_flush_that_it_can_tear(native: bool, tmp_path: Path) -> None:
+    options = {"at": ["file"], "matching": "across sectors", "unsynced": ["always-tear"]}
+    plan = [{"at_s": 0, "hold_s": 0.1, "kind": "power", "options": options}]
+    many_keys = {"threads_per_key": 1, "ops_per_key": 2}
+    spec = spec_of("right", [], fault_plan=plan, workload_options=many_keys, native=native)
+    outcome = played(msgspec.structs.replace(spec, rate=300), tmp_path)
+    assert outcome.results["verdict"] == "valid"
+    assert events_of(outcome)[0]["place"].startswith("before flush state.new across sectors")
+    (evidence,) = [each for each in read_ledger(outcome.run.ledger) if each.bit]
+    assert evidence.observed["n1"]["torn_files"] == 1
+
+
+@pytest.mark.parametrize("native", GUESTS)
+def test_a_node_falls_right_after_it_has_promised_something(native: bool, tmp_path: Path) -> None:
+    plan = [{"at_s": 0.1, "hold_s": 0.1, "kind": "kill", "options": {"at": ["send"]}}]
+    fields = {"system": MYDB, "system_options": {}, "nodes": 3, "native": native}
+    outcome = played(spec_of("", [], fault_plan=plan, concurrency=3, **fields), tmp_path)
+    (event,) = events_of(outcome)
+    assert event["place"].startswith("to a peer, having changed ")
+    assert f"killed right after {event['node']} sent to a peer" in outcome.run.history.read_text()
+
+
 @pytest.mark.parametrize(("optional", "verdict"), [(False, "unknown"), (True, "valid")])
 def test_an_event_that_never_came_was_not_tested(
     optional: bool, verdict: str, tmp_path: Path
@@ -175,13 +200,34 @@ def test_real_nodes_fall_between_two_operations_of_their_disk(kind: str, tmp_pat
         pytest.skip(reason)
     keep = ", unsynced: [keep]" if kind == "power" else ""
     options = f"{{at: [file], matching: ^before rename.*remove, within_s: 20{keep}}}"
+    # Each key is written once, so that no later write can hide the loss.
+    writes = (f"{{at_s: {n / 10}, worker: 0, f: write, key: k{n}, value: 1}}" for n in range(25))
     run = WholeRun(
         tmp_path,
         *("--env", "netns", "--system", SYSTEM, "--system-option", "mode=remove-first"),
-        *("--workload", "read-write", "--rate", "50", "--time-limit", "4", "--seed", "1"),
-        *("--fault-plan", f"[{{at_s: 1, hold_s: 0.1, kind: {kind}, options: {options}}}]"),
+        *("--workload", "read-write", "--concurrency", "1", "--op-timeout", "20"),
+        *("--operations", f"[{', '.join(writes)}]", "--time-limit", "3", "--seed", "1"),
+        *("--fault-plan", f"[{{at_s: 0, hold_s: 0.1, kind: {kind}, options: {options}}}]"),
     )
     said = run.end()
     ledger = read_ledger(run.directory / "faults.jsonl")
     assert [event.at["place"][:23] for event in ledger if event.at] == ["before rename state.new"]
     assert run.results()["verdict"] == "invalid", said
+
+
+@pytest.mark.netns
+@pytest.mark.nightly
+def test_a_real_disk_knows_the_flushes_that_can_be_torn(tmp_path: Path) -> None:
+    if reason := layer.obstacle("netns"):
+        pytest.skip(reason)
+    options = "{at: [file], matching: across sectors, within_s: 20}"
+    write = f"{{at_s: 1, worker: 0, f: write, key: {'k' * 600}, value: 1}}"
+    run = WholeRun(
+        tmp_path,
+        *("--env", "netns", "--system", SYSTEM, "--workload", "read-write", "--concurrency", "1"),
+        *("--operations", f"[{write}]", "--time-limit", "2"),
+        *("--fault-plan", f"[{{at_s: 0, hold_s: 0.1, kind: power, options: {options}}}]"),
+    )
+    run.end()
+    (at,) = [event.at for event in read_ledger(run.directory / "faults.jsonl") if event.at]
+    assert at["place"].startswith("before flush state.new across sectors")
