@@ -25,7 +25,7 @@ from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.store import OPERATIONS
 from labrys.workloads.workload import Workload
 
-_TRIED_AGAIN: Final = 0.15
+_TRIED_AGAIN: Final = 0.1
 """How often a worker still goes to its usual node, although that does not serve."""
 _OVERDUE: Final = 4
 """An answer is overdue after so many mean latencies, and `_OVERDUE_NS` more."""

@@ -106,6 +106,12 @@ _OPTIONS: Final = (
         "[default: fixed times]",
     ),
     click.option(
+        "--pivots",
+        metavar="STYLE",
+        help="With --fault-rounds: keep a minority away, swap it for another in each round, and "
+        "crash the one node that both majorities share. Aimed at elections, logs or snapshots.",
+    ),
+    click.option(
         "--fault-plan",
         metavar="FILE|RUN",
         help="Inject faults at fixed times: those of an earlier run, or a YAML list with at_s, "

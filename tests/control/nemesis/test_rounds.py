@@ -1,5 +1,6 @@
 """Rounds of faults against a store that is only a function: their times follow what it does."""
 
+import random
 from itertools import pairwise
 from types import SimpleNamespace
 from typing import Any
@@ -9,8 +10,9 @@ import pytest
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.stats import OK_MIN
+from labrys.control.nemesis._pace import InRounds, Pace
 from labrys.control.nemesis._progress import Progress
-from labrys.control.nemesis._rounds import InRounds, Script
+from labrys.control.nemesis._rounds import MixedRounds
 from labrys.control.nemesis.schedule import Timetable
 from labrys.workloads import generator as gen
 from labrys.workloads.generator.simulate import simulate
@@ -59,12 +61,11 @@ class Store:
 def played(
     store: Store, *kinds: Any, rounds: int = 6, seed: int = 1, keeps_rate: bool = False, **more: Any
 ) -> list[Op]:
-    clients = gen.stagger(0.05, gen.clients(gen.repeat(gen.template("write"))))
-    timetable = Timetable(5.0, rounds=rounds, **more)
-    script = Script(kinds, timetable, str(seed), Progress(lambda op: True, 0))
-    return simulate(
-        InRounds(clients, script, keeps_rate), clients=3, system=store, seed=seed, ops_max=20_000
-    )
+    clients = gen.clients(gen.repeat(gen.template("write")))
+    pace = Pace(Progress(lambda op: True, 0), random.Random(seed), rate=20)
+    steps = MixedRounds(kinds, Timetable(5.0, rounds=rounds, **more), str(seed), pace).steps()
+    both = InRounds(clients, pace, steps, keeps_rate)
+    return simulate(both, clients=3, system=store, seed=seed, ops_max=20_000)
 
 
 def faults(history: list[Op]) -> list[Op]:
@@ -97,17 +98,16 @@ def test_clients_slow_down_in_an_outage_unless_its_length_is_judged() -> None:
 
 
 def test_one_partition_may_follow_another_without_a_heal() -> None:
-    ops = faults(played(Store(0.2), ISOLATE, rounds=12))
+    ops = faults(played(Store(0.2), ISOLATE, rounds=40))
     gaps = {start.time - stop.time for stop, start in zip(ops[1::2], ops[2::2], strict=False)}
-    assert 0 in gaps
-    assert max(gaps) > 0
+    assert min(gaps) <= 1000 < max(gaps)
 
 
 def test_without_a_failover_it_waits_long_only_once_and_then_heals() -> None:
     history = played(Store(float("inf")), ISOLATE)
     ops = faults(history)
     held_s = [(b.time - a.time) / SECOND for a, b in zip(ops[::2], ops[1::2], strict=True)]
-    assert held_s[0] == 10
+    assert held_s[0] == pytest.approx(10)
     assert max(held_s[1:]) < 1
     assert all(writes(history, *pair) for pair in pairwise(starts(history)))
 
@@ -119,7 +119,7 @@ def test_a_killed_majority_is_not_waited_for() -> None:
 
 def test_a_kind_keeps_its_own_hold() -> None:
     start, stop = faults(played(Store(0.2), kind("clock", {}, hold_s=3), rounds=1))
-    assert stop.time - start.time == 3 * SECOND
+    assert stop.time - start.time == pytest.approx(3 * SECOND)
 
 
 @pytest.mark.parametrize(("at_once", "most"), [(None, 2), (1, 1)])

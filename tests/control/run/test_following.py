@@ -10,7 +10,9 @@ from labrys.checkers.history import HEAL
 from labrys.checkers.op import Op, OpType
 from labrys.control.errors import UsageError
 from labrys.control.interruption import Interruption
+from labrys.control.nemesis.fault_plan import _at_their_places
 from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.nemesis.storage.corrupt_plan import FLIP
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.run.replay import as_recorded, compared
 from labrys.control.shrinking.smaller import explicit
@@ -56,6 +58,36 @@ def test_its_spec_and_its_lists_repeat_it(moved: Outcome, tmp_path: Path) -> Non
     listed = resolve(msgspec.to_builtins(explicit(moved.run)))
     assert main_phase(run(listed, tmp_path)) == main_phase(moved)
     assert as_recorded(moved.run, "netns").fault_rounds is None
+
+
+def test_a_plan_with_an_at_of_its_own_names_no_event(tmp_path: Path) -> None:
+    faults = {"corrupt": {"damages": [FLIP]}, "kill": {"at": ["ack"]}}
+    outcome = small(tmp_path, faults=faults, fault_rounds=4)
+    assert outcome.results["errors"] == []
+    listed = resolve(msgspec.to_builtins(explicit(outcome.run)))
+    pinned = _at_their_places(listed.fault_plan, read_ledger(outcome.run.ledger))
+    assert {(each.kind, "matching" in each.plan) for each in pinned} == {
+        ("corrupt", False),
+        ("kill", True),
+    }
+
+
+@pytest.mark.parametrize("away", ["partition", "pause"])
+def test_rounds_with_pivots_are_valid_and_their_lists_repeat_them(
+    away: str, tmp_path: Path
+) -> None:
+    fields = {"faults": [away, "power"], "pivots": "elections", "rate": 100, "concurrency": 12}
+    outcome = small(tmp_path, **IN_ROUNDS | fields)
+    assert outcome.results["verdict"] == "valid"
+    listed = resolve(msgspec.to_builtins(explicit(outcome.run)))
+    assert main_phase(run(listed, tmp_path)) == main_phase(outcome)
+
+
+def test_the_clients_see_what_a_pivot_has_lost(tmp_path: Path) -> None:
+    fields = {"faults": ["partition", "power"], "fault_rounds": 14, "pivots": "logs", "rate": 100}
+    fields |= {"bug": "ack-before-disk", "no_invariants": True, "workload": "append"}
+    verdicts = (small(tmp_path, **fields, seed=seed).results["verdict"] for seed in range(1, 9))
+    assert "invalid" in verdicts
 
 
 def test_a_single_round_goes_on_until_each_event_has_come(tmp_path: Path) -> None:
