@@ -21,11 +21,44 @@ def seeds(numbers, **fields):
 
 
 def test_first_seeds_are_small_and_each_has_a_usual_fault():
-    for spec in seeds(range(16)):
-        assert (spec.nodes, spec.follow_leader) == (3, True)
+    for spec in seeds(range(22)):
+        assert spec.follow_leader
         assert spec.fault_rounds
-        assert spec.rate <= 50
         assert {"partition", "kill", "power"} & {*spec.fault_kinds}
+
+
+def test_any_eleven_seeds_from_the_first_have_every_sort():
+    for first in (1, 1000):
+        drawn = seeds(range(11), seed=first)
+        assert {spec.pivots for spec in drawn} == {None, "elections", "logs", "snapshots"}
+        assert sorted(spec.nodes for spec in drawn) == [3] * 10 + [5]
+        assert any(spec.faults.get("kill", {}).get("within_s") for spec in drawn)
+
+
+@pytest.mark.parametrize(
+    "given",
+    [
+        {"nodes": 1},
+        {"faults": ["delay", "loss"]},
+        {"faults": {"partition": {"shapes": ["bridge"]}}},
+        {"faults_at_once": 1},
+    ],
+)
+def test_no_seed_has_pivots_against_what_was_given(given):
+    assert all(spec.fault_rounds and not spec.pivots for spec in seeds(range(11), **given))
+
+
+def test_pivots_use_only_the_kinds_that_were_given():
+    drawn = seeds(range(11), faults=["pause", "delay"])
+    assert any(spec.pivots for spec in drawn)
+    assert {kind for spec in drawn for kind in spec.fault_kinds} <= {"pause", "delay"}
+
+
+def test_given_pivots_hold_for_every_seed():
+    given = {"faults": {"partition": {}, "kill": {"at": ["ack"]}}, "fault_rounds": 3}
+    drawn = seeds(range(200, 210), system="raftkv", pivots="logs", **given)
+    assert {(spec.pivots, spec.fault_rounds) for spec in drawn} == {("logs", 3)}
+    assert all(spec.faults == given["faults"] for spec in drawn)
 
 
 def test_larger_seeds_come_as_the_hunt_continues():
@@ -39,7 +72,7 @@ def test_larger_seeds_come_as_the_hunt_continues():
 @pytest.mark.parametrize("given", [{"time_limit": 7}, {"fault_interval": 0.1}])
 def test_given_times_are_not_replaced_by_rounds(given):
     for spec in seeds(range(5), **given):
-        assert (spec.nodes, spec.fault_rounds) == (3, None)
+        assert (spec.nodes, spec.fault_rounds, spec.pivots) == (3, None, None)
         assert all(getattr(spec, field) == value for field, value in given.items())
 
 
@@ -63,7 +96,7 @@ def test_seed_grows_if_the_given_faults_need_more_nodes():
     ],
 )
 def test_seeds_aim_only_at_events_that_can_be_seen(fields, events):
-    drawn = seeds(range(16), **fields)
+    drawn = seeds(range(66), **fields)
     assert {e for spec in drawn for its in spec.faults.values() for e in asked(its)} == events
 
 
