@@ -76,10 +76,15 @@ class SimulatedRuns:
             kept.rename(self._failed)
         return sightings
 
+    @property
+    def failed(self) -> RunDirectory:
+        """The run of the last test that failed."""
+        return RunDirectory(self._failed)
+
     def complete(self, found: Found) -> Found:
         """Run the last test that failed again if its final reads were broken off, so that its run
         can be replayed. Raises Over when stopped."""
-        results = RunDirectory(self._failed).read_results() or {}
+        results = self.failed.read_results() or {}
         if results["timings"].get("final_s", 0) < self._final_s:
             return found
         self._pool.close()

@@ -8,8 +8,9 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
+from threading import Event
 from typing import Any
 
 import msgspec
@@ -19,11 +20,13 @@ from hypothesis import strategies as st
 from tests.control.report.report_runs import make_run
 
 from labrys.control.errors import MachineError, UsageError
+from labrys.control.hunt._unfinished import unfinished_runs
 from labrys.control.interruption import Interruption
 from labrys.control.run import lifecycle
 from labrys.control.run.lifecycle import run_test
 from labrys.control.shrinking import smaller
-from labrys.control.shrinking.command import _in_yaml, shrink_and_print
+from labrys.control.shrinking._simulated import SimulatedRuns
+from labrys.control.shrinking.command import _in_few_rounds, _in_yaml, shrink_and_print
 from labrys.control.shrinking.ddmin import ddmin
 from labrys.control.shrinking.failure import Failure, Sighting, _planned, failure_of, sighting_of
 from labrys.control.shrinking.search import Search
@@ -325,6 +328,16 @@ def test_the_last_fault_alone_is_found_in_few_tries_though_another_node_leads_th
     assert best.seconds < 1
 
 
+@pytest.mark.parametrize(("count", "begins_anew"), [(12, False), (13, True)])
+def test_only_a_run_that_needs_many_faults_gives_way_to_another(count, begins_anew) -> None:
+    long = spec_of([kill(turn / 2, "n1", hold_s=0.1) for turn in range(count)], [])
+    other = Found(spec_of([kill(0, "n2")], []), Sighting("it fails", None, 99))
+    found = Found(long, other.sighting)
+    search = Search(found, Trials(lambda spec: None), tries_max=1, _anew=lambda: [other])
+    search.run()
+    assert search.best == (other if begins_anew else found)
+
+
 def test_a_failure_after_the_heal_needs_no_fault_after_its_cause() -> None:
     def attempt(spec: Spec) -> Sighting | None:
         is_same = spec.fault_plan[:3] == busy().fault_plan[:3] and spec.nodes == 5
@@ -412,6 +425,28 @@ def test_a_broken_promise_is_shrunk_to_a_spec_that_breaks_it_again(
     assert (
         story(again.run, again.results, _seen(failure, again.run, again.results)) == told["story"]
     )
+
+
+@pytest.mark.slow
+def test_a_failure_after_many_rounds_is_looked_for_in_few(tmp_path: Path) -> None:
+    fields = {"env": "sim", "nodes": 3, "bug": "skip-fsync", "no_invariants": True}
+    fields |= {"workload": "append", "rate": 100, "faults": ["partition", "power"]}
+    fields |= {"fault_rounds": 20, "pivots": "logs"}
+    outcomes = (
+        run_test(spec, tmp_path, interruption=Interruption(), say=lambda _: None, draw=False)
+        for spec in (resolve(fields | {"seed": seed}) for seed in range(1, 20))
+    )
+    long = next(each for each in outcomes if each.results["verdict"] == "invalid")
+    failure = failure_of(long.results)
+    with unfinished_runs("shrink") as begun:
+        runs = SimulatedRuns(failure, tmp_path, begun, jobs=1, stop=Event(), to_the_end=True)
+        with closing(runs):
+            *_, short = _in_few_rounds(
+                long.run.spec(), runs, Trials(lambda s: runs.attempt_all([s])[0])
+            )
+            assert runs.failed.spec() == short.spec
+    assert short.spec.fault_rounds is None
+    assert len(short.spec.fault_plan) < len(smaller.explicit(long.run).fault_plan) / 2
 
 
 def _seen(failure: Failure, run: RunDirectory, results: dict[str, Any]) -> Sighting:
