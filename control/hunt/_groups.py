@@ -15,7 +15,7 @@ class Group(msgspec.Struct, frozen=True):
     """The seeds that failed in one way. A seed that failed in several is in each."""
 
     name: str
-    count: int
+    seeds: frozenset[int]
     is_set_aside: bool
     smallest: Hunted
     """The seed with the fewest faults, and then operations."""
@@ -25,7 +25,7 @@ class Group(msgspec.Struct, frozen=True):
         run = self.smallest
         return {
             "name": self.name,
-            "count": self.count,
+            "count": len(self.seeds),
             "is_set_aside": self.is_set_aside,
             "smallest": {
                 "why": run.failures[self.name],
@@ -37,7 +37,7 @@ class Group(msgspec.Struct, frozen=True):
         """Yield it for people."""
         run = self.smallest
         yield (
-            f"  {self.name}  {counted(self.count, 'seed')}{', set aside' * self.is_set_aside}; "
+            f"  {self.name}  {counted(len(self.seeds), 'seed')}{', set aside' * self.is_set_aside}; "
             f"smallest: seed {run.seed}, {counted(run.faults, 'fault')}, "
             f"{counted(run.operations, 'operation')}"
         )
@@ -56,18 +56,24 @@ def groups_of(failed: Iterable[Hunted], set_aside: Sequence[str]) -> list[Group]
         for name in hunted.failures:
             by_name.setdefault(name, []).append(hunted)
     groups = [
-        Group(name, len(seeds), is_among(name, set_aside), seeds[0])
+        Group(name, frozenset(each.seed for each in seeds), is_among(name, set_aside), seeds[0])
         for name, seeds in by_name.items()
     ]
-    return sorted(groups, key=lambda group: (group.is_set_aside, -group.count, group.name))
+    return sorted(groups, key=lambda group: (group.is_set_aside, -len(group.seeds), group.name))
 
 
 def group_lines(groups: Sequence[Group], set_aside: Sequence[str]) -> Iterator[str]:
-    """Yield the groups for people, and how to hunt past them."""
+    """Yield the groups for people, and how to hunt past them. Failures that only ever came
+    together most likely have one cause, and are told as one."""
     if groups:
         yield "failures by cause:"
+    together: dict[tuple[frozenset[int], bool], list[Group]] = {}
     for group in groups:
-        yield from group.lines()
+        together.setdefault((group.seeds, group.is_set_aside), []).append(group)
+    for first, *others in together.values():
+        yield from first.lines()
+        if others:
+            yield f"    always with {', '.join(group.name for group in others)}"
     for name in set_aside:
         if not any(is_among(group.name, [name]) for group in groups):
             yield f"set aside, but in no seed: {name}"

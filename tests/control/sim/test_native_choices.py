@@ -60,12 +60,13 @@ def test_the_swarm_gives_a_database_a_light_load_and_no_options_of_others(system
     spec = resolve({**ETCD, "system": system})
     drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(200, 220)]
     assert all(one.faults and not one.system_options for one in drawn)
-    assert max(one.rate for one in drawn) <= 60
+    assert max(one.rate for one in drawn if not one.pivots) <= 60  # those end after few writes
 
 
 def test_the_swarm_gives_a_python_program_its_full_load():
     spec = resolve({**ETCD, "system": str(Path(example.__file__).with_name("mydb.py"))})
-    assert max(vary(spec, seed, {"system", "workload"}).rate for seed in range(200, 240)) > 60
+    drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(200, 240)]
+    assert max(one.rate for one in drawn if not one.pivots) > 60
 
 
 def life(node, number, *digests, from_s=0):
