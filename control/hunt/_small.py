@@ -100,10 +100,12 @@ def suit(spec: Spec) -> bool:
 
 def is_small(spec: Spec, seed: int) -> bool:
     """Whether a seed is small in the hunt that begins with the seed of `spec`."""
-    larger = (_place(spec, seed) - _ONLY_SMALL) / (_LARGER_MAX_AFTER - _ONLY_SMALL)
     if spec.pivots is not None:
         return True
-    return suit(spec) and stream(seed, "swarm/small").random() >= _LARGER_MAX * min(1.0, larger)
+    growth = (_place(spec, seed) - _ONLY_SMALL) / (_LARGER_MAX_AFTER - _ONLY_SMALL)
+    if find_system(spec.system).aims():  # only larger seeds follow them
+        growth = 1.0
+    return suit(spec) and stream(seed, "swarm/small").random() >= _LARGER_MAX * min(1.0, growth)
 
 
 def sort_of(spec: Spec, seed: int) -> Sort:

@@ -100,6 +100,11 @@ def test_seeds_aim_only_at_events_that_can_be_seen(fields, events):
     assert {e for spec in drawn for its in spec.faults.values() for e in asked(its)} == events
 
 
+def test_aims_come_from_the_beginning_also_without_invariants():
+    drawn = seeds(range(22), system="raftkv", no_invariants=True)
+    assert 0 < sum(spec.fault_rounds is None for spec in drawn) < 11
+
+
 def test_invariants_of_raftkv_need_no_small_seeds():
     plain = resolve({"env": "sim", "seed": 1})
     drawn = [vary(plain, seed, ()) for seed in range(1, 10)]
