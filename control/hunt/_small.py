@@ -116,13 +116,18 @@ def sort_of(spec: Spec, seed: int) -> Sort:
 
 
 def fitting(sort: Sort, spec: Spec, asked_for: Collection[str], kinds: Sequence[str]) -> Sort:
-    """Return the sort, or a mixed one if pivots would contradict what was given."""
-    nodes = spec.nodes if "nodes" in asked_for else find_system(spec.system).only_nodes
+    """Return the sort with what was given; a mixed one if pivots would contradict that."""
+    system = find_system(spec.system)
+    nodes = spec.nodes if "nodes" in asked_for else system.only_nodes
     has_options = isinstance(spec.faults, dict) and any(spec.faults.values())
     is_free = not has_options and {*asked_for}.isdisjoint((*_TIMES, "faults_at_once"))
     can_move = (nodes or NODES) >= _pivots.NODES_MIN and not {*kinds}.isdisjoint(_pivots.AWAY)
     if sort.pivots and not spec.pivots and not (is_free and can_move):
         sort = _MIXED._replace(is_late=sort.is_late)
+    if "concurrency" in asked_for:
+        sort = sort._replace(concurrency=spec.concurrency)
+    if spec.progress_within or system.progress_within_s:  # then clients never slow down
+        sort = sort._replace(rate=_MIXED.rate)
     return sort._replace(nodes=nodes or sort.nodes)
 
 
