@@ -35,9 +35,9 @@ class Group(msgspec.Struct, frozen=True):
 
     def lines(self) -> Iterator[str]:
         """Yield it for people."""
-        run = self.smallest
+        run, seeds = self.smallest, counted(len(self.seeds), "seed")
         yield (
-            f"  {self.name}  {counted(len(self.seeds), 'seed')}{', set aside' * self.is_set_aside}; "
+            f"  {self.name}  {seeds}{', set aside' * self.is_set_aside}; "
             f"smallest: seed {run.seed}, {counted(run.faults, 'fault')}, "
             f"{counted(run.operations, 'operation')}"
         )
