@@ -50,11 +50,15 @@ Steps = Iterator[Op | Pending]
 class Pace:
     """What is known of the cluster, and the steps that scripts are made of."""
 
-    def __init__(self, progress: Progress, rng: random.Random, rate: float) -> None:
-        """`rate`: how many operations begin in a second, while they are worth it."""
+    def __init__(
+        self, progress: Progress, rng: random.Random, rate: float, *, keeps_rate: bool = False
+    ) -> None:
+        """`rate`: how many operations begin in a second, while they are worth it; always with
+        `keeps_rate`, which is for runs in which the length of outages is judged."""
         self.progress = progress
         self.rng = rng
         self.rate = rate
+        self._keeps_rate = keeps_rate
         self.now_ns = 0
         self.in_force: list[FaultPackage] = []
         self.awaits_failover = True
@@ -81,7 +85,7 @@ class Pace:
         elif op.f not in MARKS:
             self._completion = op
 
-    def clients_due_ns(self, *, keeps_rate: bool) -> int:
+    def clients_due_ns(self) -> int:
         """Return when the next operation may begin.
 
         While nothing is answered, clients only look for the end of that: refusals cost as much as
@@ -90,7 +94,7 @@ class Pace:
         progress = self.progress
         gap_ns = 0 if self.burst else self._gap_ns
         has_enough = self.writes_max is not None and len(progress.writes) >= self.writes_max
-        if not (self.burst or keeps_rate) and (has_enough or progress.unanswered >= _OUTAGE):
+        if not (self.burst or self._keeps_rate) and (has_enough or progress.unanswered >= _OUTAGE):
             outage_ns = progress.begun_ns - progress.answered_ns
             gap_ns = max(gap_ns, min(max(self.election_ns, outage_ns) // _LOOKS, SECOND_NS))
         step_ns = self._completion.time + _STEP_NS // 2 if self._completion else 0
@@ -214,8 +218,6 @@ class InRounds(Generator, frozen=True):
     clients: Generator
     pace: Pace
     script: Steps
-    keeps_rate: bool = False
-    """Whether clients never slow down, because the length of outages is judged."""
 
     def op(self, ctx: Context) -> Step | None:
         """Return the next op of the nemesis if one is due, otherwise one of a client."""
@@ -228,14 +230,14 @@ class InRounds(Generator, frozen=True):
             if type(fault) is not Pending:
                 return assign(ctx, fault), self
             until = fault.until
-        if ctx.time < (due_ns := self.pace.clients_due_ns(keeps_rate=self.keeps_rate)):
+        if ctx.time < (due_ns := self.pace.clients_due_ns()):
             return Pending(min(until, due_ns)), self
         op, clients = self.clients.op(ctx) or (Pending(), self.clients)
         if type(op) is Pending:
             op = Pending(min(until, op.until))
-        return op, InRounds(clients, self.pace, self.script, self.keeps_rate)
+        return op, InRounds(clients, self.pace, self.script)
 
     def update(self, ctx: Context, event: Op) -> Generator:
         """Show the op to both."""
         self.pace.see(event)
-        return InRounds(self.clients.update(ctx, event), self.pace, self.script, self.keeps_rate)
+        return InRounds(self.clients.update(ctx, event), self.pace, self.script)

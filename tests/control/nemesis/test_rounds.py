@@ -62,9 +62,9 @@ def played(
     store: Store, *kinds: Any, rounds: int = 6, seed: int = 1, keeps_rate: bool = False, **more: Any
 ) -> list[Op]:
     clients = gen.clients(gen.repeat(gen.template("write")))
-    pace = Pace(Progress(lambda op: True, 0), random.Random(seed), rate=20)
+    pace = Pace(Progress(lambda op: True, 0), random.Random(seed), rate=20, keeps_rate=keeps_rate)
     steps = MixedRounds(kinds, Timetable(5.0, rounds=rounds, **more), str(seed), pace).steps()
-    both = InRounds(clients, pace, steps, keeps_rate)
+    both = InRounds(clients, pace, steps)
     return simulate(both, clients=3, system=store, seed=seed, ops_max=20_000)
 
 
