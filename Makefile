@@ -11,7 +11,7 @@ PYTEST := $(BIN)/python -m pytest --numprocesses $(shell expr 2 \* $$(nproc)) --
 # Runs the tests with these words. Their files are removed if all pass.
 tests   = files=$$(mktemp -d) && $(PYTEST) --basetemp=$$files $(1) && \
 	{ chmod -R u+rwX $$files; rm -rf $$files || true; }
-KERNEL := control/sim/native/kernel
+KERNEL := control/sim/_native/kernel
 QUICK  := not (netns or docker or browser or slow or nightly)
 
 # The tests start thousands of processes, and each would compile labrys anew.
@@ -64,7 +64,7 @@ lint: $(VENV)/stamp lint-kernel
 	$(BIN)/zizmor --quiet --offline .github/workflows
 
 # Each file alone, so that it includes what it uses, and optimized, since some warnings need that.
-# Users compile it without warnings: see _kernel.py beside it.
+# Users compile it without warnings: see build.py beside it.
 lint-kernel: $(VENV)/stamp
 	$(BIN)/clang-format --dry-run --Werror $(KERNEL)/*.[ch] \
 		tests/control/sim/native/probe.c $(wildcard tests/control/sim/linux/c/*.[ch])

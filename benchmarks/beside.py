@@ -30,7 +30,7 @@ from labrys.checkers.formats.read import read_any
 from labrys.checkers.history import History, encode_op
 from labrys.checkers.linearizability import kernel
 from labrys.checkers.models import CasRegister
-from labrys.control.judging._in_columns import _doubtful, _read_columns
+from labrys.control.judging._large.in_columns import _doubtful, _read_columns
 from labrys.control.judging.judge import no_collection
 
 _MODULE = "github.com/anishathalye/porcupine"

@@ -28,7 +28,7 @@ from labrys.control.interruption import Interruption
 from labrys.control.report.text import reason
 from labrys.control.run.lifecycle import run_test
 from labrys.control.run.replay import _difference
-from labrys.control.store._digests import read_digests
+from labrys.control.store._files.digests import read_digests
 from labrys.control.suite.every_workload import trial_of_any
 
 _SUITE: Final = Path(__file__).parent.parent / "suites" / "simulated.yaml"

@@ -34,7 +34,7 @@ def read(
     `{"call": "t0", "ignore": ["a", "b"]}`, `{0: "get"}`, `{"busy": "fail"}`. Raises `HistoryError`
     naming path and line, and `ValueError` for a wrong argument.
     """
-    from labrys.checkers.formats._layout import layout_from
+    from labrys.checkers.formats._records.layout import layout_from
     from labrys.checkers.formats.read import read_any
 
     paths = path if isinstance(path, Sequence) and not isinstance(path, str) else [path]

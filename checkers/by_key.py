@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Final, TypeAlias
 
 import msgspec
 
-from labrys.checkers._pace import paced
+from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence, Limits
 from labrys.checkers.history import History, HistoryError, Operation

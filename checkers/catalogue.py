@@ -122,8 +122,8 @@ def _by_key(model: str) -> type["ByKey"]:
 
 
 def _eventual(model: str, initial: Any, nil_read: str | None) -> DataChecker:
-    from labrys.checkers.counting._eventual_counter import EventualCounter
-    from labrys.checkers.counting._eventual_register import EventualRegister
+    from labrys.checkers.counting._eventual.counter import EventualCounter
+    from labrys.checkers.counting._eventual.register import EventualRegister
 
     if model != "register":
         return EventualCounter(initial)

@@ -174,6 +174,7 @@ MODULES: Final = {
     "labrys.control.sim.link": "labrys.control.sim.raftkv.link",
     "labrys.control.sim.links": "labrys.control.sim.raftkv.links",
     "labrys.control.sim.machine": "labrys.control.sim.raftkv.machine",
+    "labrys.control.sim.native": "labrys.control.sim._native",
     "labrys.control.sim.network_faults": "labrys.control.sim.faults.network",
     "labrys.control.sim.own.disk_condition": "labrys.control.sim.kernel.disk_condition",
     "labrys.control.sim.own.files": "labrys.control.sim.kernel.files",

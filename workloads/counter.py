@@ -7,8 +7,8 @@ from functools import partial
 from typing import Any
 
 from labrys.checkers.op import Op
-from labrys.workloads import _eventual
-from labrys.workloads._owed import OwedSum
+from labrys.workloads._eventual import workload
+from labrys.workloads._eventual.owed import OwedSum
 from labrys.workloads.generator import Source, mix, repeat, template
 from labrys.workloads.keyed_workload import ReadOptions, keyed_ops
 from labrys.workloads.set import Level
@@ -49,7 +49,7 @@ def main_ops(options: ReadOptions, concurrency: int) -> Source:
     """Return the ops of the main phase."""
     reads, adds = repeat(template("read")), repeat(template("add", 1))
     ops = mix(reads, adds, weights=[READ_SHARE, 1 - READ_SHARE])
-    return _eventual.announced(options, keyed_ops(options, concurrency, lambda key: ops))
+    return workload.announced(options, keyed_ops(options, concurrency, lambda key: ops))
 
 
 COUNTER: Workload[CounterOptions] = Workload(
@@ -59,12 +59,12 @@ COUNTER: Workload[CounterOptions] = Workload(
     reads=frozenset({"read"}),
     writes=frozenset({"add"}),
     options=CounterOptions,
-    validate=_eventual.validate,
+    validate=workload.validate,
     generator=main_ops,
-    final_generator=partial(_eventual.final_reads, OwedSum()),
+    final_generator=partial(workload.final_reads, OwedSum()),
     client=CounterClient,
     needs=frozenset({"get", "add"}),
     consistency=lambda options: options.consistency,
     sessions=lambda options: options.sessions,
-    level=_eventual.level,
+    level=workload.level,
 )

@@ -13,8 +13,8 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.op import Op
-from labrys.workloads import _eventual
-from labrys.workloads._owed import OwedValue
+from labrys.workloads._eventual import workload
+from labrys.workloads._eventual.owed import OwedValue
 from labrys.workloads.generator import (
     Generator,
     Pending,
@@ -56,10 +56,10 @@ class _WritesOnce(Generator, frozen=True):
 def main_ops(options: RegisterOptions, concurrency: int) -> Source:
     """Return the ops of the register workload, with each cas as a write of its new value."""
     ops = map_ops(_without_cas, REGISTER.generator(options, concurrency))
-    if _eventual.level(options) is None:
+    if workload.level(options) is None:
         return ops
     ops = mix(ops, _WritesOnce(), weights=[1 - _WRITE_ONCE_SHARE, _WRITE_ONCE_SHARE])
-    return _eventual.announced(options, ops)
+    return workload.announced(options, ops)
 
 
 def _without_cas(op: Op) -> Op:
@@ -67,8 +67,8 @@ def _without_cas(op: Op) -> Op:
 
 
 def _validate(options: RegisterOptions, concurrency: int) -> None:
-    _eventual.validate(options, concurrency)
-    if _eventual.level(options) is not None and options.values is Values.SMALL:
+    workload.validate(options, concurrency)
+    if workload.level(options) is not None and options.values is Values.SMALL:
         raise ValueError("level=eventual has to know which write a read saw: drop values=small")
 
 
@@ -82,6 +82,6 @@ READ_WRITE: Final[Workload[RegisterOptions]] = msgspec.structs.replace(
     options=ReadWriteOptions,
     validate=_validate,
     generator=main_ops,
-    final_generator=partial(_eventual.final_reads, OwedValue()),
-    level=_eventual.level,
+    final_generator=partial(workload.final_reads, OwedValue()),
+    level=workload.level,
 )

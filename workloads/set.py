@@ -9,8 +9,8 @@ from functools import partial
 from typing import Any
 
 from labrys.checkers.op import Op, OpType
-from labrys.workloads import _eventual
-from labrys.workloads._owed import OwedElements
+from labrys.workloads._eventual import workload
+from labrys.workloads._eventual.owed import OwedElements
 from labrys.workloads.generator import PENDING, Generator, Source, Step
 from labrys.workloads.generator.context import Context
 from labrys.workloads.keyed_workload import ReadOptions, keyed_ops
@@ -80,7 +80,7 @@ class SetClient(KeyValueClient):
 def main_ops(options: SetOptions, concurrency: int) -> Source:
     """Return the ops of the main phase."""
     ops = keyed_ops(options, concurrency, lambda key: DistinctOps("add", SET_READ_SHARE))
-    return _eventual.announced(options, ops)
+    return workload.announced(options, ops)
 
 
 SET = Workload(
@@ -91,9 +91,9 @@ SET = Workload(
     reads=frozenset({"read"}),
     writes=frozenset({"add"}),
     options=SetOptions,
-    validate=_eventual.validate,
+    validate=workload.validate,
     generator=main_ops,
-    final_generator=partial(_eventual.final_reads, OwedElements()),
+    final_generator=partial(workload.final_reads, OwedElements()),
     client=SetClient,
     needs=frozenset({"get", "append"}),
     consistency=lambda options: options.consistency,

@@ -20,7 +20,7 @@ import msgspec
 from labrys.checkers.history import CHECKPOINT
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _BAD_COMPLETION
-from labrys.checkers.transactions._level_names import _level_named
+from labrys.checkers.transactions.level_names import _level_named
 from labrys.checkers.transactions.levels import STRONGEST
 from labrys.workloads.client import IndefiniteError
 from labrys.workloads.generator import PENDING, Generator, Source, Step, mark, template

@@ -8,7 +8,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from labrys.checkers._pace import paced
+from labrys.checkers._support.pace import paced
 from labrys.checkers.by_key import ByKey, Tally, seen_since_changed
 from labrys.checkers.history import Operation
 from labrys.checkers.models.collections import Counter as CounterModel

@@ -3,7 +3,7 @@
 After Jepsen's set-full. An element is *known* from the moment its add was acknowledged or a read
 returned with it, whichever came first. What a read that began later lacks is lost, unless some read
 that has it may have come after that one: then it was only stale. At the level `eventual` the final
-reads have the last word: see `_convergence`.
+reads have the last word: see `_eventual.convergence`.
 """
 
 from collections import Counter
@@ -13,10 +13,10 @@ from typing import Any, ClassVar, Final
 import msgspec
 
 from labrys.checkers import kinds
-from labrys.checkers._pace import paced
+from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
-from labrys.checkers.counting import _convergence, _final_reads
+from labrys.checkers.counting._eventual import convergence, final_reads
 from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact, began, ended
@@ -35,8 +35,8 @@ from labrys.checkers.wording import (
     unwritten_kind,
 )
 
-EVENTUAL: Final = _final_reads.EVENTUAL
-LINEARIZABLE: Final = _final_reads.LINEARIZABLE
+EVENTUAL: Final = final_reads.EVENTUAL
+LINEARIZABLE: Final = final_reads.LINEARIZABLE
 _KINDS: Final = ("lost", "stale", "unexpected", "duplicated")
 
 
@@ -93,7 +93,7 @@ class SetFull(ByKey):
     name = "set-full"
     functions: ClassVar[Mapping[str, str]] = {"add": "add", "read": "read", "broadcast": "add"}
     levels = (EVENTUAL, LINEARIZABLE)
-    _gaps = _convergence.GAPS
+    _gaps = convergence.GAPS
     _collections = frozenset({"read"})
 
     def assert_sound(self, operation: Operation) -> None:
@@ -105,7 +105,7 @@ class SetFull(ByKey):
 
         Then it was only stale.
         """
-        repairable = (kinds.STALE, *_convergence.REPAIRABLE)
+        repairable = (kinds.STALE, *convergence.REPAIRABLE)
         return self.level == LINEARIZABLE or finding.data["anomaly"] not in repairable
 
     def missing(self, operations: Sequence[Operation]) -> str | None:
@@ -133,7 +133,7 @@ class SetFull(ByKey):
     def _judge_in(self, history: History) -> Callable[[Sequence[Operation], Tally], CheckResult]:
         if self.level == LINEARIZABLE:
             return self._judge_of_key()
-        since = _final_reads.final_phase(history)
+        since = final_reads.final_phase(history)
         return lambda operations, tally: self._judge_eventual(operations, since, tally)
 
     def _convicts(self, kind: str) -> bool:
@@ -142,20 +142,20 @@ class SetFull(ByKey):
     def _judge_eventual(
         self, operations: Sequence[Operation], since: int | None, tally: Tally
     ) -> CheckResult:
-        end = _final_reads.final_reads(operations, since)
+        end = final_reads.final_reads(operations, since)
         if end.asked is not None or (since is not None and not end.reads):
             during = self._judge(operations, tally, may_come_back=True)
         else:
             # Nobody promised to read again, so what is in no later read is lost.
             during = self._judge_of_key()(operations, tally)
             if since is not None and during.data.get("lost"):
-                return msgspec.structs.replace(during, hint=_convergence.NOT_REPEATED)
+                return msgspec.structs.replace(during, hint=convergence.NOT_REPEATED)
             if during.verdict is Verdict.INVALID or not (
                 end.reads or _ends_stale(operations, tally.budget)
             ):
                 return during
-        judged = _convergence.judge_end(_Sets(), operations, since, tally.budget)
-        return _convergence.with_end(during, judged)
+        judged = convergence.judge_end(_Sets(), operations, since, tally.budget)
+        return convergence.with_end(during, judged)
 
     def _judge(
         self, operations: Sequence[Operation], tally: Tally, *, may_come_back: bool
@@ -269,7 +269,7 @@ def _settled(operations: Sequence[Operation], budget: Budget) -> dict[Any, _Elem
     elements = _known(operations, budget, without=frozenset())
     reads = _reads(operations)
     _look_for_absence(elements, reads, budget)
-    last = {read.call for read in _final_reads._last_of_each([read for read, _, _ in reads])}
+    last = {read.call for read in final_reads._last_of_each([read for read, _, _ in reads])}
     return {
         value: element
         for value, element in elements.items()

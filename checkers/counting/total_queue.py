@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from labrys.checkers import kinds
-from labrys.checkers._pace import paced
+from labrys.checkers._support.pace import paced
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.model import wanted

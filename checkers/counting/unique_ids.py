@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from labrys.checkers._pace import paced
+from labrys.checkers._support.pace import paced
 from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.history import Operation
 from labrys.checkers.models.effect import assert_had_effect

@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from labrys.checkers.formats._kafka_fields import with_notes
+from labrys.checkers.formats._records.kafka_fields import with_notes
 from labrys.checkers.formats.edn import read_recorded
 from labrys.checkers.formats.event import Events, events_of
 

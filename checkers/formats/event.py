@@ -1,6 +1,6 @@
 """Events as people write them, made ops of ours.
 
-Records with other fields than ours are read by `_records.py`, which is loaded only for them.
+Records with other fields than ours are read by `_records`, which is loaded only for them.
 """
 
 from collections.abc import Mapping, Sequence
@@ -8,7 +8,14 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.formats._layout import IGNORE, USUAL, Layout, UnclearLine, field_is, word_of
+from labrys.checkers.formats._records.layout import (
+    IGNORE,
+    USUAL,
+    Layout,
+    UnclearLine,
+    field_is,
+    word_of,
+)
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.text import json_text
 
@@ -57,8 +64,8 @@ def events_of(
 
     The records are events, or whole operations if the first is one. Raises `LineError`.
     """
-    from labrys.checkers.formats._event_records import events_in
-    from labrys.checkers.formats._records import Records
+    from labrys.checkers.formats._records.event_records import events_in
+    from labrys.checkers.formats._records.records import Records
     from labrys.checkers.formats.intervals import _are_whole, _operations_in
 
     records = Records(events, layout)
@@ -75,7 +82,7 @@ def op_of(fields: Mapping[str, Any], *, in_seconds: bool = False) -> Op:
     if "key" in known:
         known["key"] = key_text(known["key"])
     if "time" in known and (in_seconds or type(known["time"]) is not int):
-        from labrys.checkers.formats._times import nanoseconds
+        from labrys.checkers.formats._records.times import nanoseconds
 
         time = known["time"]
         known["time"] = nanoseconds(time, 1 if isinstance(time, str) else SECOND_NS)
@@ -89,7 +96,7 @@ def op_of(fields: Mapping[str, Any], *, in_seconds: bool = False) -> Op:
         hint = f"; the types are {', '.join(OpType)}" if "enum" in str(error) else ""
         raise ValueError(f"not a history event: {error}{hint}") from None
     if not _FIELDS.issuperset(fields):
-        from labrys.checkers.formats._event_records import assert_nothing_more
+        from labrys.checkers.formats._records.event_records import assert_nothing_more
 
         assert_nothing_more(dict(fields))
     return op
@@ -116,7 +123,7 @@ def _assert_ok_without_error(events: Events, *, are_remarks: bool = False) -> No
         op = events.ops[place]
         if op.type is not OpType.OK or op.process == NEMESIS or (are_remarks and op.f == "release"):
             continue
-        from labrys.checkers.formats._outcome import is_harmless_error
+        from labrys.checkers.formats._records.outcome import is_harmless_error
 
         if not is_harmless_error(word_of(op.error), is_remark=are_remarks):
             raise UnclearLine(

@@ -11,7 +11,7 @@ from typing import IO, Any, Final, cast
 
 import msgspec
 
-from labrys.checkers.formats._layout import USUAL, Layout
+from labrys.checkers.formats._records.layout import USUAL, Layout
 from labrys.checkers.formats.json_events import is_cut_off, may_have_halves
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.formats.text_file import GZIP

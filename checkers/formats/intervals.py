@@ -12,13 +12,13 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from labrys.checkers.formats import _guess as guess
-from labrys.checkers.formats._layout import USUAL, Unclear, on_line
-from labrys.checkers.formats._names import UPDATES
-from labrys.checkers.formats._plan import Plans
-from labrys.checkers.formats._records import Record, Records, process_of
-from labrys.checkers.formats._store import IN_MEMORY, Entry, Ranked, Store
-from labrys.checkers.formats._times import is_never
+from labrys.checkers.formats._records import guess
+from labrys.checkers.formats._records.layout import USUAL, Unclear, on_line
+from labrys.checkers.formats._records.names import UPDATES
+from labrys.checkers.formats._records.plan import Plans
+from labrys.checkers.formats._records.records import Record, Records, process_of
+from labrys.checkers.formats._records.times import is_never
+from labrys.checkers.formats._streaming.store import IN_MEMORY, Entry, Ranked, Store
 from labrys.checkers.formats.event import Events
 from labrys.checkers.formats.keyed import ASKING
 from labrys.checkers.formats.ties import _timed

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
-from labrys.checkers._pace import paced
+from labrys.checkers._support.pace import paced
 from labrys.checkers.by_key import LOST_AT, UNJUDGED, ByKey, Tally, seen_since_changed
 from labrys.checkers.history import Operation
 from labrys.checkers.models.effect import assert_had_effect

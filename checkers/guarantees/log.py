@@ -20,12 +20,12 @@ from operator import attrgetter
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
-from labrys.checkers._pace import paced
+from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
-from labrys.checkers.guarantees import _kafka
-from labrys.checkers.guarantees._kafka_logs import PER_CLIENT, REAL_TIME, order_of
-from labrys.checkers.guarantees._kafka_steps import is_kafka
+from labrys.checkers.guarantees._kafka import checker
+from labrys.checkers.guarantees._kafka.logs import PER_CLIENT, REAL_TIME, order_of
+from labrys.checkers.guarantees._kafka.steps import is_kafka
 from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
@@ -120,17 +120,17 @@ class Log(ByKey):
     levels = (REAL_TIME, PER_CLIENT)
     repairable = frozenset({"skipped"})
     _collections = frozenset({"read", "poll"})
-    _gaps = _kafka.GAPS
+    _gaps = checker.GAPS
 
     def assert_fits(self, history: History) -> None:
         if not any(map(is_kafka, history.operations)):
             super().assert_fits(history)
             return
         for operation in history.operations:
-            _kafka.assert_sound(operation)
+            checker.assert_sound(operation)
 
     def is_final(self, finding: Finding) -> bool:
-        return super().is_final(finding) and _kafka.PROVISIONAL not in finding.data
+        return super().is_final(finding) and checker.PROVISIONAL not in finding.data
 
     def assert_sound(self, operation: Operation) -> None:
         asked, answer = operation.invoke.value, operation.value
@@ -153,7 +153,7 @@ class Log(ByKey):
 
     def missing(self, operations: Sequence[Operation]) -> str | None:
         if any(map(is_kafka, operations)):
-            return _kafka.missing(operations)
+            return checker.missing(operations)
         if not any(operation.f == "send" for operation in _ok(operations)):
             return "nothing was sent"
         if not any(operation.value for operation in _answers(operations)):
@@ -162,12 +162,12 @@ class Log(ByKey):
 
     def _judge_in(self, history: History) -> Callable[[Sequence[Operation], Tally], CheckResult]:
         if history.readings.get("format") == "jepsen-edn" and any(map(is_kafka, history)):
-            return partial(_kafka.judge, has_notes=True, level=self.level)
+            return partial(checker.judge, has_notes=True, level=self.level)
         return self._judge_of_key()
 
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         if any(map(is_kafka, operations)):
-            return _kafka.judge(operations, tally, has_notes=False, level=self.level)
+            return checker.judge(operations, tally, has_notes=False, level=self.level)
         sends: dict[Any, Operation] = {}
         for send in operations:
             if send.f == "send":

@@ -15,10 +15,10 @@ from contextlib import suppress
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
-from labrys.checkers._pace import paced
+from labrys.checkers._support.graph_order import sort_graph
+from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import ByKey, Tally
-from labrys.checkers.guarantees._cycles import sort_graph
 from labrys.checkers.history import Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact

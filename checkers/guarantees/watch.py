@@ -21,7 +21,7 @@ from typing import Any, ClassVar, Final, NamedTuple
 import msgspec
 
 from labrys.checkers import kinds
-from labrys.checkers._pace import paced
+from labrys.checkers._support.pace import paced
 from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, FOREVER, History, Operation

@@ -17,7 +17,7 @@ from typing import Any, Final, Literal, TypeAlias
 import msgspec
 
 from labrys.checkers.budget import Budget, BudgetSpent
-from labrys.checkers.formats._conduct import as_happened
+from labrys.checkers.formats._streaming.validation import as_happened
 from labrys.checkers.formats.event_lines import EventFile, _decoded
 from labrys.checkers.history import FOREVER, HistoryError, Operation
 from labrys.checkers.linearizability.blind import excuses

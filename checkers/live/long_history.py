@@ -20,8 +20,8 @@ from labrys.checkers.history import (
     Phases,
     read_history,
 )
-from labrys.checkers.live._pairing import in_order, numbered, pairs
-from labrys.checkers.live._portions import portions
+from labrys.checkers.live._large.pairing import in_order, numbered, pairs
+from labrys.checkers.live._large.portions import portions
 from labrys.checkers.op import Op, OpDecoder
 
 LONG_BYTES: Final = 64_000_000

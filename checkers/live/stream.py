@@ -7,7 +7,7 @@ from typing import Any, Final, cast
 
 from labrys.checkers.catalogue import Kind
 from labrys.checkers.checker import DataChecker
-from labrys.checkers.formats._conduct import as_happened
+from labrys.checkers.formats._streaming.validation import as_happened
 from labrys.checkers.history import FOREVER, HistoryError
 from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live.register import LiveRegister, Rest, Unfit

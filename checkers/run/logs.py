@@ -1,7 +1,7 @@
 """The logs checker: a node that crashes or fails an assertion has found a bug by itself.
 
 labrys marks in the log where each process started, and how it ended if labrys did not end it
-(`_marks`). Such an end is a crash unless something explains it. Lines that report a crash or a
+(`_logs.marks`). Such an end is a crash unless something explains it. Lines that report a crash or a
 failed assertion count as well: they may be of a child, whose end labrys does not see.
 
 A stack trace alone is no crash: servers write one for each client that hung up. Those that a
@@ -16,13 +16,13 @@ from typing import Any, Final
 from labrys.checkers import kinds
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
-from labrys.checkers.run._excuses import Excuses
-from labrys.checkers.run._lives import ASSERTION, Life, LogReader, Survived
-from labrys.checkers.run._marks import ENDED as ENDED
-from labrys.checkers.run._marks import OOM, OWN_FAULT, SET_UP, End
-from labrys.checkers.run._marks import STARTED as STARTED
-from labrys.checkers.run._marks import without_time as without_time
-from labrys.checkers.run._traces import Entry
+from labrys.checkers.run._logs.excuses import Excuses
+from labrys.checkers.run._logs.lives import ASSERTION, Life, LogReader, Survived
+from labrys.checkers.run._logs.marks import ENDED as ENDED
+from labrys.checkers.run._logs.marks import OOM, OWN_FAULT, SET_UP, End
+from labrys.checkers.run._logs.marks import STARTED as STARTED
+from labrys.checkers.run._logs.marks import without_time as without_time
+from labrys.checkers.run._logs.traces import Entry
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 

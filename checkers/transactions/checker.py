@@ -20,10 +20,10 @@ from labrys.checkers.together import those_that_count
 from labrys.checkers.transactions import list_append, rw_register
 from labrys.checkers.transactions._findings import _findings
 from labrys.checkers.transactions._inquiry import _Inquiry
-from labrys.checkers.transactions._level_names import _level_named
 from labrys.checkers.transactions._polling import _unlimited
 from labrys.checkers.transactions.dependencies import Graph
 from labrys.checkers.transactions.describe import Reason
+from labrys.checkers.transactions.level_names import _level_named
 from labrys.checkers.transactions.levels import (
     LEVELS,
     REALTIME,

@@ -12,7 +12,7 @@ import msgspec
 
 from labrys.control.errors import UsageError
 from labrys.control.sim.simulator import World
-from labrys.control.store._trace import Event, Kind, Message, Trace
+from labrys.control.store._files.trace import Event, Kind, Message, Trace
 
 MESSAGES: Final = "messages.jsonl"
 BYTES_MAX: Final = 128 << 20

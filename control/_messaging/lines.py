@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.workloads._envelope import Body
+from labrys.workloads._lines.envelope import Body
 
 _CLIENT: Final = re.compile(r"c\d+")
 _WHOLE_BYTES_MAX: Final = 800

@@ -12,8 +12,9 @@ from pathlib import Path
 from signal import SIGKILL, SIGTERM, Signals
 from typing import Any, Final
 
-from labrys.checkers.run._marks import ENDED, STARTED, End, read_end
+from labrys.checkers.run._logs.marks import ENDED, STARTED, End, read_end
 from labrys.control._messaging import flood, keeper
+from labrys.control._messaging.first_requests import first_requests_of
 from labrys.control._messaging.journal import Journal
 from labrys.control._messaging.launch import with_streams
 from labrys.control._messaging.pipes import Pipes
@@ -26,12 +27,11 @@ from labrys.control.environments.supervisor import Launch, _ShellSupervisor
 from labrys.control.errors import MachineError
 from labrys.control.nemesis.network.net import Counters, Rule
 from labrys.control.sim.simulator import MS_NS, World
-from labrys.control.spec._first_requests import first_requests_of
 from labrys.control.spec.spec import Spec
-from labrys.control.store._trace import Kind
+from labrys.control.store._files.trace import Kind
 from labrys.control.systems.builtin.maelstrom import PROCESS, settings_of
 from labrys.control.temporary import temporary_folder
-from labrys.workloads._envelope import Body
+from labrys.workloads._lines.envelope import Body
 
 _VARIABLE: Final = "LABRYS_LOCAL"
 """All processes of a run have it, with the folder of the run's nodes."""

@@ -9,7 +9,7 @@ from labrys.control.nemesis.network.net import Counters, Delay, Mute, Rule, _Dou
 from labrys.control.sim.base_environment import nodes_by_host
 from labrys.control.sim.network import BaseNetwork
 from labrys.control.sim.simulator import MS_NS, World
-from labrys.control.store._trace import CLIENTS
+from labrys.control.store._files.trace import CLIENTS
 
 _TRANSIT_NS: Final = (50_000, 300_000)
 """How long a simulated message takes without any latency."""

@@ -4,15 +4,15 @@ from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, Protocol
 
-from labrys.checkers.run._messages import FLOOD, NO_MESSAGE, Counts
+from labrys.checkers.run.messages import FLOOD, NO_MESSAGE, Counts
 from labrys.control._messaging import flood, lines
 from labrys.control._messaging.lines import Envelope
 from labrys.control._messaging.network import MessageNetwork
 from labrys.control._messaging.services import services
 from labrys.control.sim.simulator import SECOND_NS, World
-from labrys.control.store._trace import CLIENTS
+from labrys.control.store._files.trace import CLIENTS
 from labrys.control.systems.builtin.maelstrom import Settings
-from labrys.workloads._envelope import Body
+from labrys.workloads._lines.envelope import Body
 from labrys.workloads.client import IndefiniteError, UnavailableError
 
 _STARTER: Final = "c0"
@@ -38,7 +38,7 @@ class Host(Protocol):
 
 
 class Listener(Protocol):
-    """Is told the fate of each message; see `labrys.control.sim._tracer`."""
+    """Is told the fate of each message; see `labrys.control.sim._inspection.tracer`."""
 
     def sent(self, way: Hashable, sender: str, target: str, data: bytes) -> None: ...
     def arrived(self, way: Hashable, *, refusal: str = "") -> None: ...

@@ -7,7 +7,7 @@ from typing import Any, Final, NamedTuple, Protocol
 
 import msgspec
 
-from labrys.workloads._envelope import Body
+from labrys.workloads._lines.envelope import Body
 
 STATES_KEPT: Final = 32
 """Among how many of its newest states `seq-kv` chooses."""

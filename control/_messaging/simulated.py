@@ -9,29 +9,29 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.run._marks import ENDED, End, read_end
+from labrys.checkers.run._logs.marks import ENDED, End, read_end
 from labrys.control._messaging import flood
+from labrys.control._messaging.first_requests import first_requests_of
 from labrys.control._messaging.launch import with_streams
 from labrys.control._messaging.router import Router
 from labrys.control.environments.registry import _LOCAL
 from labrys.control.environments.supervisor import Launch
 from labrys.control.errors import MachineError
 from labrys.control.nemesis.nemesis import _OF_MESSAGES, build_packages
+from labrys.control.sim._native.guest import NativeGuest
+from labrys.control.sim._native.launch import path_for
+from labrys.control.sim._native.process import NativeProcess
 from labrys.control.sim.base_stage import BaseStage
 from labrys.control.sim.faults.registry import SIM_FAULTS
-from labrys.control.sim.native._guest import NativeGuest
-from labrys.control.sim.native._launch import path_for
-from labrys.control.sim.native._process import NativeProcess
-from labrys.control.sim.own._guests import Guests
 from labrys.control.sim.own.environment import OwnEnvironment
+from labrys.control.sim.own.guest_choice import Guests
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.simulator import SECOND_NS, Signal
 from labrys.control.sim.supervisor import SimSupervisor
-from labrys.control.spec._first_requests import first_requests_of
 from labrys.control.spec.spec import Spec
 from labrys.control.systems.builtin.maelstrom import settings_of
 from labrys.control.systems.registry import find_system
-from labrys.workloads._envelope import Body
+from labrys.workloads._lines.envelope import Body
 
 _DEVICE: Final = "/dev/messages"
 """What the kernel offers as standard input and output; see `devices.c`."""

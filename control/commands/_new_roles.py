@@ -7,8 +7,8 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from labrys.control.spec._roles import _named_like
-from labrys.control.systems._role_checks import is_free
+from labrys.control.spec._scenario.roles import _named_like
+from labrys.control.systems._roles.checks import is_free
 
 _USUAL_PORTS: Final = {
     **{"postgres": 5432, "mysql": 3306, "mariadb": 3306, "mongo": 27017, "etcd": 2379},

@@ -135,7 +135,7 @@ def hunt(
 
 def _with_defaults(fields: dict[str, Any], *, to_stderr: bool) -> dict[str, Any]:
     """Add the defaults of the project, except for where its nodes run. Raises UsageError."""
-    from labrys.control.spec._defaults import defaults_for, defaults_line
+    from labrys.control.spec._project.defaults import defaults_for, defaults_line
     from labrys.control.spec.spec import read_project_defaults
 
     where, defaults = read_project_defaults()

@@ -154,7 +154,7 @@ def _write_job_here(
 ) -> Iterator[tuple[str, Path | str]]:
     """Write into the current folder, and yield what there is to say."""
     from labrys.control.commands import _nightly_suite, new_ci, new_compose
-    from labrys.control.spec._compose_model import as_named
+    from labrys.control.spec._project.compose_model import as_named
     from labrys.control.spec.spec import read_project_defaults
     from labrys.control.suite.cells import read_suite
     from labrys.control.systems.file_names import short_name

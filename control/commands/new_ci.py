@@ -18,11 +18,11 @@ from labrys.control.commands import _nightly_suite
 from labrys.control.commands._drivers import drivers_of
 from labrys.control.commands._origins import Origin, origin_of
 from labrys.control.environments.docker import engine
-from labrys.control.spec._compose_model import files_of
+from labrys.control.spec._project.compose_model import files_of
 from labrys.control.spec.compose_file import cluster_of
 from labrys.control.spec.spec import Spec
 from labrys.control.systems import file_names
-from labrys.control.systems._stack import images_of
+from labrys.control.systems._roles.stack import images_of
 from labrys.control.systems.registry import find_system
 
 _GITHUB: Final = """\

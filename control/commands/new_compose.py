@@ -11,7 +11,7 @@ from labrys.control.commands import _new_roles
 from labrys.control.environments.docker import from_image
 from labrys.control.environments.docker.compose import _entries
 from labrys.control.errors import UsageError
-from labrys.control.spec import _compose_model
+from labrys.control.spec._project import compose_model
 from labrys.control.spec.compose_file import _obstacle
 
 _PORT: Final = 8000
@@ -119,9 +119,9 @@ def text(class_name: str, path: Path, file: Path | Sequence[Path], client: str) 
 
 def _services_in(files: Sequence[Path]) -> Mapping[str, Any]:
     """Return the services of compose files, without those of profiles that only add tools."""
-    every = _compose_model.files_of([*map(str, files)])
-    model = _compose_model.read(every)
-    services, on = model["services"], _compose_model.switched_on(every, model)
+    every = compose_model.files_of([*map(str, files)])
+    model = compose_model.read(every)
+    services, on = model["services"], compose_model.switched_on(every, model)
     wanted = on | {*nodes_among(services)}
     return {name: service for name, service in services.items() if name in wanted}
 

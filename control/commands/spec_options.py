@@ -251,7 +251,7 @@ def spec_fields(
 
     fields = read_spec(spec_file) if spec_file else {}
     if roles is not None:
-        from labrys.control.spec._roles import parse_roles
+        from labrys.control.spec._scenario.roles import parse_roles
 
         fields["roles"] = fields.get("roles", {}) | parse_roles(roles)
         fields.pop("nodes", None)

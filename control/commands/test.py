@@ -139,7 +139,7 @@ def test(
 
 def with_project_defaults(fields: dict[str, Any], *, to_stderr: bool) -> dict[str, Any]:
     """Add what this project sets and nobody else did, and say so."""
-    from labrys.control.spec._defaults import defaults_for, defaults_line
+    from labrys.control.spec._project.defaults import defaults_for, defaults_line
     from labrys.control.spec.spec import read_project_defaults
 
     where, defaults = read_project_defaults()

@@ -45,8 +45,8 @@ import time
 from typing import Any, NamedTuple
 
 from labrys.control.disks import wire
-from labrys.control.disks._places import Places, Steps
 from labrys.control.disks.filesystem import FileSystem
+from labrys.control.disks.places import Places, Steps
 from labrys.control.disks.volume import CAPACITY_BYTES, LOSE, WRITEBACK_S, Volume
 from labrys.control.disks.wire import CONTROL_NUMBER, Op, Request
 

@@ -38,7 +38,7 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from labrys.control.disks import _losses
+from labrys.control.disks import losses
 
 SECTOR_BYTES = 512
 PAGE_BYTES = 4096
@@ -497,7 +497,7 @@ class Volume:
         facts["never_flushed"] += sum(not file.was_flushed for file in gone)
         was = {new: old for old, new in survivors.items() if isinstance(old, File)}
         left = {path: (was[new], new) for path, new in _paths(self.root)}
-        return facts | _losses.listed([*_lost(named, left)])
+        return facts | losses.listed([*_lost(named, left)])
 
     def _survivor_tree(self, root: Directory, survivors: dict[Node, Node]) -> Directory:
         """Copy the durable tree without the files' content; `survivors` maps old files to new
@@ -603,15 +603,15 @@ def _paths(root: Directory) -> Iterator[tuple[str, File]]:
 
 def _lost(
     before: Mapping[str, File], after: Mapping[str, tuple[File, File]]
-) -> Iterator[_losses.Loss]:
+) -> Iterator[losses.Loss]:
     """Yield what a power failure took; `after` has by path a file and what is left of it."""
-    yield from _losses.of_names(
-        {path: _losses.Named(file, file.size) for path, file in before.items()},
-        {path: _losses.Named(old, new.size) for path, (old, new) in after.items()},
+    yield from losses.of_names(
+        {path: losses.Named(file, file.size) for path, file in before.items()},
+        {path: losses.Named(old, new.size) for path, (old, new) in after.items()},
     )
     for path, (old, new) in after.items():
         if old.is_dirty or old.lost:
-            yield from _losses.of_content(path, old.content, new.content)
+            yield from losses.of_content(path, old.content, new.content)
 
 
 def surviving(file: File, unsynced: str, rng: random.Random) -> tuple[bytearray, int, bool]:

@@ -13,7 +13,7 @@ from labrys.control.doctor.machine import asked_for
 from labrys.control.environments import registry as environments
 from labrys.control.environments.registry import _LOCAL
 from labrys.control.nemesis.nemesis import _KINDS, PACKAGES
-from labrys.control.nemesis.network._fault import RuleFault
+from labrys.control.nemesis.network.rule_fault import RuleFault
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.run.fault_trial import NODES, try_faults
 
@@ -42,7 +42,7 @@ def table(names: Sequence[str], hosts: Sequence[str] = ()) -> list[Row]:
     packages: Mapping[str, type[FaultPackage]] = PACKAGES
     words = {kind: (package.mechanism, package.cure_word) for kind, package in packages.items()}
     if names == ("sim",):
-        from labrys.control.sim.faults._wording import mechanism_and_undo
+        from labrys.control.sim.faults.wording import mechanism_and_undo
         from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 
         packages = {**PACKAGES, **SIM_PACKAGES}

@@ -137,7 +137,7 @@ def _programs() -> Fact:
 
 
 def _native() -> Fact:
-    from labrys.control.sim.native import _requirements
+    from labrys.control.sim._native import requirements as _requirements
     from labrys.control.sim.own import requirements
 
     reason = _requirements.obstacle() or requirements.obstacle()

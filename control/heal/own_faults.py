@@ -6,7 +6,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.nemesis.ledger import in_force, read_ledger
 from labrys.control.nemesis.nemesis import PACKAGES
 from labrys.control.store.run_directory import RunDirectory
-from labrys.control.systems._stack import as_written
+from labrys.control.systems._roles.stack import as_written
 from labrys.control.systems.registry import faults_in_file_of, find_system
 
 

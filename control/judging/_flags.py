@@ -12,7 +12,7 @@ from labrys.checkers.catalogue import (
     names,
 )
 from labrys.checkers.checker import Limits
-from labrys.checkers.formats._layout import layout_of
+from labrys.checkers.formats._records.layout import layout_of
 from labrys.checkers.formats.read import AUTO, FORMATS
 from labrys.checkers.text import json_text
 from labrys.control.choices import check_choice

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from labrys.checkers.formats._join import is_of_one_client
+from labrys.checkers.formats._records.join import is_of_one_client
 from labrys.checkers.formats.read import AUTO, _read_text, detect
 from labrys.checkers.formats.text_file import read_head
 from labrys.control.judging.check_file import Reading

@@ -27,7 +27,7 @@ from labrys.control.judging._flags import parse_reading as parse_reading
 from labrys.control.judging.check_file import Checked, Reading, check_file, check_in_pieces
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report import text
-from labrys.control.report._set_up import worth_showing
+from labrys.control.report._wording.failed_set_up import worth_showing
 from labrys.control.store.results import Results
 
 if TYPE_CHECKING:
@@ -297,10 +297,10 @@ def _assert_read_as_recorded(run: "RunDirectory", reading: Reading) -> None:
 def _judged_again(
     run: "RunDirectory", spec: "Spec", results: Results, budget: Limits
 ) -> dict[str, CheckResult]:
-    from labrys.checkers.run._evidence import Recorded, operations_of
-    from labrys.checkers.run._liveness import NotRecovered
+    from labrys.checkers.run.evidence import Recorded, operations_of
+    from labrys.checkers.run.liveness import NotRecovered
     from labrys.control.nemesis.ledger import _read_losses, read_ledger
-    from labrys.control.store._long_logs import logs_with_progress
+    from labrys.control.store._files.long_logs import logs_with_progress
     from labrys.control.store.run_files import wall_time
 
     main = judge.main_checker(spec, results.model)

@@ -18,7 +18,7 @@ from labrys.checkers.catalogue import (
     names,
 )
 from labrys.checkers.checker import DataChecker, Evidence, Limits
-from labrys.checkers.formats._layout import USUAL, Layout
+from labrys.checkers.formats._records.layout import USUAL, Layout
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.read import AUTO, INITIAL, _detect_all
 from labrys.checkers.history import History, HistoryError

@@ -23,17 +23,17 @@ from labrys.checkers.kinds import LOST, MISSING, VIOLATION
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.verdict import conclude_verdict as conclude_verdict
-from labrys.control._node_names import by_role
 from labrys.control.errors import UsageError
 from labrys.control.forking import spread
 from labrys.control.judging._deadline import deadline, out_of_time
 from labrys.control.judging.memory import resident_mib
+from labrys.control.node_names import by_role
 
 if TYPE_CHECKING:
     from labrys.checkers.live.long_history import LongHistory
-    from labrys.checkers.run._evidence import Recorded
-    from labrys.checkers.run._liveness import NotRecovered
-    from labrys.checkers.run._losses import PowerLoss
+    from labrys.checkers.run._facts.losses import PowerLoss
+    from labrys.checkers.run.evidence import Recorded
+    from labrys.checkers.run.liveness import NotRecovered
     from labrys.control.spec.spec import Spec
     from labrys.workloads.workload import Workload
 
@@ -94,14 +94,15 @@ def judge_run(
     `started_at` is the wall clock time at time 0 of the history, to place log lines. `recorded` is
     what a stored run said of itself. `losses` only explain findings.
     """
-    from labrys.checkers.run import _evidence, _liveness
+    from labrys.checkers.run import evidence as _evidence
+    from labrys.checkers.run import liveness as _liveness
     from labrys.checkers.run.coverage import FaultCoverage
     from labrys.checkers.run.damage import damage_hint
     from labrys.checkers.run.power import power_hint
-    from labrys.control.judging._causes import with_cause_of_failures, with_proven_names
-    from labrys.control.judging._events import with_events
-    from labrys.control.judging._silent_nodes import with_silent_nodes
-    from labrys.control.judging._simulation import with_simulation
+    from labrys.control.judging._rules.causes import with_cause_of_failures, with_proven_names
+    from labrys.control.judging._rules.events import with_events
+    from labrys.control.judging._rules.silent_nodes import with_silent_nodes
+    from labrys.control.judging._rules.simulation import with_simulation
 
     evidence = Evidence(
         faults=faults,
@@ -118,7 +119,7 @@ def judge_run(
     if isinstance(history, History):
         results = _judge(checkers, history, evidence)
     else:
-        from labrys.control.judging._long_run import judge_long, with_named
+        from labrys.control.judging._large.long_run import judge_long, with_named
 
         with no_collection():
             results = judge_long(main_checker(spec), checkers[1:], history, evidence)
@@ -154,7 +155,7 @@ def as_regression(results: dict[str, CheckResult], spec: "Spec") -> dict[str, Ch
     that: then it does not matter that the cluster refused what it once got wrong. Without any
     operations, an invariant or a log had shown the failure, and has to be valid now.
     """
-    from labrys.checkers.run import _evidence
+    from labrys.checkers.run import evidence as _evidence
     from labrys.checkers.run.availability import Availability
     from labrys.checkers.run.coverage import FaultCoverage
     from labrys.checkers.run.stats import Stats
@@ -212,10 +213,11 @@ def judge_test(
 
     Its history by `main`, if there are client operations; and the nodes as in every run.
     """
-    from labrys.checkers.run import _evidence, _liveness
+    from labrys.checkers.run import evidence as _evidence
+    from labrys.checkers.run import liveness as _liveness
     from labrys.checkers.run.agreement import Agreement
     from labrys.checkers.run.availability import Availability
-    from labrys.control.judging._simulation import with_simulation
+    from labrys.control.judging._rules.simulation import with_simulation
     from labrys.control.systems.registry import find_system
 
     evidence = Evidence(
@@ -242,7 +244,7 @@ def judge_test(
 
 def _called_for(evidence: Evidence, checkers: Sequence[Checker]) -> list[Checker]:
     """Return the checkers for what the nodes left behind, if they are not among `checkers`."""
-    from labrys.checkers.run._by_role import OfNodes
+    from labrys.checkers.run._logs.by_role import OfNodes
     from labrys.checkers.run.agreement import Agreement
     from labrys.checkers.run.logs import LogPatterns
     from labrys.checkers.run.properties import Properties, has_properties
@@ -263,8 +265,8 @@ def _of_whole_run(
     spec: "Spec", not_recovered: "NotRecovered | None", recorded: "Recorded | None"
 ) -> list[Checker]:
     """Return the checkers of liveness and of the evidence."""
-    from labrys.checkers.run._evidence import Collector, Recorded
-    from labrys.checkers.run._liveness import Liveness
+    from labrys.checkers.run.evidence import Collector, Recorded
+    from labrys.checkers.run.liveness import Liveness
     from labrys.control.systems.registry import find_system, find_workload
 
     is_read = find_workload(spec.workload, spec.system).has_no_effect
@@ -306,7 +308,7 @@ def _with_faults(
     losses: "Sequence[PowerLoss]" = (),
 ) -> dict[str, CheckResult]:
     """Add to each finding the faults that were in force at its time, and the evidence for it."""
-    from labrys.control.judging._finding_evidence import with_evidence
+    from labrys.control.judging._rules.finding_evidence import with_evidence
     from labrys.control.judging.in_force import with_faults
     from labrys.control.judging.when_lost import with_time_of_loss
     from labrys.control.store.log_times import bends

@@ -22,7 +22,7 @@ from labrys.checkers.live.again import ChangedKeys
 from labrys.checkers.live.register import Unfit, Violated
 from labrys.checkers.live.stream import Stream, stream_of
 from labrys.checkers.op import Op
-from labrys.checkers.run._answers import Answers, is_wrong_answer
+from labrys.checkers.run.answers import Answers, is_wrong_answer
 from labrys.checkers.verdict import Finding
 from labrys.checkers.wording import key_name
 from labrys.control.environments.namespaces import end_with_parent

@@ -2,7 +2,7 @@
 
 All give the same verdict, or refuse. They differ in what they can take, and in the time and the
 memory that they need. What does not hold a history in memory gets it in its normal form (see
-formats/_normal.py), or refuses what is not in that form.
+formats/_streaming/normal.py), or refuses what is not in that form.
 """
 
 import math
@@ -25,14 +25,14 @@ from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.read import with_line
 from labrys.checkers.history import History, HistoryError, read_history
 from labrys.checkers.linearizability.checker import Linearizable
-from labrys.checkers.live._pairing import numbered
+from labrys.checkers.live._large.pairing import numbered
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.models import MODELS
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.forking import apart
 from labrys.control.judging import memory
-from labrys.control.judging._in_columns import _InColumns
-from labrys.control.judging._in_pieces import _Growing, _InPieces
+from labrys.control.judging._large.in_columns import _InColumns
+from labrys.control.judging._large.in_pieces import _Growing, _InPieces
 
 # What only runs and large files need is imported where it is used: it would slow a small check.
 
@@ -145,7 +145,7 @@ class _Normalised(msgspec.Struct, frozen=True):
     held_mib: float
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        from labrys.checkers.formats._normal import normalised
+        from labrys.checkers.formats._streaming.normal import normalised
 
         checker = self.checker
         if not isinstance(checker, KeyChecker):
@@ -176,7 +176,7 @@ class _ByKey(msgspec.Struct, frozen=True):
     """Whether to refuse a key that is longer than that, because there is another way."""
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        from labrys.checkers.live._portions import portions
+        from labrys.checkers.live._large.portions import portions
         from labrys.checkers.live.long_history import _bytes_in_memory
 
         size_mib = count = 0.0

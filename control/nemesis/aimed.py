@@ -4,11 +4,11 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from labrys.control._node_names import by_role
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis import _target_words, targets
-from labrys.control.nemesis._target_words import Target
+from labrys.control.nemesis import targets
+from labrys.control.nemesis._targeting import target_words
+from labrys.control.nemesis._targeting.target_words import Target
 from labrys.control.nemesis.package import (
     FaultPackage,
     Options,
@@ -17,6 +17,7 @@ from labrys.control.nemesis.package import (
     deal,
     only,
 )
+from labrys.control.node_names import by_role
 from labrys.control.systems.base import System
 
 GROUPS: Final = (
@@ -48,12 +49,12 @@ class AimedOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only=Tru
             elif not target:
                 raise UsageError("targets: a list of nodes is empty")
             else:
-                _target_words.check_together(target, nodes)
+                target_words.check_together(target, nodes)
 
     def _check_word(self, word: str, nodes: Sequence[str] | None) -> None:
-        if _target_words.BETWEEN in word:
+        if target_words.BETWEEN in word:
             raise UsageError(f"{word}: only partition and answers have two sides")
-        _target_words.check(word, nodes)
+        target_words.check(word, nodes)
 
 
 class TargetedFault(FaultPackage):
@@ -68,7 +69,7 @@ class TargetedFault(FaultPackage):
         return self._choose(target, random.Random(f"{seed}/{turn}"))
 
     def _choose(self, target: Target, rng: random.Random) -> dict[str, Any]:
-        return _target_words.choose(target, self.env.nodes, rng)
+        return target_words.choose(target, self.env.nodes, rng)
 
     def settle(self, plan: Mapping[str, Any]) -> Planned:
         """Look up the leader if it is the target."""
@@ -93,7 +94,7 @@ class AimedFault(TargetedFault):
         spared = cls._out_of_reach(system)
         for target in given.get("targets") or () if spared else ():
             words = target if isinstance(target, list | tuple) else [target]
-            roles = [_target_words.role_in(str(word)) for word in words]
+            roles = [target_words.role_in(str(word)) for word in words]
             if roles and spared.keys() >= {*roles}:
                 return f"{words[0]}: {roles[0]} {spared[roles[0]]}"
         return super().refusal(system, given)
@@ -103,15 +104,15 @@ class AimedFault(TargetedFault):
         wanted = [
             target
             for target in options.targets
-            if self.knows_leaders or not _target_words.names_leader(target)
+            if self.knows_leaders or not target_words.names_leader(target)
         ]
         named = [(target,) for target in wanted if target not in targets.ALL_TARGETS]
         usual = only(GROUPS, [target for target in wanted if isinstance(target, str)])
         leading = _leading_roles(type(system))
-        drawn = _target_words.for_each_role(usual, env.nodes, leading)
+        drawn = target_words.for_each_role(usual, env.nodes, leading)
         spared = self._out_of_reach(type(system))
         useful = [
-            tuple(word for word in group if _target_words.role_in(word) not in spared)
+            tuple(word for word in group if target_words.role_in(word) not in spared)
             for group in drawn
         ]
         self._groups = [*filter(None, useful), *named] or drawn

@@ -11,10 +11,10 @@ from labrys.checkers.history import HEAL, MAIN, PHASE
 from labrys.checkers.op import NEMESIS, Op
 from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
-from labrys.control.nemesis import _events
-from labrys.control.nemesis._target_words import roles_of
+from labrys.control.nemesis._targeting.target_words import roles_of
+from labrys.control.nemesis._timing import events
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.nemesis.process._crash import CrashFault
+from labrys.control.nemesis.process.crash import CrashFault
 from labrys.control.nemesis.targets import WITH_LEADER, WITHOUT_LEADER
 from labrys.workloads.booleans import as_boolean
 from labrys.workloads.generator import MARKS, Generator, Pending, Step, assign, template
@@ -66,7 +66,7 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
         if fault.options and fault.plan is not None:
             raise UsageError(f"{where}: give options or a plan, not both")
         try:
-            msgspec.convert(_events.options_in(_of_event(fault)), _events.EventOptions).check(None)
+            msgspec.convert(events.options_in(_of_event(fault)), events.EventOptions).check(None)
         except (UsageError, msgspec.ValidationError) as error:
             raise UsageError(f"{where}: plan: {error}") from error
     for number, fault in sorted(enumerate(faults, start=1), key=lambda entry: entry[1].at_s):
@@ -80,7 +80,7 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
 
 def _of_event(fault: PlannedFault) -> dict[str, Any]:
     """Return the plan of a fault, if it is one that may name an event."""
-    return (fault.plan or {}) if fault.kind in _events.KINDS else {}
+    return (fault.plan or {}) if fault.kind in events.KINDS else {}
 
 
 def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
@@ -89,7 +89,7 @@ def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
     for fault in faults:
         plan = _of_event(fault)
         if not as_boolean((plan or fault.options).get("optional")):
-            for event in _events.asked(fault.options or _events.options_in(plan)):
+            for event in events.asked(fault.options or events.options_in(plan)):
                 options[fault.kind].setdefault("at", []).append(event)
     return options
 
@@ -145,11 +145,11 @@ def _at_their_places(
     found = []
     for fault in faults:
         plan = _of_event(fault)
-        at = {} if plan.get("at", _events.TIME) == _events.TIME else next(waits, {})
+        at = {} if plan.get("at", events.TIME) == events.TIME else next(waits, {})
         if "place" in at:
             fault = msgspec.structs.replace(fault, plan=plan | {"matching": re.escape(at["place"])})
         elif at:
-            plan = _events.without_event(plan)
+            plan = events.without_event(plan)
             at_s = min(round(fault.at_s + at["waited_s"], 9), round(fault.until_s - 1e-6, 9))
             hold_s = round(fault.until_s - at_s, 9)
             fault = msgspec.structs.replace(fault, at_s=at_s, hold_s=hold_s, plan=plan)
@@ -209,7 +209,7 @@ def play(faults: Sequence[PlannedFault], plans: Sequence[FaultPackage], seed: st
 def _check_plan(number: int, kind: str, plan: Mapping[str, Any], package: FaultPackage) -> None:
     where = f"fault_plan: fault {number} ({kind})"
     drawn = [package.plan(turn, "") for turn in range(DRAWS)]
-    of_event = _events.PLAN_FIELDS if isinstance(package, CrashFault) else ()
+    of_event = events.PLAN_FIELDS if isinstance(package, CrashFault) else ()
     fields, forms = plan.keys() - {*of_event, *_OPTIONAL}, [one.keys() - _OPTIONAL for one in drawn]
     if plan.get("targets") in (WITH_LEADER, WITHOUT_LEADER):  # these are not drawn by default
         forms = [form - {"fallback"} | {"order"} for form in forms if "fallback" in form]

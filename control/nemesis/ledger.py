@@ -18,7 +18,7 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.checkers.run._losses import PowerLoss
+from labrys.checkers.run._facts.losses import PowerLoss
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.stored_file import read_stored, versions
 from labrys.node.storage.version import RELEASE

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
-from labrys.checkers.run._marks import OWN_FAULT
+from labrys.checkers.run._logs.marks import OWN_FAULT
 from labrys.control.clients.worker import not_json
 from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
@@ -11,7 +11,7 @@ from labrys.control.environments.supervisor import _note_fault
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.package import FaultPackage, Outcome, Planned, each
-from labrys.control.systems._stack import as_written
+from labrys.control.systems._roles.stack import as_written
 from labrys.control.systems.own_fault import Fault
 from labrys.control.systems.process_system import ProcessSystem
 

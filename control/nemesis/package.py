@@ -15,15 +15,16 @@ from typing import Any, ClassVar, Final, TypeVar
 
 import msgspec
 
-from labrys.checkers.run._losses import PowerLoss
+from labrys.checkers.run._facts.losses import PowerLoss
 from labrys.control.environments import registry as environments
 from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.errors import LabrysError, UsageError
-from labrys.control.nemesis import _target_words, targets
+from labrys.control.nemesis import targets
+from labrys.control.nemesis._targeting import target_words
 from labrys.control.nemesis.down import DownNodes
-from labrys.control.systems._observed_leader import ObservedLeader
-from labrys.control.systems._stack import classes_of
+from labrys.control.systems._roles.stack import classes_of
 from labrys.control.systems.base import KnowsLeaders, System, lacking
+from labrys.control.systems.observed_leader import ObservedLeader
 from labrys.control.systems.own_file import in_words
 
 T = TypeVar("T")
@@ -175,8 +176,8 @@ class FaultPackage(ABC):
             return f"it needs {cls.nodes_min} nodes, and {system.__name__} has {only}"
         leading = _leading_roles(system)
         for option, choices in cls.leader_choices.items():
-            for word in _target_words.words_in(given.get(option)):
-                role, name = _target_words.split(word)
+            for word in target_words.words_in(given.get(option)):
+                role, name = target_words.split(word)
                 if name in choices and role in classes_of(system) and role not in leading:
                     return f"{word}: no leader of {role} is known; give its class a method leaders"
         return None
@@ -185,7 +186,7 @@ class FaultPackage(ABC):
     def _names_leader(cls, given: Mapping[str, Any]) -> bool:
         """Whether these options, which have been checked, name the leader as a target."""
         return any(
-            _target_words.names_leader(word, choices)
+            target_words.names_leader(word, choices)
             for option, choices in cls.leader_choices.items()
             for word in given.get(option, ())
         )

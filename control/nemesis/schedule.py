@@ -46,9 +46,9 @@ class Timetable(msgspec.Struct, frozen=True):
     """How many kinds of faults take part in a round; None: see `kinds_at_once`."""
     time_limit_s: float = 60.0
     rounds: int | None = None
-    """With a number the times follow the cluster instead; see `_pace`."""
+    """With a number the times follow the cluster instead; see `_timing.pace`."""
     pivots: str | None = None
-    """The style of those rounds if they move the majority; see `_pivots`."""
+    """The style of those rounds if they move the majority; see `_timing.pivots`."""
 
     def round_s(self, interval_s: float | None) -> float:
         """Return the length of a round, for a kind that may have its own interval."""

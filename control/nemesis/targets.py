@@ -16,8 +16,8 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from labrys.control._node_names import role_of
 from labrys.control.nemesis.network.grudge import majority
+from labrys.control.node_names import role_of
 
 LEADER: Final = "leader"
 TARGETS: Final = ("one", "subset", "minority", "majority", "all", LEADER)

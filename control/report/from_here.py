@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-from labrys.control.spec import _places
+from labrys.control.spec._project import places
 from labrys.control.store.run_files import RunFiles
 from labrys.control.store.run_state import SPEC
 from labrys.control.systems.file_names import as_typed, split
@@ -29,10 +29,10 @@ def from_here(run: RunFiles) -> RunFiles:
 
 def _rerun(command: str, run: RunFiles) -> str:
     words, spec = _words(command), run.path / SPEC
-    fields = _places.in_project(run.spec, spec)
+    fields = places.in_project(run.spec, spec)
     is_by_spec = words[:2] == ["labrys", "test"] and "".join(words[2:3]).endswith(f"/{SPEC}")
-    has_copy = any((run.path / f"{field}.py").exists() for field in _places.missing(fields))
-    has_moved_option = any(fields.get(field) != run.spec.get(field) for field in _places.OPTIONS)
+    has_copy = any((run.path / f"{field}.py").exists() for field in places.missing(fields))
+    has_moved_option = any(fields.get(field) != run.spec.get(field) for field in places.OPTIONS)
     if spec.exists() and (is_by_spec or has_copy or has_moved_option):
         return shlex.join(["labrys", "test", str(spec), *{"--to-the-end"} & {*words}])
     for place, word in enumerate(words[:-1]):

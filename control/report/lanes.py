@@ -10,7 +10,7 @@ from typing import Final, TypeAlias
 
 import msgspec
 
-from labrys.control._node_names import role_of
+from labrys.control.node_names import role_of
 from labrys.control.report.labels import one_line
 from labrys.control.report.schema import FAIL, INFO, OPEN, FaultData, ReportData
 

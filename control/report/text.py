@@ -13,15 +13,15 @@ import click
 import msgspec
 
 from labrys.checkers.op import Op
-from labrys.checkers.run._notes import Note, notes_of
+from labrys.checkers.run._facts.notes import Note, notes_of
 from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.errors import EXIT_INTERRUPTED
-from labrys.control.report._set_up import worth_showing
-from labrys.control.report._survived import survived_lines
+from labrys.control.report._wording.failed_set_up import worth_showing
+from labrys.control.report._wording.survived_errors import survived_lines
 from labrys.control.report.labels import error_text, one_line, planned_kinds, value_text
-from labrys.control.store._kept_data import DATA, data_lines
+from labrys.control.store._files.kept_data import DATA, data_lines
 from labrys.control.store.results import Results
 from labrys.control.store.run_state import SPEC
 from labrys.control.systems.file_names import short_name

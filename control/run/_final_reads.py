@@ -6,14 +6,14 @@ from typing import Any, Final, Protocol
 from labrys.checkers.history import History
 from labrys.checkers.live.long_history import LongHistory, paired
 from labrys.checkers.op import Op
-from labrys.checkers.run._after_heal import AfterHeal
-from labrys.control.clients._router import Router
+from labrys.checkers.run._facts.after_heal import AfterHeal
 from labrys.control.clients.interpreter import Summary
+from labrys.control.clients.router import Router
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads import generator
-from labrys.workloads._converging import ConvergingReads
+from labrys.workloads._eventual.converging import ConvergingReads
 from labrys.workloads.generator import Generator, Source
 from labrys.workloads.keyed_workload import FINAL_RETRY_S
 from labrys.workloads.workload import Workload

@@ -14,7 +14,7 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.report import text
 from labrys.control.report.from_here import from_here
-from labrys.control.spec._tested import read_tested
+from labrys.control.spec._project.tested import read_tested
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import SPEC, RunDirectory, all_runs, find_run
 from labrys.control.store.run_files import RunFiles, _read_spec

@@ -19,11 +19,11 @@ from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report.text import reason
-from labrys.control.run._supplies import assert_can_repeat
+from labrys.control.run._diagnostics.supplies import assert_can_repeat
 from labrys.control.run.command import run_and_print
 from labrys.control.run.versions import _changed, _listed, _why
 from labrys.control.spec.spec import ENVIRONMENTS, Spec, _native_fields, resolve
-from labrys.control.store._digests import first_difference, read_digests
+from labrys.control.store._files.digests import first_difference, read_digests
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of
 from labrys.control.store.run_directory import RunDirectory, find_run
 

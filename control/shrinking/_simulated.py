@@ -7,8 +7,8 @@ from threading import Event
 from typing import Final
 
 from labrys.control.forking import Died, _Pool
-from labrys.control.hunt._own_errors import told_by_line
-from labrys.control.hunt._unfinished import remove_runs, taken
+from labrys.control.hunt._workers.own_errors import told_by_line
+from labrys.control.hunt._workers.unfinished import remove_runs, taken
 from labrys.control.shrinking.failure import Failure, Sighting
 from labrys.control.shrinking.trials import Found, Over, _simulate
 from labrys.control.spec.spec import Spec

@@ -6,14 +6,14 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Any, Final, Generic, Protocol, TypeVar
 
-from labrys.checkers.run._marks import STARTED, End
+from labrys.checkers.run._logs.marks import STARTED, End
 from labrys.control.environments.process import State
-from labrys.control.sim._debugging import Session
+from labrys.control.sim._inspection.debugging import Session
 from labrys.control.sim.clock import EPOCH_MS, Clock
 from labrys.control.sim.cpu import Cpu
 from labrys.control.sim.simulator import MS_NS, World
-from labrys.control.store._inspection import Inspection, Thread
-from labrys.control.store._trace import Kind
+from labrys.control.store._files.inspection import Inspection, Thread
+from labrys.control.store._files.trace import Kind
 
 MIB: Final = 1 << 20
 HOG_NS_PER_MIB: Final = MS_NS

@@ -20,7 +20,7 @@ from typing import Any, Final
 import greenlet
 
 from labrys.control.errors import InternalError
-from labrys.control.sim._tracer import Tracer
+from labrys.control.sim._inspection.tracer import Tracer
 from labrys.control.spec.spec import stream
 
 SECOND_NS: Final = 1_000_000_000

@@ -5,17 +5,17 @@ from pathlib import Path
 from typing import Any
 
 from labrys.control.choices import check_choice
-from labrys.control.environments.docker._project import borrowed_from
+from labrys.control.environments.docker._containers.project import borrowed_from
 from labrys.control.environments.docker.compose import Model, _entries, _service_of
 from labrys.control.environments.docker.discovery import Cluster, obstacle
 from labrys.control.errors import UsageError
-from labrys.control.spec import _compose_model
+from labrys.control.spec._project import compose_model
 from labrys.control.spec.spec import Spec
 
 
 def read_compose(path: Path) -> Model:
     """Return the model of a compose file, with its override. Raises UsageError."""
-    return _compose_model.read(_compose_model.files_of(str(path)))
+    return compose_model.read(compose_model.files_of(str(path)))
 
 
 def cluster_of(spec: Spec) -> Cluster | None:
@@ -23,7 +23,7 @@ def cluster_of(spec: Spec) -> Cluster | None:
     entries, ports = tuple(spec.services), tuple(spec.ports)
     if not entries:
         return None
-    files = _compose_model.files_of(spec.compose)
+    files = compose_model.files_of(spec.compose)
     if spec.attach or not files:
         return Cluster(entries, files[0].parent if files else None, None, ports)
     model = _started(files, entries, spec.without)
@@ -42,7 +42,7 @@ def _services_of(entries: Sequence[str]) -> list[str]:
 def _started(files: Sequence[Path], entries: Sequence[str], without: Collection[str]) -> Model:
     """Return the model with only the services that run. Raises UsageError for a wrong name."""
     nodes = _services_of(entries)
-    model = _compose_model.read(files, nodes)
+    model = compose_model.read(files, nodes)
     services = model["services"]
     for entry, node in zip(entries, nodes, strict=True):
         where = f"{files[0]}: --services"
@@ -62,7 +62,7 @@ def _started(files: Sequence[Path], entries: Sequence[str], without: Collection[
 
 def _wanted(files: Sequence[Path], model: Model, nodes: Collection[str]) -> set[str]:
     """Return the services of the profiles that are on: the user's, and the first of a node's."""
-    names, services = _compose_model.switched_on(files, model), model["services"]
+    names, services = compose_model.switched_on(files, model), model["services"]
     for node in nodes:
         if node not in names:
             profile = services[node]["profiles"][0]

@@ -5,7 +5,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Final, overload
 
-from labrys.checkers.run._marks import ASSERTIONS, UNFLUSHED
+from labrys.checkers.run._logs.marks import ASSERTIONS, UNFLUSHED
 
 LONG_BYTES: Final = 4 << 20
 """Longer logs are read whenever needed."""

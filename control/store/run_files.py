@@ -17,11 +17,11 @@ import yaml
 
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.formats.text_file import pieces_of
-from labrys.checkers.live._pairing import numbered
+from labrys.checkers.live._large.pairing import numbered
 from labrys.checkers.live.long_history import LongHistory, is_long
 from labrys.checkers.op import Op, OpDecoder
 from labrys.checkers.verdict import Verdict
-from labrys.control.spec._tested import TESTED, read_tested
+from labrys.control.spec._project.tested import TESTED, read_tested
 from labrys.control.spec.yaml_file import load_yaml
 from labrys.control.store import run_state
 from labrys.control.store.log_times import Bend, bends, straightened

@@ -17,7 +17,7 @@ from labrys.checkers import kinds
 from labrys.checkers.transactions.levels import PROCESS, REALTIME
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
-from labrys.control.judging._failures import Failure, failures_of, in_plain_words
+from labrys.control.judging._failures.names import Failure, failures_of, in_plain_words
 from labrys.control.report.labels import one_line
 from labrys.control.run.attempt import Ended
 from labrys.control.store.run_directory import RunDirectory

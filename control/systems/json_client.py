@@ -13,7 +13,7 @@ from urllib.parse import quote, urlsplit
 
 import msgspec
 
-from labrys.control.systems._http_answer import read_answer
+from labrys.control.systems._clients.http_answer import read_answer
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 from labrys.workloads.http_store import json_object
 

@@ -24,18 +24,19 @@ import msgspec
 from labrys.checkers import catalogue
 from labrys.checkers.formats.text_file import not_utf8
 from labrys.checkers.models.model import Model
-from labrys.checkers.transactions._level_names import _level_named
+from labrys.checkers.transactions.level_names import _level_named
 from labrys.checkers.transactions.levels import STRONGEST
 from labrys.control.choices import check_choice
 from labrys.control.errors import LabrysError, UsageError
-from labrys.control.systems import _role_checks, base
+from labrys.control.systems import base
 from labrys.control.systems._reading import files_read
-from labrys.control.systems._stack import classes_of
+from labrys.control.systems._roles import checks
+from labrys.control.systems._roles.stack import classes_of
 from labrys.control.systems.own_fault import Fault, name_of
 from labrys.control.systems.own_results import check_results, is_words
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.role import _marks, _roles_of, _serving
-from labrys.workloads._asked_store import OFFERS
+from labrys.workloads._lines.asked_store import OFFERS
 from labrys.workloads.made import functions_made
 from labrys.workloads.workload import Workload
 
@@ -285,7 +286,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
         line = lines.of(system.__name__, attribute)
         return UsageError(f"{_shown(path)}:{line}: {system.__name__}: {what}")
 
-    for name, mistake in _role_checks.mistakes(system):
+    for name, mistake in checks.mistakes(system):
         raise wrong(name, mistake)
     for name, *_ in _marks(system):
         if problem := _misfit(name, getattr(system, name), lambda self: None):

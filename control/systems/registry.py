@@ -8,7 +8,7 @@ from labrys.checkers.models.model import Model
 from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
 from labrys.control.systems import own_file
-from labrys.control.systems._stack import stacked
+from labrys.control.systems._roles.stack import stacked
 from labrys.control.systems.file_names import is_file, short_name, split
 from labrys.control.systems.own_fault import Fault
 from labrys.control.systems.process_system import ProcessSystem

@@ -1,6 +1,6 @@
 """Roles: the nodes of a system that run the same program, such as `app` in front of `db`.
 
-This is what a user's file declares; `_stack` makes one system of it. docs/roles.md shows how.
+This is what a user's file declares; `_roles.stack` makes one system of it. docs/roles.md shows how.
 """
 
 from collections.abc import Callable, Mapping, Sequence

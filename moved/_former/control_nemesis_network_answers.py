@@ -1,5 +1,5 @@
 """The name of the iptables chain."""
 
-from labrys.control.nemesis.network._iptables import PLACES
+from labrys.control.nemesis.network.iptables import PLACES
 
 CHAIN = PLACES["answers"].chain

@@ -5,9 +5,9 @@ from collections.abc import Mapping
 from typing import Any, ClassVar, Final
 
 from labrys.control.environments.base import on_nodes
-from labrys.control.nemesis.network._fault import AimedRuleFault
-from labrys.control.nemesis.network._iptables import PLACES, Place, Queue, delayer_arguments
+from labrys.control.nemesis.network.iptables import PLACES, Place, Queue, delayer_arguments
 from labrys.control.nemesis.network.net import Counters
+from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 
 _TRIALS: Final = {
     "delay": {"delay_ms": 1, "jitter_ms": 0, "order": "keep", "seed": ""},

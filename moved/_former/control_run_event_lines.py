@@ -5,7 +5,7 @@ from typing import IO
 
 from labrys.checkers.formats.event_lines import _decoded, _opened, _whole_lines
 from labrys.checkers.history import HistoryError
-from labrys.checkers.live._pairing import numbered, pairs
+from labrys.checkers.live._large.pairing import numbered, pairs
 from labrys.checkers.op import Op
 from labrys.control.errors import UsageError
 

@@ -10,7 +10,7 @@ from labrys.checkers.live.columns import Columns
 from labrys.checkers.models.model import Model
 from labrys.checkers.verdict import CheckResult
 from labrys.control.forking import spread
-from labrys.control.judging._in_columns import _InColumns, _read_columns
+from labrys.control.judging._large.in_columns import _InColumns, _read_columns
 
 
 class InColumns(NamedTuple):

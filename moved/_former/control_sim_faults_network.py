@@ -1,14 +1,14 @@
 """The simulation's own network faults: the usual ones work there through its `Net`."""
 
-from labrys.control.nemesis.network._fault import AimedRuleFault
 from labrys.control.nemesis.network.bandwidth import Bandwidth
 from labrys.control.nemesis.network.delay import Delay
 from labrys.control.nemesis.network.flap import Flap
 from labrys.control.nemesis.network.loss import Loss
 from labrys.control.nemesis.network.partition import Partition
 from labrys.control.nemesis.network.reset import Reset
+from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 from labrys.control.nemesis.package import Outcome, Planned
-from labrys.control.sim.faults._wording import mechanism_and_undo
+from labrys.control.sim.faults.wording import mechanism_and_undo
 from labrys.control.sim.network import Flapper as Flapper
 
 

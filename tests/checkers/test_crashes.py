@@ -6,7 +6,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run._marks import ENDED, STARTED, End, read_end
+from labrys.checkers.run._logs.marks import ENDED, STARTED, End, read_end
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.verdict import Verdict
 from labrys.control.report.text import checker_lines

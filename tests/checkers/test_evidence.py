@@ -4,8 +4,8 @@ import pytest
 from tests.checkers.played_run import NODES, Played, is_read
 
 from labrys.checkers.history import HEAL
-from labrys.checkers.run._evidence import NAME, Collector, Recorded, completed
 from labrys.checkers.run.coverage import FaultCoverage
+from labrys.checkers.run.evidence import NAME, Collector, Recorded, completed
 from labrys.checkers.verdict import CheckResult, Verdict
 
 

@@ -7,8 +7,8 @@ import pytest
 from tests.checkers.played_run import NODES, SECOND, Played, is_read
 
 from labrys.checkers.history import History
-from labrys.checkers.run._liveness import Liveness, NotRecovered
 from labrys.checkers.run._stalls import Stalls
+from labrys.checkers.run.liveness import Liveness, NotRecovered
 from labrys.checkers.verdict import Verdict
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labrys.checkers.run._own_line import own_line, report_in
+from labrys.checkers.run._logs.own_line import own_line, report_in
 
 PYTHON = """\
 Traceback (most recent call last):

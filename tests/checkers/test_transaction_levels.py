@@ -15,8 +15,8 @@ from labrys.checkers.checker import Evidence, Limits
 from labrys.checkers.history import History
 from labrys.checkers.op import OpType
 from labrys.checkers.transactions import _inquiry, _weak_levels, isolation, version_order
-from labrys.checkers.transactions._level_names import _NEAREST, _SYNONYMS
 from labrys.checkers.transactions.checker import Transactions
+from labrys.checkers.transactions.level_names import _NEAREST, _SYNONYMS
 from labrys.checkers.transactions.levels import BASE, LEVELS
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.workloads.transactions import LIST_APPEND

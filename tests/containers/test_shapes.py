@@ -18,7 +18,7 @@ from tests.whole_runs import eventually
 
 import labrys
 from labrys.control.errors import ClusterError, UsageError
-from labrys.control.nemesis.network._iptables import IptablesNet
+from labrys.control.nemesis.network.iptables import IptablesNet
 from labrys.control.nemesis.network.net import Delay, Drop, Flap, Lose
 from labrys.control.spec.compose_file import cluster_of
 from labrys.control.spec.spec import Spec

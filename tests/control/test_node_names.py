@@ -1,4 +1,4 @@
-from labrys.control._node_names import by_role, names_of
+from labrys.control.node_names import by_role, names_of
 
 
 def test_names_say_the_roles_that_they_were_made_of():

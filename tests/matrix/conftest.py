@@ -11,7 +11,7 @@ from tests.containers.own_cluster import docker as docker_command
 from tests.containers.sshd import Hosts
 
 from labrys.control.environments.docker.environment import DockerEnvironment
-from labrys.control.sim.native import _requirements
+from labrys.control.sim._native import requirements as _requirements
 from labrys.control.sim.own import requirements
 
 HERE = Path(__file__).parent

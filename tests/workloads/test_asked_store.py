@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from labrys.workloads._asked_store import OFFERS, AskedStore
+from labrys.workloads._lines.asked_store import OFFERS, AskedStore
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 from labrys.workloads.registry import WORKLOADS
 

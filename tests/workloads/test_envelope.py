@@ -1,6 +1,6 @@
 import pytest
 
-from labrys.workloads._envelope import error_of
+from labrys.workloads._lines.envelope import error_of
 from labrys.workloads.client import DefiniteError
 
 

@@ -12,9 +12,9 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.op import Op
 from labrys.checkers.verdict import CheckResult, Verdict, combine
+from labrys.control._messaging.first_requests import send_first_requests
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.judging.live import Onlooker
-from labrys.control.spec._first_requests import send_first_requests
 from labrys.control.spec.spec import Spec, resolve
 from labrys.workloads import generator as gen
 from labrys.workloads._maelstrom.registry import MAELSTROM

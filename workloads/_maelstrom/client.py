@@ -6,8 +6,8 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run._answers import WRONG_ANSWER
-from labrys.workloads._envelope import Body, Messenger, error_of
+from labrys.checkers.run.answers import WRONG_ANSWER
+from labrys.workloads._lines.envelope import Body, Messenger, error_of
 from labrys.workloads.client import Client, IndefiniteError
 
 NEEDS: Final = frozenset({"request"})

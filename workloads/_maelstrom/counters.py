@@ -3,13 +3,13 @@
 from functools import partial
 from typing import Any
 
-from labrys.checkers.counting._final_reads import EVENTUAL
+from labrys.checkers.counting._eventual.final_reads import EVENTUAL
 from labrys.checkers.op import Op
-from labrys.workloads._envelope import Messenger
+from labrys.workloads._eventual.owed import OwedSum
+from labrys.workloads._lines.envelope import Messenger
 from labrys.workloads._maelstrom import eventual
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of, is_whole
 from labrys.workloads._maelstrom.workload import assert_no_key, form_of_answers
-from labrys.workloads._owed import OwedSum
 from labrys.workloads.generator import mix, repeat, template
 from labrys.workloads.workload import Workload
 

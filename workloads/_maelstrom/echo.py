@@ -6,7 +6,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from labrys.checkers.op import Op
-from labrys.workloads._envelope import Messenger
+from labrys.workloads._lines.envelope import Messenger
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of
 from labrys.workloads._maelstrom.workload import NoOptions, assert_no_key, form_of_answers
 from labrys.workloads.generator import Source, map_ops, relay, template

@@ -6,10 +6,10 @@ from functools import reduce
 
 import msgspec
 
-from labrys.checkers.counting._final_reads import ANNOUNCEMENT
+from labrys.checkers.counting._eventual.final_reads import ANNOUNCEMENT
 from labrys.checkers.op import Op
-from labrys.workloads._converging import ConvergingReads
-from labrys.workloads._owed import Owed
+from labrys.workloads._eventual.converging import ConvergingReads
+from labrys.workloads._eventual.owed import Owed
 from labrys.workloads.generator import Source, mark
 
 

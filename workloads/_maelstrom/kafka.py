@@ -11,11 +11,11 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
-from labrys.checkers.guarantees._kafka_logs import PER_CLIENT
-from labrys.checkers.guarantees._kafka_steps import COMMIT, LIST
+from labrys.checkers.guarantees._kafka.logs import PER_CLIENT
+from labrys.checkers.guarantees._kafka.steps import COMMIT, LIST
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.text import json_text
-from labrys.workloads._envelope import Messenger
+from labrys.workloads._lines.envelope import Messenger
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of, is_list, is_whole
 from labrys.workloads._maelstrom.final_polls import final_polls, poll_of
 from labrys.workloads._maelstrom.workload import assert_at_least_one, assert_no_key, form_of_answers

@@ -8,7 +8,7 @@ create one does not matter.
 from typing import Any
 
 from labrys.checkers.op import Op
-from labrys.workloads._envelope import Messenger
+from labrys.workloads._lines.envelope import Messenger
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of
 from labrys.workloads._maelstrom.workload import form_of_answers, number_of
 from labrys.workloads.client import RefusedError

@@ -11,15 +11,15 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from labrys.checkers.checker import Checker
-from labrys.checkers.counting._stable_latency import StableLatency
+from labrys.checkers.counting._eventual.stable_latency import StableLatency
 from labrys.checkers.op import Op
 from labrys.checkers.text import as_key
-from labrys.workloads._envelope import Body, Messenger
+from labrys.workloads._eventual.owed import OwedElements
+from labrys.workloads._lines.envelope import Body, Messenger
 from labrys.workloads._maelstrom import eventual
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of, is_list
 from labrys.workloads._maelstrom.topology import Topology, neighbours
 from labrys.workloads._maelstrom.workload import assert_no_key, form_of_answers
-from labrys.workloads._owed import OwedElements
 from labrys.workloads.set import DistinctOps
 from labrys.workloads.workload import Workload
 

@@ -10,10 +10,10 @@ from msgspec.structs import asdict, replace
 from labrys.checkers.checker import Checker
 from labrys.checkers.op import Op
 from labrys.checkers.text import json_text
-from labrys.checkers.transactions._level_names import _level_named
-from labrys.checkers.transactions._write_cycles import WriteCycles
+from labrys.checkers.transactions.level_names import _level_named
 from labrys.checkers.transactions.levels import LEVELS, STRONGEST
-from labrys.workloads._envelope import Messenger
+from labrys.checkers.transactions.write_cycles import WriteCycles
+from labrys.workloads._lines.envelope import Messenger
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of, is_list
 from labrys.workloads._maelstrom.workload import (
     assert_at_least_one,

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from labrys.checkers.op import Op
-from labrys.workloads._envelope import Messenger
+from labrys.workloads._lines.envelope import Messenger
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of
 from labrys.workloads._maelstrom.workload import NoOptions, assert_no_key, form_of_answers
 from labrys.workloads.generator import Source, relay, repeat, template

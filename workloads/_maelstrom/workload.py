@@ -8,7 +8,7 @@ import msgspec
 
 from labrys.checkers.checker import Checker
 from labrys.checkers.op import Op
-from labrys.checkers.run._answers import Answers
+from labrys.checkers.run.answers import Answers
 
 
 class NoOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

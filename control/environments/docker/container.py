@@ -10,7 +10,7 @@ from docker.errors import APIError, DockerException
 from docker.models.containers import Container
 
 from labrys.checkers.run.logs import ENDED, STARTED
-from labrys.control.environments.docker._lives import EVENTS, Lives, marked_log, time_ns
+from labrys.control.environments.docker._containers.lives import EVENTS, Lives, marked_log, time_ns
 from labrys.control.environments.process import KILL_TIMEOUT_S, State
 from labrys.control.errors import ClusterError
 

@@ -34,7 +34,7 @@ from docker.types import IPAMConfig, IPAMPool, Mount
 from labrys.control.environments.archives import pack, unpack_logs
 from labrys.control.environments.base import Output, check, on_nodes, output
 from labrys.control.environments.docker import engine
-from labrys.control.environments.docker._images import images_of, mounted_in
+from labrys.control.environments.docker._containers.images import images_of, mounted_in
 from labrys.control.environments.docker.node_image import ensure_image
 from labrys.control.environments.freeze_gate import Gate
 from labrys.control.environments.shell import BOOT, Shell, program

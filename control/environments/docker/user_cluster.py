@@ -27,15 +27,10 @@ from docker.types import Mount
 
 from labrys.control.environments import process
 from labrys.control.environments.base import Output, check, on_nodes
-from labrys.control.environments.docker import (
-    _jobs,
-    _networks,
-    _others,
-    _project,
-    compose,
-    discovery,
-    engine,
-)
+from labrys.control.environments.docker import compose, discovery, engine
+from labrys.control.environments.docker._containers import jobs as _jobs
+from labrys.control.environments.docker._containers import networks, project
+from labrys.control.environments.docker._containers import others as _others
 from labrys.control.environments.docker._supervisor import (
     LOG_VOLUME,
     ContainerSupervisor,
@@ -112,7 +107,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
         """By node: the network in which clients reach it."""
         self._client_ports = dict(zip(nodes, cluster.ports, strict=False))
         """By node: the port for clients, if it is not that of the system."""
-        self._addresses: dict[str, _networks.Addresses] = {}
+        self._addresses: dict[str, networks.Addresses] = {}
         """By node: what stands for it in iptables rules; see `rule_addresses`."""
         self._joined: dict[str, str] = {}
         """By node: when the container started whose network the sidecar shares."""
@@ -158,7 +153,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
             for node in self._nodes:
                 self._await_running(node)
                 self._addresses[node] = self._addresses_now(node)
-            self._for_clients = _networks.for_clients(
+            self._for_clients = networks.for_clients(
                 self._engine(),
                 {node: owner.container for node, owner in self._owners.items()},
                 may_join=self._cluster.model is not None,
@@ -260,8 +255,8 @@ class ContainersEnvironment(Programs, ContainerNodes):
             )
             return discovery.attachable(client, cluster)
         self._say(f"compose: starting the cluster in {cluster.folder}")
-        model = self._prepared(_project.one_each(cluster.model, cluster.folder), image)
-        model = _project.on_free_ports(model, _networks.published_ports(client), self._say)
+        model = self._prepared(project.one_each(cluster.model, cluster.folder), image)
+        model = project.on_free_ports(model, networks.published_ports(client), self._say)
         try:
             compose.start(model, cluster.folder, engine.labels(self._run_dir))
         except UsageError as error:
@@ -321,7 +316,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
             on_nodes(self._nodes, lambda node: self._keep_processes(node, image))
         services, volumes = dict(model["services"]), dict(model.get("volumes") or {})
         for node in self._nodes:
-            name = _project.service_for(self._entry(node))
+            name = project.service_for(self._entry(node))
             service = services[name] = dict(services[name])
             service["labels"] = {**(service.get("labels") or {}), engine.DATABASE: node}
             logs, volume = self.log_dir(node), f"labrys-{node}"
@@ -427,7 +422,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
             process.start(self, node, name, argv, f"{self.home(node)}/{name}.log")
         if self._owners[node] is program:
             with self._asked(node, "restarting the containers that share its network"):
-                for lodger in _networks.lodgers_of(self._engine(), program.container):
+                for lodger in networks.lodgers_of(self._engine(), program.container):
                     lodger.restart(timeout=0)
         if was_running:
             self.resume(node)
@@ -436,7 +431,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
     def _note_address(self, node: str) -> None:
         """Correct the rules of all nodes if the container has other addresses than before."""
         with self._moving:
-            moves = _networks.readdress(self._addresses, node, self._addresses_now(node))
+            moves = networks.readdress(self._addresses, node, self._addresses_now(node))
             if not moves:
                 return
             for peer, addresses in self._addresses.items():
@@ -445,8 +440,8 @@ class ContainersEnvironment(Programs, ContainerNodes):
             script = moved_rules(moves)
             on_nodes(self._nodes, lambda one: check(one, "moving", self.run(one, script)))
 
-    def _addresses_now(self, node: str) -> _networks.Addresses:
-        places = _networks.places_of(self._owners[node].container)
+    def _addresses_now(self, node: str) -> networks.Addresses:
+        places = networks.places_of(self._owners[node].container)
         return {network: place["IPAddress"] for network, place in places.items()}
 
     def _mark(self, node: str, file: str) -> None:
@@ -467,7 +462,7 @@ def assert_usable(cluster: Cluster) -> None:
                 f"the cluster in {cluster.folder} is running ({', '.join(names)}); a second one "
                 "could use the same ports and files; stop it, or test it with --attach"
             )
-        _networks.assert_subnets_free(client, cluster.model)
+        networks.assert_subnets_free(client, cluster.model)
 
 
 def restore(sidecar: Container) -> None:

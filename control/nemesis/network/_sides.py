@@ -1,4 +1,4 @@
-"""Cuts between sides that a test names, each a word of `_target_words`.
+"""Cuts between sides that a test names, each a word of `target_words`.
 
     app/db      nothing passes between them
     app/to/db   nothing passes from `app` to `db`
@@ -12,12 +12,13 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import Any, Final
 
-from labrys.control._node_names import by_role
 from labrys.control.errors import UsageError
-from labrys.control.nemesis import _target_words, targets
-from labrys.control.nemesis._target_words import BETWEEN, WITHIN
+from labrys.control.nemesis import targets
+from labrys.control.nemesis._targeting import target_words
+from labrys.control.nemesis._targeting.target_words import BETWEEN, WITHIN
 from labrys.control.nemesis.network import grudge as grudges
 from labrys.control.nemesis.network.grudge import Grudge
+from labrys.control.node_names import by_role
 
 ONE_WAY: Final = f"{BETWEEN}to{BETWEEN}"
 
@@ -27,7 +28,7 @@ def check(word: str, nodes: Sequence[str] | None) -> None:
     sides = _sides(word)
     if len(sides) > 2:
         raise UsageError(f"{word}: a cut has two sides: app/db, or app/to/db for one direction")
-    _target_words.check_together(sides, nodes)
+    target_words.check_together(sides, nodes)
     if len({*sides}) < len(sides) or (nodes is not None and _is_empty(word, nodes)):
         raise UsageError(f"{word}: this cuts nothing; name two different sides, as in app/db")
 
@@ -45,7 +46,7 @@ def between_roles(nodes: Sequence[str]) -> Iterator[tuple[str, ...]]:
 
 def choose(word: str, nodes: Sequence[str], rng: random.Random) -> dict[str, Any]:
     """Return the `grudge`, or the plan of a side that needs the leader and the `others`."""
-    plans = [_target_words.choose(side, nodes, rng) for side in _sides(word)]
+    plans = [target_words.choose(side, nodes, rng) for side in _sides(word)]
     known = [plan["nodes"] for plan in plans if not targets.needs_leader(plan)]
     if open_plan := next(filter(targets.needs_leader, plans), None):
         return open_plan | ({"others": known[0]} if known else {})
@@ -56,7 +57,7 @@ def settle(word: str, nodes: Sequence[str], plan: Mapping[str, Any]) -> Grudge:
     """Return the grudge of a plan whose leader has been looked up."""
     if "others" not in plan:
         return _grudge(word, nodes, plan["nodes"])
-    if _target_words.names_leader(_sides(word)[0]):
+    if target_words.names_leader(_sides(word)[0]):
         return _grudge(word, nodes, plan["nodes"], plan["others"])
     return _grudge(word, nodes, plan["others"], plan["nodes"])
 

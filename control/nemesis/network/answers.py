@@ -8,17 +8,17 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
-from labrys.control._node_names import role_of
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis import _target_words
-from labrys.control.nemesis._target_words import BETWEEN, Target
+from labrys.control.nemesis._targeting import target_words
+from labrys.control.nemesis._targeting.target_words import BETWEEN, Target
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
-from labrys.control.nemesis.network._fault import AimedRuleFault
+from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 from labrys.control.nemesis.package import Outcome, Planned
 from labrys.control.nemesis.targets import TARGETS
-from labrys.control.systems._stack import Stack
+from labrys.control.node_names import role_of
+from labrys.control.systems._roles.stack import Stack
 from labrys.control.systems.base import HasEndpoint, System
 from labrys.control.systems.role import _without_port
 
@@ -36,8 +36,8 @@ class _AnswersOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_
         sides = word.split(BETWEEN)
         if len(sides) != 2 or sides[0] == sides[1]:
             raise UsageError(f"{word}: name who answers, and who else asks, as in db/app")
-        _target_words.check_together(sides, nodes)
-        if _target_words.names_leader(sides[1]):
+        target_words.check_together(sides, nodes)
+        if target_words.names_leader(sides[1]):
             raise UsageError(f"{word}: only the side that answers may depend on the leader")
 
 

@@ -9,7 +9,7 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis import targets
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
-from labrys.control.nemesis.network._fault import AimedRuleFault
+from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 from labrys.control.systems.base import System
 
 _EFFECTIVE_FROM: Final = 0.5

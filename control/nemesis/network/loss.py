@@ -8,7 +8,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
-from labrys.control.nemesis.network._fault import AimedRuleFault
+from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 from labrys.control.systems.base import System
 
 

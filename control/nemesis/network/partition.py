@@ -4,17 +4,18 @@ import random
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from labrys.control._node_names import by_role, role_of
 from labrys.control.choices import check_choice
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis import _target_words, targets
-from labrys.control.nemesis._target_words import BETWEEN, roles_of, split
+from labrys.control.nemesis import targets
+from labrys.control.nemesis._targeting import target_words
+from labrys.control.nemesis._targeting.target_words import BETWEEN, roles_of, split
 from labrys.control.nemesis.network import _sides, net
 from labrys.control.nemesis.network import grudge as grudges
-from labrys.control.nemesis.network._fault import RuleFault
 from labrys.control.nemesis.network.grudge import Grudge
+from labrys.control.nemesis.network.rule_fault import RuleFault
 from labrys.control.nemesis.package import Options, Outcome, Planned, _leading_roles, deal, only
+from labrys.control.node_names import by_role, role_of
 from labrys.control.systems.base import System
 
 RANDOM_SHAPES: Final[Mapping[str, Callable[[Sequence[str], random.Random], Grudge]]] = {
@@ -108,7 +109,7 @@ class Partition(RuleFault):
         role, shape = split(word)
         if shape in LEADER_SHAPES:
             leader = word.removesuffix(shape) + targets.LEADER
-            return {"shape": word, **_target_words.choose(leader, nodes, rng)}
+            return {"shape": word, **target_words.choose(leader, nodes, rng)}
         among = by_role(nodes)[role] if role else nodes
         if shape == _ISOLATE_ONE:
             grudge = grudges.isolate(nodes, rng.choice(among))
@@ -182,6 +183,6 @@ def _groups_of(
     """Return the groups that take turns; by default there are cuts between roles too."""
     usual = list(only(GROUPS, words))
     if len(by_role(nodes)) > 1:
-        usual = _target_words.for_each_role(usual, nodes, leading, LEADER_SHAPES, _fits)
+        usual = target_words.for_each_role(usual, nodes, leading, LEADER_SHAPES, _fits)
     between = _sides.between_roles(nodes) if tuple(words) == SHAPES else ()
     return [*usual, *between, *((word,) for word in words if word not in SHAPES)]

@@ -7,7 +7,7 @@ arrived. There is nothing to undo.
 from typing import Any
 
 from labrys.control.nemesis.aimed import AimedFault
-from labrys.control.nemesis.network._fault import NetFault
+from labrys.control.nemesis.network.rule_fault import NetFault
 from labrys.control.nemesis.package import Outcome, Planned
 
 

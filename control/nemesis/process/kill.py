@@ -2,7 +2,7 @@
 
 from labrys.control.environments.base import on_nodes
 from labrys.control.environments.process import State
-from labrys.control.nemesis.process._crash import CrashFault
+from labrys.control.nemesis.process.crash import CrashFault
 
 
 class Kill(CrashFault):

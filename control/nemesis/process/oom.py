@@ -13,7 +13,7 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from labrys.checkers.run._marks import OOM
+from labrys.checkers.run._logs.marks import OOM
 from labrys.control.environments import process
 from labrys.control.environments.base import Environment, MemoryLimited, on_nodes
 from labrys.control.environments.process import State

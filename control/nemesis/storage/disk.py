@@ -18,7 +18,7 @@ from labrys.control.environments.supervisor import supervisor_of
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, deal, each
-from labrys.control.systems._stack import without_data
+from labrys.control.systems._roles.stack import without_data
 from labrys.control.systems.base import DataSystem, KeepsData
 
 ALL: Final = "all"

@@ -12,18 +12,19 @@ from typing import Any, ClassVar
 
 import msgspec
 
-from labrys.checkers.run._losses import FileLoss, PowerLoss
+from labrys.checkers.run._facts.losses import FileLoss, PowerLoss
 from labrys.control.choices import check_choice
-from labrys.control.disks import _losses, layer, volume
+from labrys.control.disks import layer, volume
+from labrys.control.disks import losses as _losses
 from labrys.control.disks.layer import Layer
 from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import _next_life
 from labrys.control.errors import UsageError
-from labrys.control.nemesis._events import EventOptions
+from labrys.control.nemesis._timing.events import EventOptions
 from labrys.control.nemesis.package import Outcome, Planned, each
-from labrys.control.nemesis.process._crash import CrashFault
-from labrys.control.systems._stack import without_data
+from labrys.control.nemesis.process.crash import CrashFault
+from labrys.control.systems._roles.stack import without_data
 from labrys.control.systems.base import DataSystem, KeepsData
 
 

@@ -8,7 +8,7 @@ not idle if its sender has just done that, or got a message that is not idle: it
 import re
 from typing import Final, NamedTuple
 
-from labrys.control.store._trace import CLIENTS, Event, Kind, Message
+from labrys.control.store._files.trace import CLIENTS, Event, Kind, Message
 
 _REACTION_NS: Final = 2_000_000
 _NUMBER: Final = re.compile(r"\d+")

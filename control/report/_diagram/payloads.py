@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Final
 
 from labrys.control.report.labels import one_line
-from labrys.control.store._trace import Message
+from labrys.control.store._files.trace import Message
 from labrys.control.systems.own_file import in_words
 
 Describe = Callable[[bytes], str | None]

@@ -15,7 +15,7 @@ from labrys.control.report._diagram.folding import Folding
 from labrys.control.report._diagram.payloads import WHOLE_BYTES_MAX, Describe, Payloads, cut, whole
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.report.labels import error_text, one_line, value_text
-from labrys.control.store._trace import CLIENTS, Event, Kind, Message, Trace
+from labrys.control.store._files.trace import CLIENTS, Event, Kind, Message, Trace
 
 ROWS_MAX: Final = 4000
 """Of more, those are kept that are nearest to the finding."""

@@ -1,6 +1,6 @@
 """The evidence of findings, for the page; see `checkers.run._notes`."""
 
-from labrys.checkers.run._notes import Note, notes_of
+from labrys.checkers.run._facts.notes import Note, notes_of
 from labrys.checkers.verdict import Finding
 from labrys.control.report.data.cause import _deciding
 from labrys.control.report.labels import one_line

@@ -5,7 +5,7 @@ from typing import Final
 
 from labrys.control.report.data.tracks import UNTOLD
 from labrys.control.report.schema import FaultData, RoleData, Track
-from labrys.control.store._roles import RoleChange
+from labrys.control.store._files.roles import RoleChange
 
 _KILLING: Final = ("kill", "power")
 """A node that these hit cannot log that it has lost its role."""

@@ -15,8 +15,8 @@ from labrys.checkers.history import Phases
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
-from labrys.control.report import _set_up
-from labrys.control.report._survived import survived_lines
+from labrys.control.report._wording import failed_set_up
+from labrys.control.report._wording.survived_errors import survived_lines
 from labrys.control.report.data import _evidence, _recorded_roles, thinning
 from labrys.control.report.data.anomalies import Told, explained
 from labrys.control.report.data.cause import _details, _hint, cause
@@ -40,7 +40,7 @@ from labrys.control.report.schema import (
     Phase,
     ReportData,
 )
-from labrys.control.store._roles import RoleChange
+from labrys.control.store._files.roles import RoleChange
 from labrys.control.store.run_files import RunFiles, broken_lines
 
 FINDINGS_MAX: Final = 50
@@ -58,7 +58,7 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
 
     `roles` are those that the run recorded.
     """
-    shown = _set_up.worth_showing(run.results.checkers, run.results.errors)
+    shown = failed_set_up.worth_showing(run.results.checkers, run.results.errors)
     results = msgspec.structs.replace(run.results, checkers=shown)
     run = msgspec.structs.replace(run, results=results)
     notices = list(run.notices)

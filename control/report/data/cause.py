@@ -1,7 +1,7 @@
 """Why a run ended as it did, in one sentence."""
 
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
-from labrys.control.report import _set_up
+from labrys.control.report._wording import failed_set_up
 from labrys.control.report.data.linearizations import refused
 from labrys.control.store.results import Results
 
@@ -21,7 +21,7 @@ def cause(results: Results, *, goes_on: bool = False, clearest: Finding | None =
     if verdict is Verdict.ERROR and results.errors:
         # Below it may stand what the nodes logged: the page has that beside it.
         error = (str(results.errors[0]).splitlines() or [""])[0]
-        return _set_up.as_sentence(error) or f"The rig failed: {error}"
+        return failed_set_up.as_sentence(error) or f"The rig failed: {error}"
     if verdict is Verdict.INVALID and clearest is not None:
         return _headline(clearest)
     for name, check in results.checkers.items():

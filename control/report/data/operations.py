@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.live._pairing import in_order, pairs
+from labrys.checkers.live._large.pairing import in_order, pairs
 from labrys.checkers.op import Op, OpType
 from labrys.control.report.labels import op_label
 from labrys.control.report.schema import FAIL, INFO, OK, OPEN

@@ -3,8 +3,8 @@
 from typing import Protocol, runtime_checkable
 
 from labrys.control.environments.base import Environment
-from labrys.control.nemesis._events import ACK, LOG
-from labrys.control.nemesis._watches import AckWatch, LogWatch, Watch
+from labrys.control.nemesis._timing.events import ACK, LOG
+from labrys.control.nemesis._timing.watches import AckWatch, LogWatch, Watch
 from labrys.control.systems.base import KeepsData, System
 
 

@@ -6,8 +6,8 @@ from labrys.control.disks import volume
 from labrys.control.disks.layer import Layer
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis._events import ACK, FILE, TIME, UNFLUSHED
-from labrys.control.nemesis._watches import Watch
+from labrys.control.nemesis._timing.events import ACK, FILE, TIME, UNFLUSHED
+from labrys.control.nemesis._timing.watches import Watch
 from labrys.control.nemesis.storage.disk import Disk, DiskOptions
 from labrys.control.nemesis.storage.power import Power, PowerOptions
 from labrys.control.sim.base_environment import simulated

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from labrys.control.environments.base import Environment
-from labrys.control.nemesis._events import ACK, FILE, STALL, TIME
-from labrys.control.nemesis._watches import Watch
+from labrys.control.nemesis._timing.events import ACK, FILE, STALL, TIME
+from labrys.control.nemesis._timing.watches import Watch
 from labrys.control.nemesis.down import DownNodes
 from labrys.control.nemesis.helper import Helper
 from labrys.control.nemesis.process.freeze import Freeze

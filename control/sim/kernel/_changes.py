@@ -19,7 +19,7 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from labrys.control.disks import _losses, volume
+from labrys.control.disks import losses, volume
 
 _NUMBER: Final = attrgetter("number")
 
@@ -93,7 +93,7 @@ class Changes:
 
     def lose(
         self, path: Path, unsynced: str, rng: random.Random
-    ) -> tuple[int, bool, list[_losses.Loss]]:
+    ) -> tuple[int, bool, list[losses.Loss]]:
         """Leave what survives; return how many bytes are lost, whether it is torn, and its loss."""
         low, high = self._part()
         facts = path.stat()
@@ -107,7 +107,7 @@ class Changes:
         path.chmod(facts.st_mode)
         os.utime(path, ns=(facts.st_atime_ns, facts.st_mtime_ns))
         parts = now[: high - low], content[: high - low]
-        loss = _losses.of_content(str(path), *parts, (facts.st_size, left), low)
+        loss = losses.of_content(str(path), *parts, (facts.st_size, left), low)
         return lost_bytes, is_torn, [*loss]
 
     def _changes(self) -> list[Change]:

@@ -13,7 +13,8 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from labrys.control.disks import _losses, volume
+from labrys.control.disks import losses as _losses
+from labrys.control.disks import volume
 
 _Tree = dict[int, dict[str, int]]
 """By the inode of each folder: the inode for each of its names."""

@@ -17,7 +17,8 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
-from labrys.control.disks import _losses, volume
+from labrys.control.disks import losses as _losses
+from labrys.control.disks import volume
 from labrys.control.sim.kernel._changes import Change, Changes
 from labrys.control.sim.kernel._names import Names
 

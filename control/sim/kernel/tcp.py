@@ -17,7 +17,7 @@ from labrys.control.sim.kernel._timeouts import Timeouts
 from labrys.control.sim.network import BaseNetwork
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, Timer
 from labrys.control.sim.slow_link import HEADERS_BYTES
-from labrys.control.store._trace import Kind
+from labrys.control.store._files.trace import Kind
 
 if TYPE_CHECKING:
     from labrys.control.sim.kernel.sockets import Sockets

@@ -1,4 +1,4 @@
-"""Waits for events of simulated programs; see `labrys.control.nemesis._watches`.
+"""Waits for events of simulated programs; see `labrys.control.nemesis._timing.watches`.
 
 While a fault waits, the guests of its targets report each operation on their data before it begins.
 So a program that is stopped at an event has done nothing that comes after it.
@@ -10,12 +10,12 @@ from collections.abc import Mapping
 from typing import Final
 
 from labrys.checkers.op import Op
-from labrys.control.disks._places import Places, Steps, without_numbers
-from labrys.control.nemesis._events import ACK, FILE, LOG, OF_FILES, SEND, STALL, UNFLUSHED
-from labrys.control.nemesis._watches import Sighting, Watch, Wish, is_the_line
+from labrys.control.disks.places import Places, Steps, without_numbers
+from labrys.control.nemesis._timing.events import ACK, FILE, LOG, OF_FILES, SEND, STALL, UNFLUSHED
+from labrys.control.nemesis._timing.watches import Sighting, Watch, Wish, is_the_line
 from labrys.control.sim.base_machine import Hold
-from labrys.control.sim.kernel._observer import Observer
-from labrys.control.sim.kernel._process import GuestProcess
+from labrys.control.sim.kernel._programs.observer import Observer
+from labrys.control.sim.kernel._programs.process import GuestProcess
 from labrys.control.sim.kernel.tcp import CLIENTS
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, Signal, World

@@ -4,7 +4,7 @@ import pdb
 import sys
 from types import TracebackType
 
-from labrys.control.sim._debugging import Session
+from labrys.control.sim._inspection.debugging import Session
 from labrys.node.engine import Engine
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from labrys.checkers.text import counted
 from labrys.control.sim.base_machine import Hold
-from labrys.control.store._inspection import Frame, Thread
+from labrys.control.store._files.inspection import Frame, Thread
 
 if TYPE_CHECKING:
     from labrys.control.sim.raftkv.process import Process

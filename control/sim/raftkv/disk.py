@@ -15,7 +15,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 from typing import Any
 
-from labrys.control.disks import _losses, volume
+from labrys.control.disks import losses, volume
 from labrys.control.sim.disk_fault import Crash
 
 SECTOR_BYTES = 512
@@ -131,7 +131,7 @@ class SimDisk:
         was = dict(zip(dict.fromkeys(found.names_now.values()), survivors, strict=True))
         before = {str(path): inode for path, inode in self.names_now.items()}
         after = {str(path): (was[new], new) for path, new in found.names_now.items()}
-        return found, facts | _losses.listed([*volume._lost(before, after)])
+        return found, facts | losses.listed([*volume._lost(before, after)])
 
     def be_as_broken_as(self, other: "SimDisk") -> None:
         """Take over the faults of the disk that this one replaces."""

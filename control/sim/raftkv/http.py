@@ -19,7 +19,7 @@ from urllib3.exceptions import MaxRetryError, NewConnectionError
 from labrys.control.sim.raftkv.machine import Machine
 from labrys.control.sim.raftkv.request import Exchange
 from labrys.control.sim.simulator import SECOND_NS, World
-from labrys.control.store._trace import CLIENTS
+from labrys.control.store._files.trace import CLIENTS
 from labrys.node.answers import JSON, Answer
 from labrys.node.api import Call
 

@@ -18,7 +18,7 @@ from labrys.control.sim.raftkv.invariants.watch import Watch
 from labrys.control.sim.raftkv.network import Network
 from labrys.control.sim.raftkv.process import Process
 from labrys.control.sim.simulator import SECOND_NS, World
-from labrys.control.store._trace import Kind
+from labrys.control.store._files.trace import Kind
 from labrys.node.errors import MachineError
 from labrys.node.logline import words
 from labrys.node.raft.messages import NodeId

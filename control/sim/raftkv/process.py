@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from labrys.control.disks import fuse
-from labrys.control.sim._debugging import Session
+from labrys.control.sim._inspection.debugging import Session
 from labrys.control.sim.disk_fault import Crash
 from labrys.control.sim.raftkv._threads import connections_of, threads_of
 from labrys.control.sim.raftkv.disk import sound
@@ -22,8 +22,8 @@ from labrys.control.sim.raftkv.request import Exchange
 from labrys.control.sim.raftkv.timer import ProcessTimer
 from labrys.control.sim.raftkv.writer import Writer
 from labrys.control.sim.simulator import MS_NS
-from labrys.control.store._inspection import Thread
-from labrys.control.store._trace import Kind
+from labrys.control.store._files.inspection import Thread
+from labrys.control.store._files.trace import Kind
 from labrys.node.engine import EXIT_INTERNAL, Engine, open_storage
 from labrys.node.errors import DiskFull, NodeError
 from labrys.node.probes import ProbeHook

@@ -8,7 +8,7 @@ from contextlib import closing
 from typing import Final
 
 from labrys.control.environments.base import on_nodes
-from labrys.control.systems._asking import asks_nodes
+from labrys.control.systems._clients.asking import asks_nodes
 from labrys.control.systems.builtin.dqlite_client import DqliteClient
 from labrys.control.systems.health import stored_write_problem
 from labrys.control.systems.packaged import PackagedSystem

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from labrys.checkers.op import Op, OpType
-from labrys.control.clients._router import Router
+from labrys.control.clients.router import Router
 from labrys.workloads.registry import WORKLOADS
 
 NODES = ("n1", "n2", "n3")

@@ -7,8 +7,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from labrys.checkers.run._losses import FileLoss
-from labrys.control.disks import _losses, volume
+from labrys.checkers.run._facts.losses import FileLoss
+from labrys.control.disks import losses as _losses
+from labrys.control.disks import volume
 from labrys.control.sim.kernel.files import Files
 from labrys.control.sim.raftkv.disk import SimDisk
 

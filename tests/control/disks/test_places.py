@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from labrys.control.disks._places import Places, Steps, without_numbers
+from labrys.control.disks.places import Places, Steps, without_numbers
 
 
 def test_a_rare_place_is_chosen_about_as_often_as_one_that_is_passed_a_hundred_times_more() -> None:

@@ -11,8 +11,8 @@ from tests.control.hunt.dask_cluster import dask_cluster
 from tests.whole_runs import labrys
 
 from labrys.control.errors import MachineError
-from labrys.control.hunt import _own_files
-from labrys.control.hunt._own_files import Worker, own_files
+from labrys.control.hunt._workers import own_files as _own_files
+from labrys.control.hunt._workers.own_files import Worker, own_files
 from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
 from labrys.control.systems.registry import find_system

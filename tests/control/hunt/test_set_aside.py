@@ -12,15 +12,15 @@ from labrys.checkers import linearizability
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.linearizability.checker import _explained
-from labrys.checkers.run._marks import STARTED, End
+from labrys.checkers.run._logs.marks import STARTED, End
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.errors import UsageError
-from labrys.control.hunt._set_aside import assert_can_match, is_among
+from labrys.control.hunt._search.set_aside import assert_can_match, is_among
 from labrys.control.hunt.command import hunt_and_print
 from labrys.control.hunt.tally import Tally
 from labrys.control.hunt.trial import Trial
-from labrys.control.judging._failures import _NO_FAILURES, Failure, failures_of
+from labrys.control.judging._failures.names import _NO_FAILURES, Failure, failures_of
 from labrys.control.spec.spec import Spec, resolve
 
 SMALL = {"env": "sim", "nodes": 3, "time_limit": 3, "rate": 50, "seed": 1, "fault_interval": 1}

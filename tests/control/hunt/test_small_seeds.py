@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from labrys.control.hunt.swarm import vary
-from labrys.control.nemesis._events import asked
+from labrys.control.nemesis._timing.events import asked
 from labrys.control.spec.spec import resolve
 from labrys.control.suite.every_workload import trial_of_any
 from labrys.control.systems import example

@@ -14,12 +14,15 @@ import pytest
 from tests.checkers.recorders import HABITS, Recorded, recorded
 from tests.control.judging.flags import reading
 
-from labrys.checkers.formats import _spool, event_lines
+from labrys.checkers.formats import event_lines
+from labrys.checkers.formats._streaming import spool
 from labrys.checkers.linearizability import kernel
-from labrys.checkers.live import _portions, columns
+from labrys.checkers.live import columns
+from labrys.checkers.live._large import portions
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.verdict import Verdict
-from labrys.control.judging import _in_columns, _in_pieces, check, check_file, strategies
+from labrys.control.judging import check, check_file, strategies
+from labrys.control.judging._large import in_columns, in_pieces
 
 HOW = reading(model="cas-register", keyed=None)
 
@@ -41,13 +44,13 @@ WAYS: dict[str, list[tuple[Any, str, Any]]] = {
         (strategies._InColumns, "judge", refuse),
         (strategies._Whole, "judge", refuse),
         (strategies._ByKey, "judge", refuse),
-        (_in_pieces, "_EXPLAINED_MAX", 14),
+        (in_pieces, "_EXPLAINED_MAX", 14),
     ],
     "in columns": [
         (strategies._Whole, "judge", refuse),
         (strategies._ByKey, "judge", refuse),
         (strategies._InPieces, "judge", refuse),
-        (_in_columns, "_EXPLAINED_MAX", 7),
+        (in_columns, "_EXPLAINED_MAX", 7),
         (columns, "_PACKED_EVERY", 5),
     ],
 }
@@ -56,9 +59,9 @@ WAYS: dict[str, list[tuple[Any, str, Any]]] = {
 @pytest.fixture(autouse=True)
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(event_lines, "_PIECE_BYTES", 100)
-    monkeypatch.setattr(_spool, "_SORTED_AT_ONCE", 11)
-    monkeypatch.setattr(_portions, "_BUFFERED_EVENTS", 13)
-    monkeypatch.setattr(_portions, "gc", Mock())  # it would take most of the time
+    monkeypatch.setattr(spool, "_SORTED_AT_ONCE", 11)
+    monkeypatch.setattr(portions, "_BUFFERED_EVENTS", 13)
+    monkeypatch.setattr(portions, "gc", Mock())  # it would take most of the time
 
 
 def verdicts(history: Recorded, path: Path) -> Iterator[tuple[str, Verdict]]:

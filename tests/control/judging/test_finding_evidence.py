@@ -5,11 +5,11 @@ from msgspec.structs import replace
 from tests.checkers.played_run import Played
 
 from labrys.checkers.history import History
-from labrys.checkers.run._losses import FileLoss, PowerLoss
-from labrys.checkers.run._marks import STARTED
-from labrys.checkers.run._notes import Note, notes_of, with_notes
+from labrys.checkers.run._facts.losses import FileLoss, PowerLoss
+from labrys.checkers.run._facts.notes import Note, notes_of, with_notes
+from labrys.checkers.run._logs.marks import STARTED
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
-from labrys.control.judging._finding_evidence import with_evidence
+from labrys.control.judging._rules.finding_evidence import with_evidence
 from labrys.control.nemesis.ledger import Ledger, _read_losses
 from labrys.control.report.text import checker_lines
 

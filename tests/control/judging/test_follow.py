@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 from tests.control.judging.flags import reading
 
-from labrys.control.judging import _in_pieces, follow
+from labrys.control.judging import follow
+from labrys.control.judging._large import in_pieces
 from labrys.control.judging.check import check_paths
 
 
@@ -47,7 +48,7 @@ def followed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., t
 
         clock = SimpleNamespace(monotonic=lambda: now, time=lambda: 0)
         monkeypatch.setattr(follow, "time", clock)
-        monkeypatch.setattr(_in_pieces, "time", clock)
+        monkeypatch.setattr(in_pieces, "time", clock)
         monkeypatch.setattr(follow, "_POLL_S", 0)
         monkeypatch.setattr(follow, "_is_open_for_writing", look)
         path.write_text(first)

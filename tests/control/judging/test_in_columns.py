@@ -18,7 +18,8 @@ from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live import columns
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.verdict import CheckResult
-from labrys.control.judging import _in_columns, check_file, strategies
+from labrys.control.judging import check_file, strategies
+from labrys.control.judging._large import in_columns as _in_columns
 
 
 def event(kind: str, f: str, value: Any = None, process: Any = 0, **more: Any) -> dict[str, Any]:

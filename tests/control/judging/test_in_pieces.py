@@ -9,7 +9,8 @@ from tests.control.judging.flags import reading
 
 from labrys.checkers.formats import event_lines
 from labrys.checkers.live import columns
-from labrys.control.judging import _in_pieces, memory, strategies
+from labrys.control.judging import memory, strategies
+from labrys.control.judging._large import in_pieces
 from labrys.control.judging.check import check_paths
 
 WRITES = "".join(
@@ -45,7 +46,7 @@ def test_registers_that_do_not_fit_are_judged_in_pieces(
 ) -> None:
     monkeypatch.setattr(columns, "_CLASSES_MIN", 10)
     monkeypatch.setattr(event_lines, "_PIECE_BYTES", 100)
-    monkeypatch.setattr(_in_pieces, "_EXPLAINED_MAX", explained_max)
+    monkeypatch.setattr(in_pieces, "_EXPLAINED_MAX", explained_max)
     path = tmp_path / "history.jsonl"
     text = (WRITES + READ % found).encode()
     path.write_bytes(gzip.compress(text) if is_packed else text)

@@ -20,7 +20,8 @@ from labrys.checkers.live.stream import Stream
 from labrys.checkers.run.quantiles import SHARES, Sample, quantile
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.interruption import Interruption
-from labrys.control.judging import _in_pieces, _long_run, judge, memory, strategies
+from labrys.control.judging import judge, memory, strategies
+from labrys.control.judging._large import in_pieces, long_run
 from labrys.control.judging.check import check_paths
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import run_test
@@ -75,8 +76,8 @@ def test_long_run_is_judged_as_a_short_one(
     run = RunDirectory(path)
     whole = judged(run, as_long=False)
     if way != "stream":
-        monkeypatch.setattr(_long_run, "stream_of", unfit)
-        monkeypatch.setattr(_in_pieces, "stream_of", unfit)
+        monkeypatch.setattr(long_run, "stream_of", unfit)
+        monkeypatch.setattr(in_pieces, "stream_of", unfit)
         monkeypatch.setattr(long_history, "_PORTION_BYTES", 30_000)
     if way == "whole":
         monkeypatch.setattr(long_history, "LONG_BYTES", 0)

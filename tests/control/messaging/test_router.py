@@ -8,13 +8,13 @@ from tests.control.nemesis.network.net_contract import CLAIMS
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
-from labrys.checkers.run._messages import Messages
+from labrys.checkers.run.messages import Messages
 from labrys.control._messaging import flood, journal
 from labrys.control._messaging.router import Router
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.network.net import Delay, Drop, Lose, Mute, _Double, _Shuffle
 from labrys.control.sim.simulator import MS_NS, World
-from labrys.control.store._trace import Kind
+from labrys.control.store._files.trace import Kind
 from labrys.control.systems.builtin.maelstrom import Maelstrom, Settings
 from labrys.workloads.client import UnavailableError
 

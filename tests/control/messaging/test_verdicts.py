@@ -6,12 +6,12 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FINAL, MAIN, PHASE, History
 from labrys.checkers.op import NEMESIS, Op, OpType
-from labrys.checkers.run._marks import ENDED, STARTED, UNKNOWN_CALL
-from labrys.checkers.run._messages import Counts, Messages
+from labrys.checkers.run._logs.marks import ENDED, STARTED, UNKNOWN_CALL
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.run.logs import LogPatterns
-from labrys.control.judging._silent_nodes import with_silent_nodes
+from labrys.checkers.run.messages import Counts, Messages
+from labrys.control.judging._rules.silent_nodes import with_silent_nodes
 
 
 def history(**operations):

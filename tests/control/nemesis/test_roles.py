@@ -5,7 +5,6 @@ from unittest.mock import create_autospec
 import pytest
 from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSystem
 
-from labrys.control._node_names import NOT_FOR_ROLES
 from labrys.control.errors import UsageError
 from labrys.control.judging.in_force import Applied
 from labrys.control.nemesis.fault_plan import PlannedFault, play
@@ -13,6 +12,7 @@ from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network.net import Mute, Net
 from labrys.control.nemesis.network.partition import SHAPES
 from labrys.control.nemesis.targets import ALL_TARGETS
+from labrys.control.node_names import NOT_FOR_ROLES
 from labrys.control.report.labels import plan_text
 from labrys.control.spec.faults_notation import faults_notation, parse_faults_notation
 from labrys.control.spec.spec import resolve

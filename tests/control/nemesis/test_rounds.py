@@ -10,9 +10,9 @@ import pytest
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.stats import OK_MIN
-from labrys.control.nemesis._pace import InRounds, Pace
-from labrys.control.nemesis._progress import Progress
-from labrys.control.nemesis._rounds import MixedRounds
+from labrys.control.nemesis._timing.pace import InRounds, Pace
+from labrys.control.nemesis._timing.progress import Progress
+from labrys.control.nemesis._timing.rounds import MixedRounds
 from labrys.control.nemesis.schedule import Timetable
 from labrys.workloads import generator as gen
 from labrys.workloads.generator.simulate import simulate

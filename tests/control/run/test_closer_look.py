@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from labrys.control._debugging.command import Wish, look
 from labrys.control.commands.replay import replay
 from labrys.control.errors import UsageError
 from labrys.control.interruption import Interruption
-from labrys.control.run._closer_look import Wish, look
 from labrys.control.run.lifecycle import run_test
-from labrys.control.sim.native import _requirements
+from labrys.control.sim._native import requirements as _requirements
 from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory

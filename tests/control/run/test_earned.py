@@ -10,7 +10,8 @@ from tests.control.run.rig import Rig
 
 from labrys.checkers.live import long_history
 from labrys.control.judging.check import check_paths
-from labrys.control.run import _doubts, _node_probe, lifecycle
+from labrys.control.run import lifecycle
+from labrys.control.run._diagnostics import doubts, node_probe
 from labrys.workloads import generator
 
 STORE = """\
@@ -71,8 +72,8 @@ def run(tmp_path, monkeypatch):
         monkeypatch.setattr(lifecycle, limit, 0.1)
     monkeypatch.setattr(lifecycle._Run, "_main_generator", forty_operations)
     # A busy machine is a doubt, and would be one here.
-    monkeypatch.setattr(_doubts, "_STOOD_STILL_MAX", 1)
-    monkeypatch.setattr(_doubts, "_SHARE_MIN", 0)
+    monkeypatch.setattr(doubts, "_STOOD_STILL_MAX", 1)
+    monkeypatch.setattr(doubts, "_SHARE_MIN", 0)
 
     def run(*, hangs="False", fails="False", final_s=30, more="", **fields):
         monkeypatch.setattr(lifecycle, "FINAL_TIMEOUT_S", final_s)
@@ -139,7 +140,7 @@ def test_a_refused_change_of_members_is_an_error_only_of_a_cluster_that_works(ru
 
 @pytest.mark.slow
 def test_it_is_unknown_if_a_link_is_down(run, monkeypatch):
-    monkeypatch.setattr(_node_probe, "carries_packets", lambda address, port: False)
+    monkeypatch.setattr(node_probe, "carries_packets", lambda address, port: False)
     outcome = run(hangs="node == 'n2'")
     assert outcome.exit_code == 3
     assert "n2 is not reached by the clients" in outcome.results["checkers"]["liveness"]["summary"]
@@ -161,14 +162,14 @@ def test_a_node_that_needs_longer_than_the_others_is_asked_until_it_answers(run)
 def test_an_open_port_and_a_refusal_both_show_a_link():
     with closing(socket.create_server(("127.0.0.1", 0))) as server:
         port = server.getsockname()[1]
-        assert _node_probe.carries_packets("127.0.0.1", port)
-    assert _node_probe.carries_packets("127.0.0.1", port)
+        assert node_probe.carries_packets("127.0.0.1", port)
+    assert node_probe.carries_packets("127.0.0.1", port)
 
 
 @pytest.mark.parametrize(("taken_s", "is_doubted"), [(0.11, False), (20, True)])
 def test_a_machine_that_stood_still_is_a_doubt(monkeypatch, taken_s, is_doubted):
-    ticker, times = _doubts.Ticker(), iter([0, taken_s])
-    monkeypatch.setattr(_doubts, "monotonic", lambda: next(times))
+    ticker, times = doubts.Ticker(), iter([0, taken_s])
+    monkeypatch.setattr(doubts, "monotonic", lambda: next(times))
     ended = lifecycle.Interruption().asked
     ended.set()
     ticker._tick(ended)

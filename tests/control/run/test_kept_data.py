@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 from tests.control.run.loopback import LoopbackEnvironment
 
-from labrys.control.run import _data, _node_files
-from labrys.control.run._data import DataCopies
+from labrys.control.run._diagnostics import data as _data
+from labrys.control.run._diagnostics import node_files
+from labrys.control.run._diagnostics.data import DataCopies
 from labrys.control.spec.spec import Spec
-from labrys.control.store._kept_data import data_lines
+from labrys.control.store._files.kept_data import data_lines
 from labrys.control.systems.process_system import ProcessSystem
 
 
@@ -73,8 +74,8 @@ def test_a_copy_that_cannot_be_written_is_no_error(env, tmp_path):
 
 
 def test_no_file_is_begun_after_the_time_limit():
-    files = [_node_files.File("wal", 1, pytest.fail)]
-    assert _node_files.copy_of(files, 9, -math.inf) == ({}, [("wal", 1, "out of time")])
+    files = [node_files.File("wal", 1, pytest.fail)]
+    assert node_files.copy_of(files, 9, -math.inf) == ({}, [("wal", 1, "out of time")])
 
 
 def test_the_stream_of_a_container_is_not_read_past_a_huge_file():
@@ -86,7 +87,7 @@ def test_the_stream_of_a_container_is_not_read_past_a_huge_file():
             archive.addfile(member, io.BytesIO(bytes(size)))
     stream.seek(0)
     with tarfile.open(fileobj=stream, mode="r|") as archive:
-        copy = _node_files.copy_of(_data._streamed(archive, 9_000, math.inf), 20, math.inf)
+        copy = node_files.copy_of(_data._streamed(archive, 9_000, math.inf), 20, math.inf)
     assert [*copy.files] == ["a", "c"]
     assert [path for path, _, _ in copy.left_out] == ["b", "huge", "any files after huge"]
     assert stream.tell() < 50_000

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 
 from tests.whole_runs import eventually
 
-from labrys.control.run import _node_waits
+from labrys.control.run._diagnostics import node_waits
 
 HANGS = """
 import socket, sys, threading
@@ -41,6 +41,6 @@ def test_threads_are_grouped_by_their_waits_and_connections_by_their_state():
         ]
 
         def seen():
-            return [line.rpartition("): ")[2] for line in _node_waits.lines(child.pid, {})]
+            return [line.rpartition("): ")[2] for line in node_waits.lines(child.pid, {})]
 
         eventually(lambda: seen() == expected, f"{expected}; at first: {seen()}")

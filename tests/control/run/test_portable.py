@@ -12,18 +12,18 @@ import pytest
 from tests.whole_runs import labrys
 
 from labrys.control.environments.docker import engine
-from labrys.control.environments.docker._images import images_of
+from labrys.control.environments.docker._containers.images import images_of
 from labrys.control.environments.docker.discovery import SERVICE
 from labrys.control.errors import UsageError
 from labrys.control.report.from_here import from_here
 from labrys.control.report.text import run_page
-from labrys.control.run._tested import record_tested
+from labrys.control.run._diagnostics.tested import record_tested
 from labrys.control.run.replay import after_invalid, recorded_for
 from labrys.control.run.versions import _changed, _changed_here
-from labrys.control.spec._tested import read_tested
+from labrys.control.spec._project.tested import read_tested
 from labrys.control.spec.spec import read_spec, rerun_command, resolve
-from labrys.control.store import _git
-from labrys.control.store._record import write_tested
+from labrys.control.store._provenance import git as _git
+from labrys.control.store._provenance.record import write_tested
 from labrys.control.store.run_directory import (
     RunDirectory,
     all_runs,
@@ -32,7 +32,8 @@ from labrys.control.store.run_directory import (
     find_run,
 )
 from labrys.control.store.run_files import read_run
-from labrys.control.systems import _checksums, own_file
+from labrys.control.systems import own_file
+from labrys.control.systems._programs import checksums
 from labrys.control.systems.registry import find_system
 
 SYSTEM = """
@@ -184,12 +185,12 @@ def test_without_the_command_git_only_the_commit_is_known(project, monkeypatch):
 def test_further_seeds_neither_ask_git_nor_read_the_program(project, monkeypatch):
     commit()
     monkeypatch.setattr(_git, "_FRESH_S", 10**12)
-    monkeypatch.setattr(_checksums, "_LARGE_BYTES", -1)
+    monkeypatch.setattr(checksums, "_LARGE_BYTES", -1)
     options = {"upload": "../bin/db"}
     first = read_tested(installed(system_options=options).path)
     monkeypatch.setattr(_git, "_git", None)
-    monkeypatch.setattr(_checksums, "_computed", None)
-    monkeypatch.setattr(_checksums, "_known", {})  # as in the process of a suite's next run
+    monkeypatch.setattr(checksums, "_computed", None)
+    monkeypatch.setattr(checksums, "_known", {})  # as in the process of a suite's next run
     second = read_tested(installed(system_options=options).path)
     assert (second.commit, second.programs) == (first.commit, first.programs)
 

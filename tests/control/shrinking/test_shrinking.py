@@ -21,7 +21,7 @@ from tests.control.report.report_runs import make_run
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.hunt._unfinished import unfinished_runs
+from labrys.control.hunt._workers.unfinished import unfinished_runs
 from labrys.control.interruption import Interruption
 from labrys.control.run import lifecycle
 from labrys.control.run.lifecycle import run_test

@@ -8,12 +8,12 @@ from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.doctor import machine
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.hunt.swarm import vary
-from labrys.control.judging._simulation import with_simulation
+from labrys.control.judging._rules.simulation import with_simulation
 from labrys.control.run.versions import changes
-from labrys.control.sim.native import _requirements
-from labrys.control.sim.native._guest import schedule_of
+from labrys.control.sim._native import requirements
+from labrys.control.sim._native.guest import schedule_of
 from labrys.control.spec.spec import rerun_command, resolve, to_yaml
-from labrys.control.store._digests import DIGESTS, Life, Mark, first_difference, read_digests
+from labrys.control.store._files.digests import DIGESTS, Life, Mark, first_difference, read_digests
 from labrys.control.systems import example
 from labrys.control.systems.registry import SYSTEMS
 
@@ -137,8 +137,8 @@ def no_compiler():
 def test_the_doctor_says_what_lacks(monkeypatch, name, stand_in, words):
     monkeypatch.setattr("platform.machine", lambda: "x86_64")
     monkeypatch.setattr("platform.release", lambda: "6.1")
-    monkeypatch.setattr(f"{_requirements.__name__}.{name}", stand_in)
-    monkeypatch.setattr(_requirements, "obstacle", _requirements.obstacle.__wrapped__)
+    monkeypatch.setattr(f"{requirements.__name__}.{name}", stand_in)
+    monkeypatch.setattr(requirements, "obstacle", requirements.obstacle.__wrapped__)
     fact = machine._native()
     assert not fact.ok
     assert words in fact.found

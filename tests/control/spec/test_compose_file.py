@@ -9,7 +9,7 @@ import yaml
 from labrys.control.environments.docker import compose
 from labrys.control.environments.docker.compose import Model
 from labrys.control.errors import UsageError
-from labrys.control.spec._compose_model import containers_by_service
+from labrys.control.spec._project.compose_model import containers_by_service
 from labrys.control.spec.compose_file import cluster_of, read_compose
 from labrys.control.spec.spec import Spec, read_spec, rerun_command, resolve, to_yaml
 

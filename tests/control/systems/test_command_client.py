@@ -18,7 +18,7 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _is_mistake
 from labrys.control.clients.guarded import GuardedClient
 from labrys.control.errors import ClusterError, UsageError
-from labrys.control.systems import _command_client
+from labrys.control.systems._clients import command_client
 from labrys.control.systems.own_file import _unused_command
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.registry import find_system
@@ -218,7 +218,7 @@ def test_with_roles_it_is_the_client_of_the_role_that_serves(tmp_path):
 
 def test_a_killed_labrys_takes_the_program_and_its_children_along(tmp_path):
     code = (
-        "import sys; from labrys.control.systems._line_process import LineProcess\n"
+        "import sys; from labrys.control.systems._clients.line_process import LineProcess\n"
         "it = LineProcess(['sh', '-c', 'sleep 600 & echo $! > child; wait'], sys.argv[1], print)\n"
         "input()"
     )
@@ -247,7 +247,7 @@ def test_a_program_that_does_not_work_is_an_error_of_the_set_up(tmp_path, script
 
 
 def test_so_is_one_that_never_answers_init(tmp_path, monkeypatch):
-    monkeypatch.setattr(_command_client, "START_S", 0.05)
+    monkeypatch.setattr(command_client, "START_S", 0.05)
     with pytest.raises(ClusterError, match=r"did not answer init within 0.05 s \(does it flush"):
         system_with(tmp_path, "sleep 600")._end_set_up()
 

@@ -13,8 +13,8 @@ from tests.whole_runs import WholeRun, labrys
 
 from labrys.control.commands.new import write
 from labrys.control.errors import MachineError
-from labrys.control.hunt._own_files import Worker, own_files
-from labrys.control.sim.native import _requirements
+from labrys.control.hunt._workers.own_files import Worker, own_files
+from labrys.control.sim._native import requirements as _requirements
 from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
 

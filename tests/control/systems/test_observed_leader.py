@@ -6,7 +6,7 @@ from typing import Any
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.environments.process import State
-from labrys.control.systems._observed_leader import ObservedLeader
+from labrys.control.systems.observed_leader import ObservedLeader
 from labrys.control.systems.process_system import ProcessSystem
 
 NODES = ("n1", "n2", "n3")

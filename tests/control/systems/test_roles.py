@@ -12,7 +12,7 @@ from tests.control.nemesis.nemesis_fakes import FakeEnvironment
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
-from labrys.checkers.run._marks import STARTED, End
+from labrys.checkers.run._logs.marks import STARTED, End
 from labrys.checkers.verdict import Verdict
 from labrys.control.environments.docker import compose
 from labrys.control.environments.process import State
@@ -22,9 +22,9 @@ from labrys.control.hunt.swarm import vary
 from labrys.control.judging.judge import _called_for
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network.net import Net
-from labrys.control.run._recovery import Recovery
+from labrys.control.run._deployment.recovery import Recovery
 from labrys.control.shrinking import smaller
-from labrys.control.spec._roles import parse_roles
+from labrys.control.spec._scenario.roles import parse_roles
 from labrys.control.spec.spec import fetch_for, read_spec, rerun_command, resolve, to_yaml
 from labrys.control.systems.builtin.redis import Redis
 from labrys.control.systems.registry import find_system

@@ -2,9 +2,9 @@
 
 import pytest
 
-from labrys.checkers.run._marks import STARTED, End
-from labrys.control.environments.docker import _jobs
-from labrys.control.environments.docker._lives import Lives, marked_log
+from labrys.checkers.run._logs.marks import STARTED, End
+from labrys.control.environments.docker._containers import jobs
+from labrys.control.environments.docker._containers.lives import Lives, marked_log
 from labrys.control.environments.docker.discovery import SERVICE
 from labrys.control.errors import ClusterError
 
@@ -45,7 +45,7 @@ class Service:
 
 
 def wait_for(*services):
-    return _jobs.await_jobs(services, lambda one: one.sockets, print, lambda seconds: None)
+    return jobs.await_jobs(services, lambda one: one.sockets, print, lambda seconds: None)
 
 
 def test_clients_wait_for_a_job_but_not_for_a_server():
@@ -61,13 +61,13 @@ def test_a_failed_job_is_reported_with_its_log():
 
 def test_a_service_that_goes_on_is_an_error_only_if_it_was_a_job_after_all():
     (worker,) = wait_for(Service(10**6))
-    _jobs.assert_no_jobs([worker])
+    jobs.assert_no_jobs([worker])
     worker.looks = 0
     with pytest.raises(ClusterError, match="migrate ran during the test"):
-        _jobs.assert_no_jobs([worker])
+        jobs.assert_no_jobs([worker])
 
 
 def test_what_the_file_shows_to_stay_is_no_job():
     services = {"a": {}, "job": {"restart": "on-failure"}, "web": {"ports": [80]}}
     services["worker"] = {"restart": "always"}
-    assert _jobs.possible_jobs({"services": services}, ["a"]) == ["job"]
+    assert jobs.possible_jobs({"services": services}, ["a"]) == ["job"]

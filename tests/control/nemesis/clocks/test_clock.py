@@ -21,7 +21,7 @@ from labrys.control.nemesis.clocks.clock import Clock, ClockOptions, Mode, Which
 from labrys.control.nemesis.ledger import Ledger
 from labrys.control.nemesis.nemesis import Nemesis, assert_possible, parse_faults
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.sim.native import _requirements
+from labrys.control.sim._native import requirements
 from labrys.control.spec.spec import stream
 
 
@@ -108,7 +108,7 @@ def test_doctor_tells_of_a_missing_compiler_and_a_test_can_run_all_the_same(
     monkeypatch.setattr(shim, "compiler", lambda: None)
     monkeypatch.setattr(environments, "obstacle", lambda name: None)
     # Past the cache, where the missing compiler would make later tests skip.
-    monkeypatch.setattr(_requirements, "obstacle", _requirements.obstacle.__wrapped__)
+    monkeypatch.setattr(requirements, "obstacle", requirements.obstacle.__wrapped__)
     assert doctor.examine(None, tmp_path, quiet=False, as_json=False) == 0
     assert "NO  clocks     no clock faults: there is no C compiler `cc`" in capsys.readouterr().out
 

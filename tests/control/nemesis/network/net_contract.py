@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from tests.control.nemesis.probes import TCP_PORT, Mesh
 
-from labrys.control.nemesis.network._iptables import IptablesNet
+from labrys.control.nemesis.network.iptables import IptablesNet
 from labrys.control.nemesis.network.net import Delay, Drop, Flap, Limit, Lose, Mute
 
 FROM_N2 = Drop(frozenset({"n2"}))

@@ -14,7 +14,7 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.shrinking.smaller import explicit, with_faults
-from labrys.control.sim.native import _requirements
+from labrys.control.sim._native import requirements as _requirements
 from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.systems import example

@@ -21,7 +21,7 @@ from pathlib import Path
 from tests.control.sim.own.simulated_program import SimulatedProgram
 
 from labrys.control.errors import LabrysError
-from labrys.control.sim.native._process import NativeProcess
+from labrys.control.sim._native.process import NativeProcess
 from labrys.control.sim.own.machine import OwnMachine
 
 PYTHON = Path(__file__).with_name("python")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labrys.control.sim.native import _requirements
+from labrys.control.sim._native import requirements as _requirements
 from labrys.control.sim.own import requirements
 
 

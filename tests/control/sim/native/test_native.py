@@ -17,8 +17,7 @@ from tests.control.sim.own.simulated_program import SimulatedProgram
 from labrys.control.disks import volume
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis import shim
-from labrys.control.sim.native import _kernel
-from labrys.control.sim.native import _process as process
+from labrys.control.sim._native import build, process
 from labrys.control.systems import packages
 
 SYS_FCNTL = 72
@@ -58,12 +57,12 @@ class BareKernel:
         self.door, theirs = socket.socketpair()
         with theirs:
             self.real = subprocess.Popen(
-                [_kernel.kernel()], stdin=theirs, stdout=subprocess.PIPE, start_new_session=True
+                [build.kernel()], stdin=theirs, stdout=subprocess.PIPE, start_new_session=True
             )
         home = str(probe.parent)
         wish = {"node": "n1", "host": "127.0.0.1", "hosts": {}, "home": home, "data": ""}
         wish |= {"mono_ns": 0, "wall_ns": 0, "random": seed, "environ": {}, "asks": False}
-        self._send(_kernel.first_frame(wish, [str(probe), name], home, _kernel.Schedule()))
+        self._send(build.first_frame(wish, [str(probe), name], home, build.Schedule()))
 
     def __enter__(self) -> "BareKernel":
         return self
@@ -78,7 +77,7 @@ class BareKernel:
         self.door.sendall(len(frame).to_bytes(4, "little") + frame)
 
     def tell(self, now_ns: int, *events: tuple) -> None:
-        self._send(marshal.dumps((now_ns, now_ns, list(events)), _kernel.MARSHAL_VERSION))
+        self._send(marshal.dumps((now_ns, now_ns, list(events)), build.MARSHAL_VERSION))
 
     def turn(self) -> tuple[int, list[tuple]]:
         size = int.from_bytes(self.door.recv(5, socket.MSG_WAITALL)[:4], "little")
@@ -254,7 +253,7 @@ def test_many_that_want_the_kernel_at_once_compile_it_once(
         return b"kernel"
 
     monkeypatch.setattr(packages, "cache", lambda: tmp_path)
-    monkeypatch.setattr(_kernel, "_compiled", compile_slowly)
+    monkeypatch.setattr(build, "_compiled", compile_slowly)
     with ThreadPoolExecutor() as pool:
-        found = set(pool.map(lambda _: _kernel.kernel.__wrapped__().read_bytes(), range(4)))
+        found = set(pool.map(lambda _: build.kernel.__wrapped__().read_bytes(), range(4)))
     assert (found, len(built)) == ({b"kernel"}, 1)

@@ -12,10 +12,10 @@ from labrys.control.interruption import Interruption
 from labrys.control.nemesis import shim
 from labrys.control.run.lifecycle import run_test
 from labrys.control.run.replay import compared, recorded_for
-from labrys.control.sim.native import _requirements
-from labrys.control.spec._tested import read_tested
+from labrys.control.sim._native import requirements
+from labrys.control.spec._project.tested import read_tested
 from labrys.control.spec.spec import fetch_for, resolve
-from labrys.control.store._digests import read_digests
+from labrys.control.store._files.digests import read_digests
 from labrys.control.testing.marked import Wishes, make_cluster
 
 pytestmark = pytest.mark.slow
@@ -154,7 +154,7 @@ def test_a_program_on_the_users_path_is_found_in_a_script(spec_of, run, binary, 
 
 
 def test_a_machine_without_the_kernel_gets_one_error(spec_of, run, monkeypatch):
-    monkeypatch.setattr(_requirements, "obstacle", lambda: "it needs Linux 5.11")
+    monkeypatch.setattr(requirements, "obstacle", lambda: "it needs Linux 5.11")
     assert run(spec_of()).results["errors"] == [
         "set-up: --env sim: registers needs the native kernel, which cannot run here: it needs "
         "Linux 5.11. Test it with --env netns or docker"

@@ -6,7 +6,7 @@ import pytest
 from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
 
 from labrys.control.environments.supervisor import Launch
-from labrys.control.sim.native._guest import NativeGuest
+from labrys.control.sim._native.guest import NativeGuest
 from labrys.control.spec.spec import Spec
 
 pytestmark = pytest.mark.slow

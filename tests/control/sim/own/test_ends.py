@@ -3,7 +3,7 @@
 import pytest
 from tests.control.sim.own.simulated_program import SimulatedProgram
 
-from labrys.checkers.run._marks import ENDED, read_end
+from labrys.checkers.run._logs.marks import ENDED, read_end
 
 ENDS = {
     "sys.exit(3)": "exit code 3",

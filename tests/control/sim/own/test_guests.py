@@ -6,7 +6,7 @@ import pytest
 from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
 
 from labrys.control.errors import ClusterError
-from labrys.control.sim.own._guests import Guests
+from labrys.control.sim.own.guest_choice import Guests
 
 SQLITE_BESIDE_A_THREAD = """
     import sqlite3, threading, time

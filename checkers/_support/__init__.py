@@ -1,0 +1,1 @@
+"""Small algorithms that several checkers share."""

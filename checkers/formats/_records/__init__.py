@@ -1,0 +1,1 @@
+"""Reads histories that other programs logged as records, in JSON or in tables."""

@@ -1,0 +1,1 @@
+"""Reads and validates histories in chunks, without holding them in memory."""

@@ -1,0 +1,110 @@
+"""Temporary files for the events of a history that does not fit into memory."""
+
+import heapq
+import os
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from itertools import chain, islice
+from operator import itemgetter
+from pathlib import Path
+from typing import IO, Any, Final, Generic, TypeAlias, TypeVar
+
+import msgspec
+
+from labrys.checkers.formats._streaming.store import Entry, Ranked
+from labrys.checkers.live.register import Unfit
+
+T = TypeVar("T")
+Place: TypeAlias = tuple[int, int]
+"""Where something begins in a file, and how long it is."""
+
+_BATCH: Final = 256
+_SORTED_AT_ONCE: Final = 20_000
+
+
+@contextmanager
+def scratch_file(folder: Path | None = None) -> Iterator[IO[bytes]]:
+    """Open a file without a name, in `folder` if that can be written to. Raises Unfit."""
+    import tempfile  # Imported here, because it would slow the check of a small file.
+
+    file = None
+    for place in dict.fromkeys((folder, None)):
+        with suppress(OSError):
+            file = file or tempfile.TemporaryFile(dir=place, buffering=0)  # noqa: SIM115 - below
+    if file is None:
+        raise Unfit("no temporary file can be made: set TMPDIR")
+    with file:
+        yield file
+
+
+def append(file: IO[bytes], data: bytes) -> Place:
+    """Write to the end of a scratch file. Raises Unfit if there is no room."""
+    start = file.tell()
+    rest = memoryview(data)
+    try:
+        while rest:
+            rest = rest[os.write(file.fileno(), rest) :]
+    except OSError as error:
+        raise Unfit(f"a temporary file cannot be written ({error.strerror}): set TMPDIR") from None
+    return start, len(data)
+
+
+class Spool(Generic[T]):
+    """Lists of values in a scratch file."""
+
+    def __init__(self, file: IO[bytes], kind: Any) -> None:
+        """`kind` is the type of such a list."""
+        self._file = file
+        self._decode = msgspec.json.Decoder(kind).decode
+
+    def put(self, values: list[T]) -> Place:
+        """Write a list. Raises Unfit if there is no room."""
+        return append(self._file, msgspec.json.encode(values))
+
+    def get(self, place: Place) -> list[T]:
+        """Read a list again."""
+        start, size = place
+        values: list[T] = self._decode(os.pread(self._file.fileno(), size, start))
+        return values
+
+    def keep(self, values: Iterable[T]) -> "Kept[T]":
+        """Write any number of values. Raises Unfit if there is no room."""
+        return Kept(self, [self.put(batch) for batch in in_batches(values, _BATCH)])
+
+
+class Kept(Generic[T]):
+    """Values in a spool, which can be gone through again and again."""
+
+    def __init__(self, spool: Spool[T], places: list[Place]) -> None:
+        self._spool = spool
+        self._places = places
+
+    def __iter__(self) -> Iterator[T]:
+        return chain.from_iterable(map(self._spool.get, self._places))
+
+
+class OnDisk:
+    """A `Store` in a scratch file. It sorts by merging runs that fit into memory."""
+
+    def __init__(self, file: IO[bytes]) -> None:
+        self._entries: Spool[Entry] = Spool(file, list[Entry])
+        self._ranked: Spool[Ranked] = Spool(file, list[Ranked])
+
+    def keep(self, entries: Iterable[Entry]) -> Iterable[Entry]:
+        """Return the entries in their order."""
+        return self._entries.keep(entries)
+
+    def sort(self, ranked: Iterable[Ranked]) -> Iterable[Entry]:
+        """Return the entries by their ranks; those of one rank stay in their order."""
+        rank = itemgetter(0)
+        runs = [
+            self._ranked.keep(sorted(run, key=rank)) for run in in_batches(ranked, _SORTED_AT_ONCE)
+        ]
+        return self.keep(map(itemgetter(1), heapq.merge(*runs, key=rank)))
+
+
+def in_batches(values: Iterable[T], count: int) -> Iterator[list[T]]:
+    """Yield values, `count` at a time."""
+    rest = iter(values)
+    while batch := list(islice(rest, count)):
+        yield batch

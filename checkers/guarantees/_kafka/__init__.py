@@ -1,0 +1,1 @@
+"""The checker for Kafka-style logs, with producers, consumers and transactions."""

@@ -1,0 +1,1 @@
+"""Stores and splits histories that do not fit into memory."""

@@ -1,0 +1,76 @@
+"""Divides a history that does not fit into memory into portions, each with some of its keys."""
+
+import gc
+import zlib
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import chain
+from pathlib import Path
+from typing import Final
+
+from labrys.checkers.counting._eventual.final_reads import ANNOUNCEMENT
+from labrys.checkers.formats._streaming.spool import Place, Spool, in_batches, scratch_file
+from labrys.checkers.history import PHASE, History
+from labrys.checkers.live.register import Unfit
+from labrys.checkers.op import Op, OpType
+
+_BUFFERED_EVENTS: Final = 20_000
+_DEALT_KEYS: Final = 10_000
+"""So many keys are dealt out in turn, so that few long ones do not meet; the others by a hash."""
+
+
+def portions(
+    ops: Iterable[Op],
+    count: int,
+    *,
+    events_max: float,
+    clients: Mapping[int, int] | None = None,
+    folder: Path | None = None,
+) -> Iterator[History]:
+    """Yield up to `count` histories, of events that have their indices.
+
+    They wait in a file, in `folder` if possible. Raises Unfit before the first one if any has more
+    than `events_max`, and HistoryError.
+    """
+    with scratch_file(folder) as file:
+        spool: Spool[Op] = Spool(file, list[Op])
+        for places in _divided(ops, count, events_max, spool):
+            events = chain.from_iterable(map(spool.get, places))
+            history = History(events, monotonic=False, clients=clients)
+            if history.operations:
+                yield history
+            del history
+            gc.collect()  # which is off during a check
+
+
+def _divided(
+    ops: Iterable[Op], count: int, events_max: float, spool: Spool[Op]
+) -> list[list[Place]]:
+    """Write the events to a spool, and return where those of each portion are."""
+    places: list[list[Place]] = [[] for _ in range(count)]
+    sizes = [0] * count
+    dealt: dict[str | None, int] = {}
+    open_: dict[int | str, int] = {}
+    for batch in in_batches(ops, _BUFFERED_EVENTS):
+        buffers: list[list[Op]] = [[] for _ in range(count)]
+        for op in batch:
+            if not isinstance(op.process, int):
+                if op.f == PHASE or op.value == ANNOUNCEMENT:
+                    for buffer in buffers:
+                        buffer.append(op)
+            elif op.type is OpType.INVOKE:
+                number = dealt.get(op.key)
+                if number is None and len(dealt) < _DEALT_KEYS:
+                    number = dealt[op.key] = len(dealt) % count
+                elif number is None:
+                    number = zlib.crc32((op.key or "").encode()) % count
+                open_[op.process] = number
+                buffers[number].append(op)
+            else:
+                buffers[open_.pop(op.process, 0)].append(op)
+        for number, buffer in enumerate(buffers):
+            if buffer:
+                places[number].append(spool.put(buffer))
+                sizes[number] += len(buffer)
+        if max(sizes) > events_max:
+            raise Unfit("one key has most of the operations")
+    return places

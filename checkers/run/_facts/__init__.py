@@ -1,0 +1,1 @@
+"""Facts about a run that checkers and reports use, but that are not verdicts."""

@@ -1,0 +1,1 @@
+"""Parses node logs: markers, incarnations, stack traces and excused crashes."""

@@ -1,0 +1,152 @@
+"""Reads the log of a node life by life: what each process said, and how it ended."""
+
+import re
+from collections import deque
+from collections.abc import Collection, Iterable, Iterator
+from signal import SIGABRT
+from typing import Final
+
+from labrys.checkers.run._logs.marks import (
+    ENDED,
+    OF_CLIENTS,
+    STARTED,
+    UNFLUSHED,
+    UNKNOWN_CALL,
+    End,
+    read_end,
+    without_time,
+)
+from labrys.checkers.run._logs.traces import Entry, Trace, entries
+
+ASSERTION: Final = re.compile(
+    r"\bAssertionError\b|\bassert(ion)? (`.*[`'] )?(failed|violated)\b", re.IGNORECASE
+)
+_CRASHES: Final = (
+    ASSERTION,
+    # Go's runtime; a program that recovers from a panic logs it after other words.
+    re.compile(r"^panic: "),
+    re.compile(r"^fatal error: |^Fatal Python error: |\bSegmentation fault\b|\bSIGSEGV\b"),
+    re.compile(r"=== REDIS BUG REPORT START"),
+    # PostgreSQL. Signal 9 comes from outside: from the rig, or for the lack of memory.
+    re.compile(r"\bPANIC:  |\bwas terminated by signal (?!9\b)"),
+    # A child, as its parent tells: SIGILL, SIGABRT, SIGBUS, SIGFPE, SIGSEGV.
+    re.compile(r"\b(exited|died|killed|crashed) (on|with|by|from) signal (4|6|7|8|11)\b"),
+    # Sanitizers, and Go's detector of races.
+    re.compile(r":\d+:\d+: runtime error: |\b(ERROR|WARNING): \w+Sanitizer: |^WARNING: DATA RACE"),
+)
+_SIGNS: Final = re.compile("assert|panic|fatal|segmentation|sig|bug report|runtime|sanitizer|race")
+"""Each line that one of `_CRASHES` matches has one of these, which are much quicker to look for."""
+_OF_SDK: Final = '"antithesis_assert"'
+"""Such a line says itself whether it holds, whatever its message is; see `properties`."""
+_LAST_LINES: Final = 50
+"""How much a process may log between the reason of its end and that end."""
+_REPORTS_MAX: Final = 10
+_GROUPS_MAX: Final = 1000
+_NUMBERS: Final = re.compile(r"0x[0-9a-f]+|\d+")
+
+
+class Survived:
+    """Errors, in groups: of the same type at the same place, or with the same words."""
+
+    def __init__(self) -> None:
+        self.groups: dict[tuple[str, str | None], tuple[Trace, int]] = {}
+        """The first of each group, and their number."""
+
+    def add(self, trace: Trace, count: int = 1) -> tuple[str, str | None]:
+        """Count an error; return the key of its group."""
+        name = trace.error.partition(":")[0] if trace.place else _NUMBERS.sub("", trace.error)
+        key = (name, trace.place)
+        if key not in self.groups and len(self.groups) >= _GROUPS_MAX:
+            key, trace = ("", None), Trace("other errors", None)
+        first, before = self.groups.get(key, (trace, 0))
+        self.groups[key] = (first, before + count)
+        return key
+
+
+class Life:
+    """What the log says of one process."""
+
+    def __init__(self, number: int) -> None:
+        self.number = number
+        self.end: End | None = None
+        """None: labrys ended it, or it still runs."""
+        self.end_line = 0
+        self.is_last = False
+        self.reports: list[Entry] = []
+        """The first lines that report a crash or a failed assertion."""
+        self.report_count = 0
+        self.fatal: Entry | None = None
+        """The trace that it ended over."""
+        self.survived = Survived()
+        self.last_lines: deque[Entry] = deque(maxlen=_LAST_LINES)
+        self.unknown_call_line: int | None = None
+        """Where it first made a system call that the simulation does not have."""
+        self.is_unflushed = False
+        """Whether a file of assertions is not whole; these follow the last life."""
+
+
+class LogReader:
+    """Knows what is a crash in the log of a system, and what is harmless."""
+
+    def __init__(self, crashes: Collection[str], harmless: Collection[str]) -> None:
+        self._crashes = tuple(map(re.compile, crashes))
+        self._harmless = tuple(map(re.compile, harmless))
+
+    def is_harmless(self, entry: Entry) -> bool:
+        """Whether the system says so."""
+        return any(pattern.search(entry.text.strip()) for pattern in self._harmless)
+
+    def lives(self, lines: Iterable[str], *, is_marked: bool) -> Iterator[Life]:
+        """Yield the lives of a log; unless it `is_marked` at starts, each trace is a crash."""
+        life, starts = Life(1), 0
+        last: Entry | None = None
+        for entry in entries(map(without_time, lines)):
+            is_start = entry.text.startswith(STARTED)
+            starts += is_start
+            # Without marks of starts, the next life begins after an end.
+            if (is_start and starts > 1) or (life.end is not None and not is_marked):
+                yield self._closed(life, last)
+                life, last = Life(life.number + 1), None
+            if entry.text.startswith(ENDED):
+                life.end, life.end_line = read_end(entry.text), entry.line
+                life.number = life.end.life or life.number
+            elif entry.text.startswith(UNFLUSHED):
+                life.is_unflushed = True
+            elif entry.text.startswith(UNKNOWN_CALL):
+                if not entry.text.rstrip().endswith(OF_CLIENTS):
+                    life.unknown_call_line = life.unknown_call_line or entry.line
+            elif entry.text and not is_start:
+                if life.end is None:
+                    life.last_lines.append(entry)
+                is_report = self._is_report(entry) or (entry.trace is not None and not is_marked)
+                if is_report:
+                    self._report(life, entry)
+                if entry.trace is not None:
+                    self._survive(life, last)
+                    last = None if is_report else entry
+        life.is_last = True
+        yield self._closed(life, last)
+
+    def _is_report(self, entry: Entry) -> bool:
+        text = entry.text.strip()
+        crashes = (*_CRASHES, *self._crashes) if _SIGNS.search(text.lower()) else self._crashes
+        return _OF_SDK not in text and any(crash.search(text) for crash in crashes)
+
+    def _report(self, life: Life, entry: Entry) -> None:
+        if not self.is_harmless(entry):
+            life.report_count += 1
+            if len(life.reports) < _REPORTS_MAX:
+                life.reports.append(entry)
+
+    def _survive(self, life: Life, entry: Entry | None) -> None:
+        if entry is not None and entry.trace is not None and not self.is_harmless(entry):
+            life.survived.add(entry.trace)
+
+    def _closed(self, life: Life, last: Entry | None) -> Life:
+        """Decide whether the process ended over its `last` trace."""
+        end = life.end
+        if end and end.code != 0 and end.signal in (None, SIGABRT) and last in life.last_lines:
+            life.fatal = last
+        else:
+            self._survive(life, last)
+        return life

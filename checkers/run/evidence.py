@@ -1,0 +1,223 @@
+"""The evidence checker: all that a valid run has to show, in one place.
+
+Other checkers look for what is wrong. That they found nothing counts only if the run gave them
+what they need, so each of these has to hold, or the run is unknown:
+
+    whole      the run came to its end, and its history is all there
+    ends       every end of a process is explained
+    keys       every key that was written was read after the heal
+    nodes      every node answered after the heal
+    faults     each kind of fault hit what it named
+    checkers   each checker judged the whole history
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from labrys.checkers.checker import Evidence
+from labrys.checkers.history import FINAL, HEAL, MAIN, Operation, Phases
+from labrys.checkers.op import Op
+from labrys.checkers.run import liveness
+from labrys.checkers.run._facts.after_heal import AfterHeal
+from labrys.checkers.run.coverage import FaultCoverage
+from labrys.checkers.run.errors import _BAD_COMPLETION, _example, error_code
+from labrys.checkers.run.logs import LogPatterns
+from labrys.checkers.run.measure import Measure, Measuring
+from labrys.checkers.text import counted
+from labrys.checkers.verdict import CheckResult, Verdict
+
+NAME: Final = "evidence"
+_NAMED_MAX: Final = 5
+_KEPT_MAX: Final = 1_000
+"""How many of the keys that were not read stand in the results."""
+_HINTS: Final = {
+    "whole": "let the run come to its end, and keep its files as they are",
+    "ends": "see the logs of the nodes",
+    "keys": "see the errors of the final reads; a workload of your own has to read all its keys in "
+    "final_generator",
+    "nodes": "see the logs of these nodes; with a health check that writes, labrys can tell "
+    "whether they have recovered",
+}
+
+
+class Recorded(NamedTuple):
+    """What a run said of its own history when it ended."""
+
+    has_ended: bool = True
+    """Whether it came as far as its results."""
+    operations: int | None = None
+    """How many it had; None: not known."""
+
+
+class Collector(Measuring):
+    """Collects what the history shows; `completed` adds what other checkers found."""
+
+    name = NAME
+
+    def __init__(
+        self, recorded: Recorded, is_read: Callable[[Op], bool] | None, nodes: Sequence[str] = ()
+    ) -> None:
+        """Without `is_read` it is a test that chose its own operations, and has no final phase."""
+        self._recorded = recorded
+        self._is_read = is_read
+        self._nodes = nodes
+
+    def measure(self, evidence: Evidence, phases: Phases) -> Measure:
+        """See `Measuring`."""
+        after = None if self._is_read is None else AfterHeal(evidence.faults, self._is_read)
+        return _Collected(self._recorded, phases, after, self._nodes)
+
+
+def completed(results: Mapping[str, CheckResult], of_history: Sequence[str]) -> CheckResult:
+    """Return the evidence with that of the other checkers, of which some are `of_history`."""
+    if results[NAME].verdict is Verdict.ERROR:
+        return results[NAME]
+    items = {**results[NAME].data, "ends": _ends(results.get(LogPatterns.name))}
+    if (coverage := results.get(FaultCoverage.name)) is not None:
+        items["faults"] = _item(coverage.verdict is Verdict.VALID, coverage.summary)
+    decided = (Verdict.VALID, Verdict.INVALID)
+    rest = [name for name in of_history if results[name].verdict not in decided]
+    says = f"no verdict from {', '.join(rest)}" if rest else "each judged the whole history"
+    if items["checkers"]["holds"] or rest:
+        items["checkers"] = {**items["checkers"], **_item(not rest, says, undecided=rest)}
+    result = _result(items)
+    if liveness.NAME in results and "not_recovered" in results[liveness.NAME].data:
+        return msgspec.structs.replace(result, hint=None)  # that is the cause, and has the hint
+    return result
+
+
+def with_followers(evidence: CheckResult) -> CheckResult:
+    """Accept silent nodes: a few listed operations need not show how a healthy follower refuses."""
+    nodes = evidence.data.get("nodes", {})
+    if not nodes.get("silent"):
+        return evidence
+    says = f"{', '.join(nodes['silent'])} served nothing, and may be followers"
+    return _result({**evidence.data, "nodes": {**nodes, **_item(True, says)}})
+
+
+def operations_of(checkers: Mapping[str, CheckResult]) -> int | None:
+    """Return how many operations the run with these results had, if they tell."""
+    if "whole" in (items := checkers[NAME].data if NAME in checkers else {}):
+        return int(items["whole"]["operations"])
+    if "stats" in checkers and "phases" in checkers["stats"].data:  # of an earlier release
+        phases = checkers["stats"].data["phases"].values()
+        return sum(sum(counts.values()) for of_phase in phases for counts in of_phase.values())
+    return None
+
+
+def was_read_again(evidence: CheckResult, key: str | None) -> bool:
+    """Whether a key was read after the heal; None: all of them."""
+    keys = evidence.data.get("keys")
+    if keys is None or keys["holds"]:
+        return True
+    unread = keys["unread"]
+    return keys["read"] > 0 and len(unread) < _KEPT_MAX and key is not None and key not in unread
+
+
+class _Collected:
+    def __init__(
+        self, recorded: Recorded, phases: Phases, after: AfterHeal | None, nodes: Sequence[str]
+    ) -> None:
+        self._recorded = recorded
+        self._phases = phases
+        self._after = after
+        self._nodes = nodes
+        self._operations = 0
+        self._unended = 0
+        self._unusable = 0
+        self._first_unusable: Op | None = None
+
+    def see(self, operation: Operation, phase: str) -> None:
+        self._operations += 1
+        completion = operation.completion
+        if completion is None:
+            self._unended += 1
+        elif completion.error is not None and error_code(completion) == _BAD_COMPLETION:
+            self._unusable += 1
+            self._first_unusable = self._first_unusable or completion
+        if self._after is not None:
+            self._after.see(operation, phase)
+
+    def result(self) -> CheckResult:
+        lack = self._why_not_whole()
+        says = f"the run is not whole: {lack}" if lack else "the run is whole"
+        items = {"whole": _item(lack is None, says, operations=self._operations)}
+        if self._after is not None:
+            items |= {"keys": _keys(self._after), "nodes": self._answers(self._after)}
+        return _result({**items, "checkers": self._answers_judged()})
+
+    def _answers_judged(self) -> dict[str, Any]:
+        if (first := self._first_unusable) is None:
+            return _item(True, "every answer stands in the history")
+        says = f"no checker saw {counted(self._unusable, 'answer')}, first op {first.index}"
+        return _item(False, f"{says}{_example(first)}", unusable=self._unusable)
+
+    def _why_not_whole(self) -> str | None:
+        had = self._recorded.operations
+        if not self._recorded.has_ended:
+            return "it has no results, so it was killed or is still in progress"
+        if had is not None and had != self._operations:
+            return f"it had {counted(had, 'operation')}, and its history has {self._operations}"
+        if self._after is None:
+            return None
+        for phase, what in ((MAIN, "main phase"), (HEAL, "heal"), (FINAL, "final reads")):
+            if phase not in self._phases.began_ns:
+                return f"it ended before the {what}"
+        return f"{counted(self._unended, 'operation')} never ended" if self._unended else None
+
+    def _answers(self, after: AfterHeal) -> dict[str, Any]:
+        """The final phase begins when every node has passed its health check."""
+        if FINAL not in self._phases.began_ns:
+            return _item(False, "no node was asked after the heal")
+        silent, refusing = list(after.silent()), after.refusing()
+        unasked = [n for n in self._nodes if n not in {*after.answering, *silent, *refusing}]
+        says = f"{counted(len(after.answering), 'node')} answered"
+        if refusing:
+            says += f", {', '.join(refusing)} only refused, as before the first fault"
+        if silent:
+            says = f"{', '.join(silent)} answered nothing after the heal: "
+            says += after.in_words(silent[0])
+        return _item(not silent, says, silent=silent, refusing=refusing, not_asked=unasked)
+
+
+def _keys(after: AfterHeal) -> dict[str, Any]:
+    unread, count = after.unread(), len(after.written)
+    if not unread:
+        says = "all data read" if None in after.written else f"{counted(count, 'key')} read"
+        says += " after the heal"
+    elif unread == [None]:
+        says = "not all data that was written was read after the heal"
+    else:
+        named = ", ".join(map(str, unread[:_NAMED_MAX])) + ", ..." * (len(unread) > _NAMED_MAX)
+        says = f"{len(unread)} of {counted(count, 'written key')} not read after the heal: {named}"
+    return _item(not unread, says, read=count - len(unread), unread=unread[:_KEPT_MAX])
+
+
+def _ends(logs: CheckResult | None) -> dict[str, Any]:
+    """A crash is explained, too: it is a finding."""
+    if logs is None:
+        return _item(None, "not judged with --no-invariants")
+    return _item(logs.verdict in (Verdict.VALID, Verdict.INVALID), logs.summary)
+
+
+def _item(holds: bool | None, says: str, **facts: Any) -> dict[str, Any]:
+    return {"holds": holds, "says": says, **facts}
+
+
+def _result(items: dict[str, Any]) -> CheckResult:
+    missing = [name for name, item in items.items() if item["holds"] is False]
+    if not missing:
+        told = (items[name]["says"] for name in ("whole", "keys", "nodes") if name in items)
+        return CheckResult(Verdict.VALID, "; ".join(told), data=items)
+    if "whole" in missing:
+        missing = ["whole"]  # the others follow from that
+    words = {"faults": "not every fault took effect"}
+    return CheckResult(
+        Verdict.UNKNOWN,
+        "; ".join(words.get(name) or items[name]["says"] for name in missing),
+        hint=_HINTS.get(missing[0]),
+        data=items,
+        saw_too_little=missing != ["checkers"],
+    )

@@ -1,0 +1,214 @@
+"""The liveness checker: a cluster has to recover after the heal, and may promise progress.
+
+That nothing happened is no proof by itself: a fault may have stayed in force, or the machine may
+have had no time. So the run looks at these, and a cluster is convicted only if no doubt is left.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, Final
+
+import msgspec
+
+from labrys.checkers import kinds
+from labrys.checkers.checker import Evidence
+from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.history import MAIN, Operation, Phases
+from labrys.checkers.op import Op
+from labrys.checkers.run._facts.notes import Note, with_notes
+from labrys.checkers.run._stalls import Stall, Stalls
+from labrys.checkers.run.measure import Measure, Measuring
+from labrys.checkers.verdict import CheckResult, Finding, Verdict, combine
+
+NAME: Final = "liveness"
+_STALL_S: Final = 5.0
+"""A stall of this length is named, whatever was promised."""
+_MEMBERSHIP: Final = "membership"
+_SECOND_NS: Final = 1_000_000_000
+
+
+class NotRecovered(msgspec.Struct, frozen=True):
+    """A cluster that was healthy at first, and was waited for in vain after the heal."""
+
+    nodes: dict[str, str]
+    """What is wrong with each node that has not recovered."""
+    waited_s: float
+    doubts: tuple[str, ...] = ()
+    """Why it may not be the database's fault, as far as the machines tell."""
+    logs: str = ""
+    """The last lines of these nodes, for people."""
+    waits: dict[str, tuple[str, ...]] = {}
+    """Of each of them whose process lives: its threads and connections, for people."""
+
+    @property
+    def problems(self) -> str:
+        """What is wrong with the nodes, in a line."""
+        return "; ".join(f"{node}: {problem}" for node, problem in self.nodes.items())
+
+    def in_words(self) -> str:
+        """Return it as the message of an error."""
+        return f"the cluster is not healthy after {self.waited_s:.3g} s: {self.problems}"
+
+
+class Liveness(Measuring):
+    """Judges the recovery and the stalls of a run."""
+
+    name = NAME
+
+    def __init__(
+        self,
+        nodes: Sequence[str],
+        is_read: Callable[[Op], bool],
+        *,
+        pause_max_s: float,
+        progress_within_s: float | None = None,
+        not_recovered: NotRecovered | None = None,
+        _roles: Sequence[Sequence[str]] = (),
+    ) -> None:
+        """Clients that wait for answers begin an operation at least every `pause_max_s`.
+
+        `_roles` has the nodes of each role: progress needs a majority of every one.
+        """
+        self.roles = _roles
+        self.nodes = nodes
+        self.is_read = is_read
+        self.pause_max_s = pause_max_s
+        self.progress_within_s = progress_within_s
+        self.not_recovered = not_recovered
+
+    def measure(self, evidence: Evidence, phases: Phases) -> Measure:
+        """See `Measuring`."""
+        return _Progress(self, evidence.faults)
+
+
+class _Progress:
+    def __init__(self, test: Liveness, faults: Sequence[FaultEvent]) -> None:
+        self._test = test
+        self._faults = faults
+        least_s = min(_STALL_S, test.progress_within_s or _STALL_S)
+        limits_ns = round(least_s * _SECOND_NS), round(test.pause_max_s * _SECOND_NS)
+        self._of_all = Stalls(test.nodes, faults, *limits_ns, roles=test.roles)
+        self._of_writes = Stalls(test.nodes, faults, *limits_ns, roles=test.roles)
+
+    def see(self, operation: Operation, phase: str) -> None:
+        if phase == MAIN:
+            self._of_all.see(operation)
+            if not self._test.is_read(operation.invoke):
+                self._of_writes.see(operation)
+
+    def result(self) -> CheckResult:
+        stuck = self._test.not_recovered
+        parts = [] if stuck is None else [judge_recovery(stuck, self._faults)]
+        if (progress := self._progress()) is not None:
+            parts.append(progress)
+        if not parts:
+            return CheckResult(Verdict.VALID, "no stall beside a healthy majority")
+        verdict = combine(part.verdict for part in parts)
+        return CheckResult(
+            verdict,
+            "; ".join(part.summary for part in parts),
+            hint=next(part.hint for part in parts if part.verdict is verdict),
+            findings=tuple(f for part in parts if part.verdict is verdict for f in part.findings),
+            data={name: fact for part in parts for name, fact in part.data.items()},
+        )
+
+    def _progress(self) -> CheckResult | None:
+        promised_s = self._test.progress_within_s
+        stall, what = self._of_all.longest(), "nothing"
+        writes = self._of_writes.longest()
+        if writes is not None and (
+            stall is None or writes.length_ns > stall.length_ns + _SECOND_NS
+        ):
+            stall, what = writes, "no write"
+        if stall is None:
+            if promised_s is None:
+                return None
+            says = f"no stall of {promised_s:g} s beside a healthy majority"
+            return CheckResult(Verdict.VALID, says, data={"promised_s": promised_s})
+        return _stalled(stall, what, promised_s)
+
+
+def _stalled(stall: Stall, what: str, promised_s: float | None) -> CheckResult:
+    start_s, length_s = stall.start_ns / _SECOND_NS, stall.length_ns / _SECOND_NS
+    says = (
+        f"{what} succeeded for {length_s:.1f} s from {start_s:.1f} s on, while no fault touched "
+        f"{', '.join(stall.well)}"
+    )
+    facts: dict[str, Any] = {"from_s": start_s, "seconds": length_s, "well": list(stall.well)}
+    data = {"stall": facts, "promised_s": promised_s}
+    if promised_s is None:
+        hint = "if the database promises progress beside a healthy majority: --progress-within S"
+        return CheckResult(Verdict.VALID, says, hint=hint, data=data)
+    if length_s < promised_s:
+        return CheckResult(Verdict.VALID, f"{says}; {promised_s:g} s are allowed", data=data)
+    finding = Finding(
+        f"Stall: {says}; {len(stall.failed)} operations failed there, and progress is promised "
+        f"within {promised_s:g} s.",
+        ops=(stall.failed[0], stall.failed[-1]),
+        data={"anomaly": kinds.STALL, **facts},
+        moment=stall.failed[-1],
+    )
+    return CheckResult(Verdict.INVALID, says, findings=(finding,), data=data)
+
+
+def is_down_by_itself(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> bool:
+    """Whether more nodes are down than membership faults can have left out of the cluster.
+
+    Only the database can undo such a fault, and one that is broken cannot.
+    """
+    left = [event for event in _in_force(faults) if event.kind == _MEMBERSHIP]
+    # Which leaders follow the first is not planned.
+    unnamed: int = sum(event.plan.get("times", 1) - 1 for event in left if event.targets)
+    return len(stuck.nodes.keys() - {node for event in left for node in event.targets}) > unnamed
+
+
+def judge_recovery(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> CheckResult:
+    """Convict a cluster that has not recovered, unless there is a doubt."""
+    says = f"{', '.join(stuck.nodes)} did not recover within {stuck.waited_s:.0f} s after the heal"
+    logs = stuck.logs.replace("\n  ", "\n")
+    doubts = [*dict.fromkeys([*_doubts(stuck, faults), *stuck.doubts])]
+    data = {"not_recovered": list(stuck.nodes), "doubts": doubts}
+    notes = [Note(f"What {node} waits for", lines) for node, lines in stuck.waits.items()]
+    if doubts:
+        finding = Finding(f"{stuck.problems}{logs}", kind=kinds.NOT_RECOVERED)
+        return CheckResult(
+            Verdict.UNKNOWN,
+            f"{says}, but {'; '.join(doubts)}",
+            hint="run it again without that cause: then a cluster that does not recover is invalid",
+            findings=(with_notes(finding, notes),),
+            data=data,
+        )
+    but = " except a membership change that the cluster refuses" * bool(_in_force(faults))
+    finding = Finding(
+        f"No recovery: {says}: {stuck.problems}.\nThe cluster was healthy at first, every fault is "
+        f"undone{but}, the links carry packets, and the machines had time.{logs}",
+        data={"anomaly": kinds.NOT_RECOVERED, "nodes": list(stuck.nodes)},
+    )
+    finding = with_notes(finding, notes)
+    hint = "a database that needs longer can say so with healthy_within_s"
+    return CheckResult(Verdict.INVALID, says, hint=hint, findings=(finding,), data=data)
+
+
+def _in_force(faults: Sequence[FaultEvent]) -> list[FaultEvent]:
+    """Return the plans of the faults that were not undone."""
+    undone = {event.id for event in faults if event.stage is FaultStage.UNDONE}
+    return [one for one in faults if one.stage is FaultStage.PLANNED and one.id not in undone]
+
+
+def _doubts(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> Iterator[str]:
+    """Yield what the ledger has in the database's favour."""
+    undone = {event.id for event in faults if event.stage is FaultStage.UNDONE}
+    for event in faults:
+        facts = [seen for seen in event.observed.values() if isinstance(seen, dict)]
+        if event.stage is FaultStage.PLANNED and event.id not in undone:
+            if event.kind != _MEMBERSHIP or not is_down_by_itself(stuck, faults):
+                yield f"a {event.kind} fault was not undone"
+        elif event.kind == "corrupt" and event.bit:
+            yield "files were damaged"
+        elif event.kind == "disk" and any(seen.get("failed") for seen in facts):
+            yield "a disk returned errors, after which a database may wait for its operator"
+        elif event.kind == "power" and (
+            event.plan.get("unsynced") == "holes" or event.plan.get("lie")
+        ):
+            yield "a power failure took what no database can keep"
+        elif event.kind == "clock" and event.plan.get("mode") in ("jump", "strobe"):
+            yield "clocks were set back, and a database may wait for them"

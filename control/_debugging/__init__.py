@@ -1,0 +1,1 @@
+"""Replays a simulated run under a tracer or a debugger."""

@@ -1,0 +1,1 @@
+"""Decides which seeds a hunt tries, and which of their failures are new."""

@@ -1,0 +1,82 @@
+"""The findings of a hunt, grouped by their cause."""
+
+import shlex
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+import msgspec
+
+from labrys.checkers.text import counted
+from labrys.control.hunt._search.set_aside import ERROR, is_among
+from labrys.control.hunt.trial import Hunted
+
+
+class Group(msgspec.Struct, frozen=True):
+    """The seeds that failed in one way. A seed that failed in several is in each."""
+
+    name: str
+    seeds: frozenset[int]
+    is_set_aside: bool
+    smallest: Hunted
+    """The seed with the fewest faults, and then operations."""
+
+    def facts(self) -> dict[str, Any]:
+        """Return it as JSON values."""
+        run = self.smallest
+        return {
+            "name": self.name,
+            "count": len(self.seeds),
+            "is_set_aside": self.is_set_aside,
+            "smallest": {
+                "why": run.failures[self.name],
+                **{f: getattr(run, f) for f in ("seed", "faults", "operations", "rerun")},
+            },
+        }
+
+    def lines(self) -> Iterator[str]:
+        """Yield it for people."""
+        run, seeds = self.smallest, counted(len(self.seeds), "seed")
+        yield (
+            f"  {self.name}  {seeds}{', set aside' * self.is_set_aside}; "
+            f"smallest: seed {run.seed}, {counted(run.faults, 'fault')}, "
+            f"{counted(run.operations, 'operation')}"
+        )
+        if self.is_set_aside:
+            return
+        yield f"    {run.failures[self.name]}"
+        if run.path is not None and not is_among(self.name, [ERROR]):
+            which = ["--failure", self.name] if len(run.failures) > 1 else []
+            yield f"    {shlex.join(['labrys', 'shrink', run.path, *which])}"
+
+
+def groups_of(failed: Iterable[Hunted], set_aside: Sequence[str]) -> list[Group]:
+    """Return the groups: the new ones first, and of those the largest."""
+    by_name: dict[str, list[Hunted]] = {}
+    for hunted in sorted(failed, key=lambda each: (each.faults, each.operations, each.seed)):
+        for name in hunted.failures:
+            by_name.setdefault(name, []).append(hunted)
+    groups = [
+        Group(name, frozenset(each.seed for each in seeds), is_among(name, set_aside), seeds[0])
+        for name, seeds in by_name.items()
+    ]
+    return sorted(groups, key=lambda group: (group.is_set_aside, -len(group.seeds), group.name))
+
+
+def group_lines(groups: Sequence[Group], set_aside: Sequence[str]) -> Iterator[str]:
+    """Yield the groups for people, and how to hunt past them. Failures that only ever came
+    together most likely have one cause, and are told as one."""
+    if groups:
+        yield "failures by cause:"
+    together: dict[tuple[frozenset[int], bool], list[Group]] = {}
+    for group in groups:
+        together.setdefault((group.seeds, group.is_set_aside), []).append(group)
+    for first, *others in together.values():
+        yield from first.lines()
+        if others:
+            yield f"    always with {', '.join(group.name for group in others)}"
+    for name in set_aside:
+        if not any(is_among(group.name, [name]) for group in groups):
+            yield f"set aside, but in no seed: {name}"
+    if new := [group.name for group in groups if not group.is_set_aside]:
+        flags = [word for name in (*set_aside, *new) for word in ("--set-aside", name)]
+        yield f"to hunt past these: {shlex.join(flags)}"

@@ -1,0 +1,1 @@
+"""Supports the worker processes of a hunt or a shrink."""

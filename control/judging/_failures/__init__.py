@@ -1,0 +1,1 @@
+"""Decides whether two runs failed because of the same bug."""

@@ -1,0 +1,1 @@
+"""Judges histories that are too large to check in one piece."""

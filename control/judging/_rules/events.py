@@ -1,0 +1,51 @@
+"""Whether the events came at which faults were asked to fall. If one never did, it is untested."""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+
+import msgspec
+
+from labrys.checkers.fault import FaultEvent
+from labrys.checkers.text import counted
+from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.nemesis._timing.events import asked
+from labrys.control.nemesis.nemesis import Faults
+from labrys.workloads.booleans import as_boolean
+
+
+def with_events(coverage: CheckResult, faults: Faults, ledger: Sequence[FaultEvent]) -> CheckResult:
+    """Return the coverage of faults with that of their events."""
+    waited = [each for each in ledger if each.at]
+    waits = Counter((each.kind, each.at["event"]) for each in waited)
+    came = Counter((each.kind, each.at["event"]) for each in waited if "place" in each.at)
+    given = faults if isinstance(faults, Mapping) else {}
+    owing = [kind for kind in given if not as_boolean((given[kind] or {}).get("optional"))]
+    wanted = [(kind, event) for kind in owing for event in asked(given[kind])]
+    if not waits and not wanted:
+        return coverage
+    counts = [
+        {"kind": kind, "event": event, "waited": waits[kind, event], "came": came[kind, event]}
+        for kind, event in dict.fromkeys([*wanted, *waits])
+    ]
+    coverage = msgspec.structs.replace(coverage, data={**coverage.data, "events": counts})
+    missing = [each for each in dict.fromkeys(wanted) if not came[each]]
+    if coverage.verdict is not Verdict.VALID:
+        return coverage
+    if not missing:
+        told = ", ".join(f"{kind} at {event} {count}" for (kind, event), count in came.items())
+        summary = coverage.summary + (f"; at events: {told}" if told else "")
+        return msgspec.structs.replace(coverage, summary=summary)
+    return CheckResult(
+        Verdict.UNKNOWN,
+        f"inconclusive: no {', no '.join(f'{kind} fell at {event}' for kind, event in missing)}",
+        hint="a longer within_s or time limit, or other targets; see `at` in faults.jsonl",
+        findings=tuple(_never(kind, event, waits[kind, event]) for kind, event in missing),
+        data=coverage.data,
+        saw_too_little=True,
+    )
+
+
+def _never(kind: str, event: str, waits: int) -> Finding:
+    why = f"{counted(waits, 'fault')} waited in vain" if waits else "the run ended before its turn"
+    data = {"kind": kind, "event": event}
+    return Finding(f"{kind}: the event {event} never came: {why}", data=data, kind="no-effect")

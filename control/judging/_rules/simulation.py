@@ -1,0 +1,57 @@
+"""What the simulation has noticed or could not do, beside the verdict."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import msgspec
+
+from labrys.checkers.run import liveness as _liveness
+from labrys.checkers.run._logs.marks import INEXACT, TOO_EARLY, UNKNOWN_CALL, without_time
+from labrys.checkers.run.logs import _AFTER_UNKNOWN_CALLS, LogPatterns
+from labrys.checkers.verdict import CheckResult, Verdict
+
+NAME: Final = "simulation"
+_FLUSHES: Final = "flushes"
+_OURS: Final = "labrys: "
+
+
+def with_simulation(
+    results: dict[str, CheckResult], logs: Mapping[str, Sequence[str]]
+) -> dict[str, CheckResult]:
+    """Add unknown system calls, what the seed did not decide, and sends before flushes."""
+    notes: dict[str, dict[str, None]] = {}
+    habits: dict[str, list[str]] = {}
+    for node, lines in logs.items():
+        for line in (without_time(line) for line in lines if _OURS in line):
+            if line.startswith((UNKNOWN_CALL, INEXACT)):
+                notes.setdefault(line.removeprefix(_OURS).strip(), {})[node] = None
+            elif line.startswith(TOO_EARLY):
+                habits.setdefault(line.removeprefix(TOO_EARLY).strip(), []).append(node)
+    if habits:
+        results = {**results, _FLUSHES: _of_flushes(habits)}
+    if not notes:
+        return results
+    data = {"notes": {note: [*nodes] for note, nodes in notes.items()}}
+    results = {**results, NAME: CheckResult(Verdict.VALID, "; ".join(notes), data=data)}
+    crashes, liveness = results.get(LogPatterns.name), results.get(_liveness.NAME)
+    is_excused = crashes is not None and _AFTER_UNKNOWN_CALLS in crashes.data
+    if is_excused and liveness is not None and liveness.verdict is Verdict.INVALID:
+        results[_liveness.NAME] = msgspec.structs.replace(
+            liveness,
+            verdict=Verdict.UNKNOWN,
+            summary=f"{liveness.summary}; but a node had crashed after an unknown system call",
+            findings=(),
+        )
+    return results
+
+
+def _of_flushes(habits: Mapping[str, list[str]]) -> CheckResult:
+    """A hint, never a verdict: only a write that is lost shows a bug."""
+    habit = min(habits)
+    return CheckResult(
+        Verdict.VALID,
+        f"{', '.join(habits[habit])} nearly always {habit}",
+        hint="if that promises them, a power failure loses them: "
+        "--faults '{power: {at: [unflushed], targets: [all]}}'",
+        data={"unflushed": dict(habits)},
+    )

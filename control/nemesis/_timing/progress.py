@@ -1,0 +1,55 @@
+"""What the clients have achieved so far, for faults that wait for it; see `pace`."""
+
+from collections.abc import Callable
+
+from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.errors import ANSWERS, error_code
+
+
+class Progress:
+    """Counts and times of the operations of one run."""
+
+    def __init__(self, is_write: Callable[[Op], bool], started_ns: int) -> None:
+        """`started_ns`: when the nodes were started."""
+        self.started_ns = started_ns
+        self.oks = 0
+        self.ended = 0
+        self.asked: set[str | None] = set()
+        """The nodes at which an operation has ended."""
+        self.is_answered: dict[str, bool] = {}
+        """By function that was tried: whether it ever got an answer."""
+        self.writes: list[int] = []
+        """When writes were acknowledged that began after the last `mark`."""
+        self.writer: str | None = None
+        """The node that acknowledged the last of them."""
+        self.begun_ns = self.answered_ns = started_ns
+        """When an operation last began, and when one last got an answer."""
+        self.unanswered = 0
+        """How many have begun since then."""
+        self._is_write = is_write
+        self._writing: set[int | str] = set()
+
+    def mark(self) -> None:
+        """Count writes anew."""
+        self.writes = []
+        self._writing.clear()
+
+    def see(self, op: Op) -> None:
+        """Take the next op of a client."""
+        if op.type is OpType.INVOKE:
+            self.begun_ns = op.time
+            self.unanswered += 1
+            self.is_answered.setdefault(op.f, False)
+            if self._is_write(op):
+                self._writing.add(op.process)
+            return
+        is_ok = op.type is OpType.OK
+        self.oks += is_ok
+        self.ended += 1
+        self.asked.add(op.node)
+        if is_ok or error_code(op) in ANSWERS:
+            self.is_answered[op.f], self.answered_ns, self.unanswered = True, op.time, 0
+        if is_ok and op.process in self._writing:
+            self.writes.append(op.time)
+            self.writer = op.node
+        self._writing.discard(op.process)

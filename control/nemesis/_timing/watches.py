@@ -1,0 +1,154 @@
+"""Waits for the event at which a fault is to fall.
+
+The watches here work on any nodes: they look again and again, so the fault falls a little after its
+event. Only a faulty disk stops the program right there. Those for simulated programs are exact; see
+`labrys.control.sim.own._watches`.
+"""
+
+import re
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Final, NamedTuple
+
+from labrys.checkers.op import Op
+from labrys.control.disks.layer import Layer
+from labrys.control.disks.places import Places, without_numbers
+from labrys.control.environments.base import Environment
+from labrys.control.environments.supervisor import supervisor_of
+from labrys.control.errors import ClusterError
+from labrys.control.nemesis.package import each
+from labrys.control.systems.base import System
+
+_ACK_POLL_S: Final = 0.0005
+_POLL_S: Final = 0.02
+_LINES_MAX: Final = 1000
+"""How many new lines of a log are read at one look."""
+
+
+class Wish(NamedTuple):
+    """What one fault waits for."""
+
+    nodes: Sequence[str]
+    """Its targets."""
+    within_s: float
+    matching: str | None
+    seed: str
+
+    def matches(self, place: str) -> bool:
+        """Whether an event at this place may be the one."""
+        return re.search(self.matching or "", place) is not None
+
+    def takes_ack(self, op: Op, waited_s: float) -> bool:
+        """Whether this acknowledgement is the one. Targets such as followers may never give one."""
+        is_near = op.node in self.nodes or waited_s >= self.within_s / 2
+        return is_near and self.matches(op.f)
+
+
+class Sighting(NamedTuple):
+    """An event that has come."""
+
+    node: str
+    place: str
+
+
+class Watch:
+    """Waits for events of one kind, for one fault after the other."""
+
+    def wait(self, wish: Wish) -> Sighting | None:
+        """Return when the fault is to fall; None: the event has not come in time."""
+        raise NotImplementedError
+
+    def end(self) -> None:
+        """Let go of the nodes, after the fault has fallen."""
+
+    def acknowledged(self, op: Op) -> None:
+        """Learn, during `wait`, that a write has succeeded. May be called from another thread."""
+
+
+class AckWatch(Watch):
+    """Waits until a client has got the acknowledgement of a write."""
+
+    def __init__(self, system: System) -> None:
+        self._system = system
+        self._acks: list[Op] = []
+
+    def acknowledged(self, op: Op) -> None:
+        self._acks.append(op)
+
+    def wait(self, wish: Wish) -> Sighting | None:
+        def look(waited_s: float) -> Sighting | None:
+            while self._acks:
+                if wish.takes_ack(op := self._acks.pop(0), waited_s):
+                    return Sighting(str(op.node), op.f)
+            return None
+
+        return _poll(self._system, look, wish.within_s, _ACK_POLL_S)
+
+    def end(self) -> None:
+        self._acks = []
+
+
+class LogWatch(Watch):
+    """Waits for a new line in the log of a target."""
+
+    def __init__(self, env: Environment, system: System) -> None:
+        self._env = env
+        self._system = system
+        self._places = Places()
+
+    def wait(self, wish: Wish) -> Sighting | None:
+        logs = supervisor_of(self._env, self._system.process_name)
+        ends, _ = each(wish.nodes, logs.log_end)
+        self._places.begin(wish.within_s, wish.matching, wish.seed)
+
+        def look(waited_s: float) -> Sighting | None:
+            for node, since in ends.items():
+                with suppress(ClusterError):  # a frozen node logs nothing
+                    ends[node] = logs.log_end(node)
+                    for line in logs.log(node, _LINES_MAX, since) if ends[node] != since else ():
+                        if is_the_line(line, wish, self._places, waited_s):
+                            return Sighting(node, line)
+            return None
+
+        return _poll(self._system, look, wish.within_s, _POLL_S)
+
+
+class DiskWatch(Watch):
+    """Lets the faulty disks of the targets stop before an operation of their choice."""
+
+    def __init__(self, layer: Layer, system: System) -> None:
+        self._layer = layer
+        self._system = system
+        self._nodes: list[str] = []
+
+    def wait(self, wish: Wish) -> Sighting | None:
+        def watch(node: str) -> None:
+            how = {"within_s": wish.within_s, "matching": wish.matching}
+            self._layer.command(node, "watch", **how, seed=f"{wish.seed}/{node}")
+
+        def look(_: float) -> Sighting | None:
+            facts, _errors = each(self._nodes, lambda node: self._layer.command(node, "status"))
+            stopped = (node for node in facts if facts[node]["stopped"])
+            return next((Sighting(node, facts[node]["stopped"]) for node in stopped), None)
+
+        self._nodes = list(each(wish.nodes, watch)[0])  # without those that are frozen
+        return _poll(self._system, look, wish.within_s, _POLL_S)
+
+    def end(self) -> None:
+        each(self._nodes, lambda node: self._layer.command(node, "unwatch"))
+
+
+def is_the_line(line: str, wish: Wish, places: Places, waited_s: float) -> bool:
+    """Whether a fault falls at this line of a log; those that differ in numbers are one place."""
+    return places.chooses(without_numbers(line) if wish.matching is None else line, waited_s)
+
+
+def _poll(
+    system: System, look: Callable[[float], Sighting | None], within_s: float, pause_s: float
+) -> Sighting | None:
+    began_s = system.monotonic_s()
+    while True:
+        waited_s = system.monotonic_s() - began_s
+        if (seen := look(waited_s)) is not None or waited_s >= within_s:
+            return seen
+        system.sleep(pause_s)

@@ -1,0 +1,90 @@
+"""Messages that come twice, or out of order. TCP would hide both, so only a router can do that."""
+
+import random
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar
+
+from labrys.control.environments.base import Environment
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis.network import net
+from labrys.control.nemesis.network.rule_fault import AimedRuleFault
+from labrys.control.systems.base import System
+
+
+class MessageOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """Options of `faults: {duplicate: ...}` and of `reorder`."""
+
+    percent: tuple[float, ...] = (20.0, 50.0)
+    """Percentage of messages that are hit; each fault draws one value, also of the next option."""
+    within_ms: tuple[float, ...] = (20.0, 200.0, 1000.0)
+    """How much later such a message, or its copy, arrives at most."""
+
+    def check(self, nodes: Sequence[str] | None) -> None:
+        """Raise UsageError for invalid values."""
+        super().check(nodes)
+        for name, most in (("percent", 100), ("within_ms", 60_000)):
+            values = getattr(self, name)
+            if not values or not all(0 < one <= most for one in values):
+                raise UsageError(f"{name}: give at least one value, above 0 and at most {most}")
+
+
+class _MessageFault(AimedRuleFault):
+    """Hits some of the messages that peers send to the targets."""
+
+    options_type = MessageOptions
+    cure_word = "removing the rule"
+    healed_word = "receives as sent"
+    _rule_type: ClassVar[type[net._Double | net._Shuffle]]
+    _how: ClassVar[str]
+
+    def __init__(self, env: Environment, system: System, options: MessageOptions) -> None:
+        super().__init__(env, system, options)
+        self._options = options
+
+    @classmethod
+    def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
+        """See `FaultPackage`."""
+        if not getattr(system, "_speaks_lines", False):
+            return "it needs messages that pass through labrys, as those of --system maelstrom do"
+        return super().refusal(system, given)
+
+    def plan(self, turn: int, seed: str) -> dict[str, Any]:
+        """Return the target, the percentage and the time."""
+        rng, options = random.Random(f"{seed}/how/{turn}"), self._options
+        how = {"percent": rng.choice(options.percent), "within_ms": rng.choice(options.within_ms)}
+        return super().plan(turn, seed) | how
+
+    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+        """See `AimedRuleFault`."""
+        percent, within_ms = plan["percent"], plan["within_ms"]
+        return f"receives {percent:g} % of messages {self._how} up to {within_ms:g} ms later"
+
+    def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:
+        return self._rule_type(plan["percent"], plan["within_ms"])
+
+
+class Duplicate(_MessageFault):
+    """Delivers some messages a second time."""
+
+    kind = _net_kind = net._Double.kind
+    start_f = "start-duplicating"
+    stop_f = "stop-duplicating"
+    shade = "#d6c2a6"
+    mechanism = "the router delivers a copy"
+    evidence = "messages that came twice"
+    _rule_type = net._Double
+    _how = "again,"
+
+
+class Reorder(_MessageFault):
+    """Holds some messages back, so that later ones overtake them."""
+
+    kind = _net_kind = net._Shuffle.kind
+    start_f = "start-reordering"
+    stop_f = "stop-reordering"
+    shade = "#cfd3a0"
+    mechanism = "the router holds messages back"
+    evidence = "messages that overtook another"
+    _rule_type = net._Shuffle
+    _how = "out of order,"

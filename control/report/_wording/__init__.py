@@ -1,0 +1,1 @@
+"""Sentences that the terminal output and the report share."""

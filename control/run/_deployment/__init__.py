@@ -1,0 +1,1 @@
+"""Brings the nodes of a test up and down, for runs and for the pytest fixture."""

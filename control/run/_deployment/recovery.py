@@ -1,0 +1,93 @@
+"""Waits for a cluster after the heal, and notes what is needed to judge one that stays down."""
+
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext, suppress
+
+from labrys.checkers.run.liveness import NotRecovered
+from labrys.control.environments.base import on_nodes
+from labrys.control.environments.process import State
+from labrys.control.errors import ClusterError, _NotHealthyError, _RefusedUndoError
+from labrys.control.run._diagnostics.doubts import Ticker, doubts_of_nodes
+from labrys.control.run._diagnostics.waits import waits_of
+from labrys.control.systems._roles.stack import parts_of
+from labrys.control.systems.process_system import ProcessSystem
+
+
+def refusal_of(heal: Callable[[], object]) -> ExceptionGroup[Exception] | None:
+    """Heal; return its errors instead of raising them if only the database has refused an undo."""
+    try:
+        heal()
+    except ExceptionGroup as errors:
+        if not all(isinstance(error, _RefusedUndoError) for error in errors.exceptions):
+            raise
+        return errors
+    return None
+
+
+class Recovery:
+    """The recovery of one cluster."""
+
+    def __init__(
+        self, system: ProcessSystem, *, is_real: bool, give_up: Callable[[], bool] = bool
+    ) -> None:
+        self._system = system
+        self._is_real = is_real
+        self._give_up = give_up
+        self._ticker = Ticker()
+        self._healed_s = system.monotonic_s()
+        self.failure: NotRecovered | None = None
+        """What is known of a cluster that has not recovered."""
+        self.refusal: ExceptionGroup[Exception] | None = None
+        """The undos that such a cluster did not carry out."""
+
+    def watched(self) -> AbstractContextManager[None]:
+        """Return the context of a wait for the cluster: the machine has to have time in it."""
+        return self._ticker.running() if self._is_real else nullcontext()
+
+    def await_healthy(self, heal: Callable[[], object], first_s: float, then_s: float) -> bool:
+        """Wait until the cluster is healthy; False after a `failure` or an interruption.
+
+        After `first_s` it heals once more: a node that was paused may have received a membership
+        change, and carried it out after the undo, and no write succeeds through a removed node. By
+        then every node has carried out all earlier requests. A dead process is started, too.
+        """
+        system, self.failure, refusal = self._system, None, None
+        try:
+            with self.watched():
+                is_well = False
+                with suppress(ClusterError):  # the second wait reports what is still wrong then
+                    if not (is_well := system.await_healthy(first_s, give_up=self._give_up)):
+                        return False
+                refusal = refusal_of(heal)
+                if not is_well:
+                    self._start_dead(then_s)
+                is_well = system.await_healthy(then_s, give_up=self._give_up)
+        except _NotHealthyError as error:
+            self.has_failed(error.nodes, logs=error.logs)
+            self.refusal = refusal
+            return False
+        if refusal is not None:
+            raise refusal
+        return is_well
+
+    def has_failed(self, nodes: Mapping[str, str], *, logs: str = "", doubt: str = "") -> None:
+        """Note what is wrong with these nodes, and whether the machines may be the cause."""
+        waited_s = round(self._system.monotonic_s() - self._healed_s, 3)
+        # Before the doubts, whose connections would be among those of the nodes.
+        waits = waits_of(self._system, nodes, is_real=self._is_real)
+        doubts = [doubt] if doubt else []
+        if self._is_real:
+            doubts += [*self._ticker.doubts(), *doubts_of_nodes(self._system)]
+        self.failure = NotRecovered(dict(nodes), waited_s, tuple(doubts), logs, waits)
+
+    def _start_dead(self, timeout_s: float) -> None:
+        """Start each role when the one before is healthy: it may not start without that."""
+        *needed, last = parts_of(self._system)
+        for part in needed:
+            on_nodes(part.nodes, self._start_if_dead)
+            part.await_healthy(timeout_s, give_up=self._give_up)
+        on_nodes(last.nodes, self._start_if_dead)
+
+    def _start_if_dead(self, node: str) -> None:
+        if self._system.state(node) is State.DEAD:
+            self._system.start(node)

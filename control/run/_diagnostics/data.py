@@ -1,0 +1,180 @@
+"""Copies the data directories at the end of a run, for the case that it turns out invalid.
+
+The verdict comes when the nodes are gone. So every run reads the files into memory, within a limit
+of size and time, and only an invalid one writes them.
+"""
+
+import os
+import shutil
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
+from pathlib import Path, PurePosixPath
+from tarfile import TarFile, TarInfo
+from typing import Any, Final
+
+import msgspec
+
+from labrys.control.environments.base import on_nodes
+from labrys.control.environments.supervisor import Origin, supervisor_of
+from labrys.control.errors import ClusterError, LabrysError
+from labrys.control.run._diagnostics import node_files
+from labrys.control.run._diagnostics.node_files import (
+    TOO_LATE,
+    Copy,
+    File,
+    copy_of,
+    files_in,
+    smallest_first,
+)
+from labrys.control.run._diagnostics.on_node import run_module
+from labrys.control.spec.spec import Spec
+from labrys.control.store._files.kept_data import DATA, NOTE, KeptData, KeptNode, LeftOut
+from labrys.control.systems._roles.stack import parts_of
+from labrys.control.systems.base import KeepsData
+from labrys.control.systems.own_file import in_words
+from labrys.control.systems.process_system import ProcessSystem
+from labrys.control.systems.registry import SIMULATED
+
+_READ_S: Final = 5.0
+"""No more files of a node are begun after this time."""
+_WITHIN_S: Final = 20.0
+"""How long the answer of a node may take."""
+_LISTED_MAX: Final = 100
+_PASSED_MAX: Final = 8
+"""How many times the limit may be read past in a stream of files."""
+
+
+class DataCopies:
+    """The files of all nodes, in memory."""
+
+    def __init__(self, spec: Spec, system: ProcessSystem, *, is_left_running: bool = False) -> None:
+        """Read them, after the processes have ended and before the disks go. Raises nothing."""
+        self._spec = spec
+        self._system = system
+        self._room_bytes = round(system.keeps_data_mib * 2**20)
+        self._copies: dict[str, Copy | str] = {}
+        """By node; a text says why there is none."""
+        if not self._room_bytes:
+            return
+        keeping = [part for part in parts_of(system) if isinstance(part, KeepsData)]
+        nodes = [node for part in keeping for node in part.nodes]
+        if not nodes:
+            self._copies = dict.fromkeys(system.nodes, "the system has no data_dir")
+        elif spec.attach or is_left_running:
+            self._copies = dict.fromkeys(nodes, "the cluster is still running, and has them")
+        elif spec.env == "sim":  # side by side, the simulation would go on
+            self._copies = {node: self._copy(node) for node in nodes}
+        else:
+            self._copies = on_nodes(nodes, self._copy)
+
+    def write(self, run_dir: Path) -> None:
+        """Write them to the run directory. What fails is said in the note, if that can be."""
+        if not self._copies:
+            return
+        folder = run_dir / DATA
+        nodes = {node: _written(copy, folder / node) for node, copy in self._copies.items()}
+        note = msgspec.json.encode(KeptData(self._system.keeps_data_mib, nodes))
+        with suppress(OSError):  # a full disk must not change the verdict
+            folder.mkdir(exist_ok=True)
+            (folder / NOTE).write_bytes(msgspec.json.format(note, indent=1))
+
+    def _copy(self, node: str) -> Copy | str:
+        try:
+            return self._read(node)
+        except Exception as error:  # of a user's system, too: evidence never changes a verdict
+            why = str(error) if isinstance(error, LabrysError) else in_words(error)
+            return _printable(why.removeprefix(f"{node}: ").partition("\n")[0][:300])
+
+    def _read(self, node: str) -> Copy:
+        system, env = self._system, self._system.env
+        assert isinstance(system, KeepsData), "it has a data_dir"
+        folder = str(system.data_dir(node))
+        until_s = time.monotonic() + _READ_S
+        if self._spec.env == "sim":
+            from labrys.control.sim.base_environment import simulated
+
+            machine, is_raftkv = simulated(env).machines[node], self._spec.system == SIMULATED
+            if (files := _simulated(machine, folder, until_s, is_raftkv=is_raftkv)) is not None:
+                return copy_of(smallest_first(files), self._room_bytes, until_s)
+        is_container = supervisor_of(env, system.process_name).origin is not Origin.INSTALLED
+        # A faulty disk is mounted on the node, and placed into the container from there.
+        if is_container and not _has_own_disk(system, node, folder):
+            from labrys.control.environments.docker._containers.inside import archive_of
+
+            with archive_of(env, node, folder, _WITHIN_S) as archive:
+                files = _streamed(archive, self._room_bytes * _PASSED_MAX, until_s)
+                return copy_of(files, self._room_bytes, until_s)
+        words = PurePosixPath(env.home(node), folder), self._room_bytes, _READ_S
+        said = run_module(env, node, node_files, *words, what="reading them", timeout_s=_WITHIN_S)
+        return node_files.unpacked(said)
+
+
+def _simulated(
+    machine: Any, folder: str, until_s: float, *, is_raftkv: bool
+) -> Iterator[File] | None:
+    """Return the files of a simulated machine; None if only a script on it finds them."""
+    if is_raftkv:
+        return (
+            File(os.path.relpath(path, folder), inode.size, partial(bytes, inode.content))
+            for path, inode in machine.disk.names_now.items()
+        )
+    real: Path | None = machine._data()
+    if real is None or real.is_symlink():
+        return None
+    if not real.exists():
+        raise ClusterError(f"{folder}: No such file or directory")
+    return files_in(real, until_s)
+
+
+def _has_own_disk(system: ProcessSystem, node: str, folder: str) -> bool:
+    mounts = system.env.run(node, "cat /proc/mounts").out
+    return f" {PurePosixPath(folder)} fuse " in mounts
+
+
+def _streamed(archive: TarFile, passed_max: int, until_s: float) -> Iterator[File]:
+    """Yield the files of a stream; it ends at a file that would take too long to read past."""
+
+    def read(member: TarInfo) -> bytes:
+        content = archive.extractfile(member)
+        assert content is not None, f"{member.name} is a file"
+        return content.read()
+
+    for member in archive:
+        path = str(PurePosixPath(member.name))
+        if member.isfile():
+            yield File(path, member.size, partial(read, member))
+        elif not member.isdir():
+            yield File(path, 0, "a link" if member.issym() or member.islnk() else "no regular file")
+        if member.offset_data + member.size > passed_max or time.monotonic() > until_s:
+            yield File(f"any files after {path}", 0, TOO_LATE)
+            return
+
+
+def _written(copy: Copy | str, folder: Path) -> KeptNode:
+    if isinstance(copy, str):
+        return KeptNode(problem=copy)
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        for path, content in copy.files.items():
+            target = Path(os.path.normpath(folder / path))
+            if not target.is_relative_to(folder):
+                raise OSError(0, "a path leads out of the data directory")
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.write_bytes(content)
+    except OSError as error:
+        shutil.rmtree(folder, ignore_errors=True)  # the report needs room, too
+        return KeptNode(problem=f"they cannot be written: {error.strerror}")
+    largest = sorted(copy.left_out, key=lambda each: (-each[1], each[0]))[:_LISTED_MAX]
+    return KeptNode(
+        files=len(copy.files),
+        size=sum(map(len, copy.files.values())),
+        left_out=tuple(LeftOut(_printable(path), size, why) for path, size, why in largest),
+        left_out_files=len(copy.left_out),
+        left_out_size=sum(size for _, size, _ in copy.left_out),
+    )
+
+
+def _printable(path: str) -> str:
+    return os.fsencode(path).decode(errors="backslashreplace")

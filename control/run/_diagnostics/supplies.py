@@ -1,0 +1,41 @@
+"""Whether the files are here that a stored run needs to run again."""
+
+import os
+import shlex
+from collections.abc import Callable
+
+import msgspec
+
+from labrys.control.errors import UsageError
+from labrys.control.spec._project import places, sources
+from labrys.control.spec._project.compose_model import each_of
+from labrys.control.spec._project.tested import some
+from labrys.control.spec.spec import _as_written
+from labrys.control.store.run_directory import SPEC, RunDirectory
+from labrys.control.systems.file_names import as_typed
+
+
+def assert_can_repeat(run: RunDirectory, say: Callable[[str], None]) -> None:
+    """Raise UsageError if a run cannot be repeated here; say which files it gets, unless they are
+    where they were."""
+    spec = run.spec()
+    fields, written = msgspec.structs.asdict(spec), _as_written(run.path / SPEC)
+    remedy = f"start labrys in {run._its_project()}"
+    if "compose" in places.missing(fields) and not spec.attach:
+        again = shlex.join(["labrys", "test", str(run.path / SPEC), "--compose", "FILE"])
+        gone = next(file for file in each_of(spec.compose) if not os.path.exists(file))
+        raise UsageError(
+            f"{run.path}: needs {gone}, which is not here; {remedy}, or name it: {again}"
+        )
+    named = places.named_files(fields)
+    moved = [file for field, file, _ in named if fields[field] != written.get(field)]
+    lacking = some([name for name, file in run._files_now().items() if not os.path.exists(file)])
+    if any(file.parent == run.path or sources.unpacked_around(file) for file in moved):
+        if lacking:
+            raise UsageError(f"{run.path}: needs {lacking}, of which it has no copy; {remedy}")
+        say(f"with the run's copies of its Python files; to use your own, {remedy}")
+        return
+    if moved:
+        say(f"with {', '.join(as_typed(str(file)) for file in moved)}")
+    if lacking:
+        say(f"missing here, though the run used it: {lacking}; build or copy it if that is needed")

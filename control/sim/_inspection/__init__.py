@@ -1,0 +1,1 @@
+"""The hooks through which a replay traces or debugs simulated nodes."""

@@ -1,0 +1,111 @@
+"""The native kernel as one run uses it: starts programs, and keeps what shows that they repeat."""
+
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from labrys.checkers.run._logs.marks import INEXACT, OF_CLIENTS, UNKNOWN_CALL
+from labrys.control.environments.supervisor import Launch
+from labrys.control.errors import ClusterError
+from labrys.control.sim._native import host, requirements
+from labrys.control.sim._native import launch as _launch
+from labrys.control.sim._native.build import Schedule, kernel
+from labrys.control.sim._native.links import Links
+from labrys.control.sim._native.process import NativeProcess
+from labrys.control.sim.kernel.tcp import CLIENTS
+from labrys.control.spec.spec import Spec, stream
+from labrys.control.store._files.digests import Life, write_digests
+from labrys.control.store._provenance.record import project_of
+from labrys.control.systems.file_names import is_file
+
+_CORES: Final = (1, 2, 4)
+_PREEMPT_EVERY: Final = (10, 50, 200)
+_STALL_EVERY: Final = (0, 0, 20_000, 5000)
+"""What a seed draws from."""
+_OF_CLIENTS: Final = Schedule(cores=1, preempt=0, stall=0)
+"""Clients are not under test."""
+_PYTHON: Final = {"PYTHONDONTWRITEBYTECODE": "1", "LC_ALL": "C.UTF-8"}
+"""No run may leave a compiled module that the next one would find."""
+
+
+def schedule_of(spec: Spec) -> Schedule:
+    """Return how threads get their turns in a test; its seed draws what it leaves open."""
+    assert spec.seed is not None, "only a resolved spec can be run"
+    rng = stream(spec.seed, "sim/schedule")
+    drawn = [rng.choice(among) for among in (_CORES, _PREEMPT_EVERY, _STALL_EVERY)]
+    given = (spec.cores, spec.preempt_every, spec.stall_every)
+    cores, preempt, stall = (d if g is None else g for d, g in zip(drawn, given, strict=True))
+    return Schedule(cores=cores, preempt=preempt, stall=stall)
+
+
+class NativeGuest:
+    """Runs the native programs of one run."""
+
+    def __init__(self, spec: Spec, run_dir: Path) -> None:
+        self._schedule = schedule_of(spec)
+        self._run_dir = run_dir
+        self._links = Links(project_of(spec) if is_file(spec.system) else None)
+        self._processes: list[NativeProcess] = []
+
+    def obstacle(self) -> str | None:
+        """Return why the kernel cannot run on this machine, or None."""
+        return requirements.obstacle()
+
+    def start(self, machine: Any, launch: Launch) -> None:
+        """Start any program, unless one runs. Raises ClusterError if it does not exist."""
+        problem = _launch.start_problem(launch.argv[0], machine.home, machine.inside)
+        if problem is not None and not launch.around:  # which may lay files over those here
+            raise ClusterError(f"{machine.name}: {problem}")
+        environ = {"PATH": _launch.path_for(launch.argv), **_PYTHON, **launch.environ}
+        self._start(machine, _launch.by_shell(launch.argv), environ, launch.around)
+
+    def start_python(self, machine: Any, args: Sequence[str], environ: Mapping[str, str]) -> None:
+        """Start the Python that runs labrys, unless a program runs."""
+        self._start(machine, [sys.executable, *args], {**_PYTHON, **environ}, ())
+
+    def path_for(self, argv: Sequence[str]) -> str:
+        """Return the PATH for a program that starts this command."""
+        return _launch.path_for(argv)
+
+    def _start(
+        self, machine: Any, argv: Sequence[str], environ: Mapping[str, str], around: Sequence[str]
+    ) -> None:
+        schedule = _OF_CLIENTS if machine.name == CLIENTS else self._schedule
+
+        def make(*args: Any) -> NativeProcess:
+            self._processes.append(NativeProcess(*args, schedule=schedule, around=around))
+            return self._processes[-1]
+
+        self._links.make(machine.zygote.root)
+        linked = self._links.in_word
+        machine.start([*map(linked, argv)], {name: linked(v) for name, v in environ.items()}, make)
+
+    def notes_of(self, clients: Any) -> list[str]:
+        """Return lines for a node's log with what the clients lacked: theirs is not kept."""
+        lines = (text for _, text in clients.log if text.startswith((UNKNOWN_CALL, INEXACT)))
+        return [f"{line}{OF_CLIENTS}" for line in lines]
+
+    def end(self) -> None:
+        """Store the digests, once all programs have ended. Raises MachineError.
+
+        Not those of the clients: they list the user's folder, where files come and go, and all
+        that they do to the nodes is in the digests of these.
+        """
+        nodes = [each for each in self._processes if each.name != CLIENTS]
+        if nodes:
+            write_digests(self._run_dir, [Life(p.name, p.life, p.marks) for p in nodes])
+
+    def versions(self) -> dict[str, str]:
+        """Return all that its programs depend on, if there were any."""
+        if not self._processes:
+            return {}
+        files = {path: hashed for each in self._processes for path, hashed in each.files.items()}
+        files.pop(str(kernel().resolve()), None)
+        cores, preempt, stall = self._schedule.cores, self._schedule.preempt, self._schedule.stall
+        return {
+            "native kernel": host.file_hash(kernel()),
+            "threads": f"--cores {cores} --preempt-every {preempt} --stall-every {stall}",
+            **host.machine_versions(),
+            **dict(sorted(files.items())),
+        }

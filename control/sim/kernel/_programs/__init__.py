@@ -1,0 +1,1 @@
+"""Runs and observes a simulated program, whichever guest it uses."""

@@ -1,0 +1,113 @@
+"""Chooses what runs a program: the Python guest where it can, otherwise the native kernel."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any, Final, NoReturn, Protocol
+
+from labrys.control.environments.supervisor import Launch
+from labrys.control.errors import MachineError
+from labrys.control.sim.own.machine import OwnMachine
+from labrys.control.sim.own.process import OwnProcess
+from labrys.control.systems._programs.start_command import python_call
+
+_BEARABLE: Final = "flushes in C code"
+"""Begins a refusal that only hides some bugs, so that the program may continue."""
+
+
+class Native(Protocol):
+    """The native kernel; see `labrys.control.sim._native.guest`."""
+
+    def obstacle(self) -> str | None: ...
+    def start(self, machine: Any, launch: Launch) -> None: ...
+    def start_python(
+        self, machine: Any, args: Sequence[str], environ: Mapping[str, str]
+    ) -> None: ...
+    def path_for(self, argv: Sequence[str]) -> str: ...
+    def notes_of(self, clients: Any) -> list[str]: ...
+    def end(self) -> None: ...
+    def versions(self) -> dict[str, str]: ...
+
+
+class Guests:
+    """Starts the programs of one run."""
+
+    def __init__(
+        self, native: Native | None = None, *, for_nodes: bool = False, for_clients: bool = False
+    ) -> None:
+        """`for_nodes`, `for_clients`: whether they get the native kernel although they are
+        Python."""
+        self.native = native
+        self._for_nodes = for_nodes
+        self.for_clients = for_clients
+        self._was_refused = False
+
+    @property
+    def needs_native(self) -> bool:
+        """Whether the Python guest has refused a program that the native kernel could try."""
+        return self._was_refused and self._has_native()
+
+    def assert_can_start(self, argv: Sequence[str]) -> None:
+        """Raise MachineError if this machine cannot run this program of a node."""
+        if self._for_nodes or python_call(argv) is None:
+            self._working(Path(argv[0]).name)
+
+    def start(self, machine: OwnMachine, launch: Launch) -> None:
+        """Start the program of a node, unless one runs. Raises MachineError and ClusterError."""
+        machine.data_dir = launch.data_dir or ""
+        call = python_call(launch.argv)
+        if call is None or launch.around:
+            self._working(Path(launch.argv[0]).name).start(machine, launch)
+        elif self._for_nodes:
+            environ = {**launch.environ, **call.environ}
+            self._working("the program").start_python(machine, call.args, environ)
+        else:
+            self._start_on_guest(machine, call.args, {**launch.environ, **call.environ})
+
+    def start_clients(self, machine: OwnMachine, program: str) -> None:
+        """Start the program of the clients. Raises MachineError."""
+        if self.for_clients:
+            self._working("the client").start_python(machine, ["-I", "-B", program], {})
+        else:
+            self._start_on_guest(machine, [program], {})
+
+    def start_with_children(self, machine: OwnMachine, program: str, child: Sequence[str]) -> None:
+        """The same, for clients that start the command `child`."""
+        native = self._working("client_command")
+        native.start_python(machine, ["-I", "-B", program], {"PATH": native.path_for(child)})
+
+    def _start_on_guest(
+        self, machine: OwnMachine, args: Sequence[str], environ: Mapping[str, str]
+    ) -> None:
+        machine.start(args, environ, partial(_WatchedProcess, self))
+
+    def _has_native(self) -> bool:
+        return self.native is not None and self.native.obstacle() is None
+
+    def _working(self, what: str) -> Native:
+        obstacle = "this run was made without it" if self.native is None else self.native.obstacle()
+        if self.native is None or obstacle is not None:
+            raise MachineError(
+                f"--env sim: {what} needs the native kernel, which cannot run here: {obstacle}. "
+                "Test it with --env netns or docker"
+            )
+        return self.native
+
+
+class _WatchedProcess(OwnProcess):
+    """Says when the Python guest refuses its program."""
+
+    def __init__(self, guests: Guests, *args: Any) -> None:
+        self._guests = guests
+        super().__init__(*args)
+
+    def _on_escape(self, what: str, lines: Iterable[tuple[str, int]]) -> None:
+        if what.startswith(_BEARABLE) and not self._guests._has_native():
+            self.log(f"labrys: the program {what}; only the native kernel lets that thread run")
+            return
+        self._guests._was_refused = True
+        super()._on_escape(what, lines)
+
+    def _report_busy(self) -> NoReturn:
+        self._guests._was_refused = True
+        super()._report_busy()

@@ -1,0 +1,1 @@
+"""Finds the files and defaults of a user's project."""

@@ -1,0 +1,164 @@
+"""How many nodes a test has, and where they run: by roles, on hosts, or in a user's containers."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from labrys.control.environments.registry import _LOCAL, CONTAINERS
+from labrys.control.errors import UsageError
+from labrys.control.spec._project import compose_model
+from labrys.control.spec._scenario import roles
+from labrys.control.systems._roles.stack import Stack
+from labrys.control.systems.file_names import short_name
+from labrys.control.systems.process_system import ProcessSystem
+
+if TYPE_CHECKING:
+    from labrys.control.spec.spec import Spec
+
+_MAELSTROM: Final = "maelstrom"
+_HOST = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
+
+
+def with_nodes(spec: Spec, system: type[ProcessSystem], fields: Mapping[str, Any]) -> Spec:
+    """Return the spec with the nodes that its roles, hosts or services make. Raises UsageError."""
+    spec = _with_roles(spec, system, fields)
+    spec = _with_services(_with_hosts(spec, fields), fields)
+    roles.assert_placed(
+        spec.roles, "--hosts" if spec.hosts else "--services", spec.hosts or spec.services
+    )
+    return spec
+
+
+def with_only_nodes(spec: Spec, system: type[ProcessSystem], fields: Mapping[str, Any]) -> Spec:
+    """Return the spec with the fixed number of nodes of its system. Raises UsageError."""
+    if system.only_nodes is None or spec.nodes == system.only_nodes:
+        return spec
+    if "nodes" in fields or spec.hosts:
+        count = "one node" if system.only_nodes == 1 else f"{system.only_nodes} nodes"
+        fix = f"name {system.only_nodes}" if spec.hosts else f"use --nodes {system.only_nodes}"
+        what = f"--hosts: {spec.nodes} hosts" if spec.hosts else f"--nodes {spec.nodes}"
+        raise UsageError(f"{what}: {short_name(spec.system)} runs on {count}; {fix}")
+    return msgspec.structs.replace(spec, nodes=system.only_nodes)
+
+
+def _with_roles(spec: Spec, system: type[ProcessSystem], fields: Mapping[str, Any]) -> Spec:
+    """Return the spec with the nodes of each role, and their services. Raises UsageError."""
+    if not issubclass(system, Stack):
+        if spec.roles:
+            raise UsageError(f"--roles: {short_name(spec.system)} has no roles; use --nodes")
+        return spec
+    given, services = spec.roles, spec.services
+    if spec.compose and not services:
+        given, services = roles.in_compose(system, given, spec.compose)
+    counts = roles.counts_of(system, given)
+    total = sum(counts.values())
+    if "nodes" in fields and spec.nodes != total:
+        raise UsageError(
+            f"--nodes {spec.nodes}: {short_name(spec.system)} has roles; leave it out, and say "
+            f"how many nodes each has, e.g. --roles {roles.notation(counts)}"
+        )
+    return msgspec.structs.replace(spec, roles=counts, nodes=total, services=services)
+
+
+def _with_hosts(spec: Spec, fields: Mapping[str, Any]) -> Spec:
+    """Return the spec with one node for each host. Raises UsageError."""
+    if not spec.hosts:
+        return spec
+    if spec.env != "ssh":
+        raise UsageError(f"--hosts: only with --env ssh; the nodes of {spec.env} need no hosts")
+    check_hosts(spec.hosts)
+    count = len(spec.hosts)
+    if "nodes" in fields and spec.nodes != count:
+        raise UsageError(
+            f"--hosts: {count} hosts for {spec.nodes} nodes; name one host per node, or use "
+            f"--nodes {count}"
+        )
+    return msgspec.structs.replace(spec, nodes=count)
+
+
+def _with_services(spec: Spec, fields: Mapping[str, Any]) -> Spec:
+    """Return the spec with one node for each service. Raises UsageError."""
+    if spec.without and (spec.attach or not spec.compose):
+        raise UsageError("--without: only with --compose, which starts services, not with --attach")
+    if not (spec.compose or spec.services or spec.attach or spec.ports):
+        return spec
+    env = CONTAINERS[spec.attach]
+    if spec.env not in ("auto", "docker", env):
+        raise UsageError(
+            f"--compose, --attach, --services: not with --env {spec.env}; leave out --env"
+        )
+    if not (spec.compose or spec.attach):
+        raise UsageError(
+            "say where the cluster is: --compose FILE starts it for the test, --attach tests one "
+            "that is running"
+        )
+    if not spec.services:
+        raise UsageError("--services: name the service of each node, e.g. --services db1,db2,db3")
+    if spec.ports and len(spec.ports) != len(spec.services):
+        raise UsageError(f"--ports: name one for each of {', '.join(spec.services)}")
+    if wrong := [port for port in spec.ports if not 0 < port < 2**16]:
+        raise UsageError(f"--ports: {wrong[0]} is no port; use one from 1 to 65535")
+    files = compose_model.files_of(spec.compose)
+    # The spec of a run has a node for each entry, and is read without compose.
+    is_resolved = "nodes" in fields and spec.nodes == len(spec.services)
+    if not (is_resolved or spec.attach) and all(map(os.path.isfile, files)):
+        spec = _with_replicas(spec)
+    count = len(spec.services)
+    if len({*spec.services}) < count:
+        raise UsageError("--services: one is listed twice; each node needs its own container")
+    if "nodes" in fields and spec.nodes != count:
+        raise UsageError(
+            f"--services: {count} containers for {spec.nodes} nodes; leave out --nodes"
+        )
+    named = compose_model.as_named([*map(str, files)])
+    return msgspec.structs.replace(spec, env=env, nodes=count, compose=named)
+
+
+def _with_replicas(spec: Spec) -> Spec:
+    """Return the spec with each replica in the place of its service. Raises UsageError."""
+    known = compose_model.containers_by_service(spec.compose)
+    entries = [known.get(service) or [service] for service in spec.services]
+    ports = [port for port, its in zip(spec.ports, entries, strict=False) for _ in its]
+    return msgspec.structs.replace(spec, services=[e for its in entries for e in its], ports=ports)
+
+
+def with_only_env(spec: Spec, system: type[ProcessSystem]) -> Spec:
+    """Return the spec with the environment of its system, if that is fixed. Raises UsageError."""
+    if spec.env in CONTAINERS and not system._speaks_lines:
+        raise UsageError(f"--env {spec.env}: needs --compose FILE or --attach, and --services")
+    if system._speaks_lines:
+        if spec.env not in ("auto", _LOCAL, "sim"):
+            raise UsageError(
+                f"--env {spec.env}: the nodes of {short_name(spec.system)} use no network, only "
+                f"their standard streams; use --env {_LOCAL} or sim"
+            )
+        return msgspec.structs.replace(spec, env=_LOCAL) if spec.env == "auto" else spec
+    if spec.env == _LOCAL:
+        raise UsageError(
+            f"--env {_LOCAL}: has no network, and is only for --system {_MAELSTROM}; "
+            "use --env netns, docker or sim"
+        )
+    only = system.only_env if system.image is None else "docker"
+    if only is None or (spec.env == "sim" and only == "netns" and system._is_simulated_too):
+        return spec
+    if spec.env not in ("auto", only):
+        why = f"runs only in {only}" if system.image is None else "runs from an image"
+        raise UsageError(f"--env {spec.env}: {short_name(spec.system)} {why}; use --env {only}")
+    return msgspec.structs.replace(spec, env=only)
+
+
+def check_hosts(hosts: Sequence[str]) -> None:
+    """Raise UsageError for anything but a host name, and for a host that is listed twice."""
+    for place, host in enumerate(hosts):
+        if not _HOST.fullmatch(host):
+            raise UsageError(
+                f"--hosts: {host!r} is not a host name; write NAME,NAME,... (set user, port and "
+                "keys in ~/.ssh/config)"
+            )
+        if host in hosts[:place]:
+            raise UsageError(f"--hosts: {host!r} is listed twice; each node needs its own host")

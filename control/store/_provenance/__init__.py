@@ -1,0 +1,1 @@
+"""Records which files and which commit a run tested."""

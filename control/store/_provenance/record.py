@@ -1,0 +1,139 @@
+"""Writes into a run directory what is tested: `tested.json` and `sources.zip`."""
+
+import os
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from labrys.control.spec._project import places
+from labrys.control.spec._project import sources as _sources
+from labrys.control.spec._project.tested import TESTED, Tested, checkout_around
+from labrys.control.spec.spec import Spec
+from labrys.control.store._provenance.git import Checkout, checkout_at
+from labrys.control.store._provenance.imports import is_installed, with_imported
+from labrys.control.systems import own_file
+from labrys.control.systems._programs.checksums import file_hash
+from labrys.control.systems.file_names import is_file
+from labrys.control.systems.packages import cache
+
+BUILD: Final = "LABRYS_BUILD"
+"""The environment variable with the folder of the commit under test, if that is another one."""
+_DIRTY_MAX: Final = 20
+_OTHER_DIGITS: Final = 4
+"""Of a file that is not code: enough to notice a change, too few to confirm a guessed password."""
+_PROGRAMS: Final = (b"\x7fELF", b"#!", b"PK\x03\x04", b"\x1f\x8b")
+"""How programs begin: compiled, as a script, and in archives such as a jar."""
+
+
+def write_tested(
+    run_dir: Path,
+    spec: Spec,
+    used: Iterable[Path] = (),
+    *,
+    programs: Mapping[str, str] = {},
+    images: Mapping[str, str] = {},
+) -> None:
+    """Record what a run tests. Raises OSError, and UnicodeError for a path that is not text.
+
+    `used` are further files of this machine; `programs` has the checksums of those on the nodes.
+    """
+    tested = record_of(run_dir, spec, used)
+    tested = msgspec.structs.replace(
+        tested, programs={**tested.programs, **programs}, images=dict(images)
+    )
+    sources = tuple(pair for pair in tested.files.items() if pair[0].endswith(".py"))
+    if sources and (is_file(spec.system) or is_file(spec.workload)):
+        (run_dir / _sources.SOURCES).write_bytes(_packed(sources, Path(tested.project)))
+    (run_dir / TESTED).write_bytes(msgspec.json.format(msgspec.json.encode(tested), indent=1))
+
+
+def record_of(run_dir: Path, spec: Spec, used: Iterable[Path] = ()) -> Tested:
+    """Return what a run of this test has on this machine, with the further files `used`."""
+    named, project = _named(spec), project_of(spec)
+    loaded = (Path(path) for file in named for path in sorted(own_file._read.get(str(file), ())))
+    code = with_imported(file for file in named if file.suffix == ".py")
+    others = (Path(os.path.normpath(file)) for file in (*code, *used, *loaded))
+    checksums = _checksums(
+        [
+            *(Path(os.path.normpath(file)) for file in named),
+            *(file for file in others if _is_of_test(file, project, run_dir)),
+        ]
+    )
+    files, executables = {}, {}
+    for file, checksum in checksums.items():
+        name = str(file.relative_to(project) if file.is_relative_to(project) else file)
+        if _is_program(file):
+            executables[name] = checksum
+        else:
+            files[name] = checksum if file.suffix == ".py" else checksum[:_OTHER_DIGITS]
+    checkout = _checkout(project, named)
+    return Tested(
+        run=str(run_dir.resolve()),
+        project=str(project),
+        started_in=os.getcwd(),
+        commit=checkout.commit,
+        dirty=None if checkout.changed is None else bool(checkout.changed),
+        dirty_files=(checkout.changed or ())[:_DIRTY_MAX],
+        dirty_checksum=checkout.checksum,
+        files=files,
+        programs=executables,
+    )
+
+
+def project_of(spec: Spec) -> Path:
+    """Return the folder that has the files of a resolved test."""
+    here = Path.cwd()
+    files = (Path(os.path.normpath(file)) for file in _named(spec))
+    file = next((file for file in files if not is_installed(file)), None)
+    if file is None:
+        return checkout_around(here) or here
+    found = _sources.unpacked_around(file) or checkout_around(file.parent)
+    return found or (here if file.is_relative_to(here) else file.parent)
+
+
+def _named(spec: Spec) -> list[Path]:
+    fields = {field: getattr(spec, field) for field in places.FILES}
+    return [file.absolute() for _, file, _ in places.named_files(fields)]
+
+
+def _checkout(project: Path, named: Sequence[Path]) -> Checkout:
+    build = Path(os.path.realpath(os.environ.get(BUILD) or project))
+    top = next((each for each in (build, project) if os.path.exists(each / ".git")), None)
+    return Checkout() if top is None else checkout_at(top, named)
+
+
+def _is_of_test(file: Path, project: Path, run_dir: Path) -> bool:
+    """Whether a file that was used is code, or a setting of the project. A hidden one is not: it is
+    likely to be private."""
+    if not os.path.isfile(file) or file.is_relative_to(run_dir):
+        return False
+    if _is_program(file):
+        return not (file.suffix == ".so" and is_installed(file))
+    if file.suffix == ".pyc" or is_installed(file) or file.is_relative_to(cache()):
+        return False
+    inside = file.relative_to(project).parts if file.is_relative_to(project) else (".",)
+    return file.suffix == ".py" or not any(part.startswith(".") for part in inside)
+
+
+def _is_program(file: Path) -> bool:
+    with suppress(OSError), file.open("rb", buffering=0) as content:
+        return file.suffix != ".py" and content.read(4).startswith(_PROGRAMS)
+    return False
+
+
+def _checksums(files: Iterable[Path]) -> dict[Path, str]:
+    found = {}
+    for file in dict.fromkeys(files):
+        with suppress(OSError):  # the run itself will report it, if it matters
+            found[file] = file_hash(file)
+    return found
+
+
+@lru_cache(maxsize=2)
+def _packed(sources: tuple[tuple[str, str], ...], project: Path) -> bytes:
+    """Return the archive of files with these checksums; all seeds of a hunt have the same."""
+    return _sources.packed([project / name for name, _ in sources], project)

@@ -1,0 +1,1 @@
+"""Support for clients that use HTTP or that are separate programs."""

@@ -1,0 +1,1 @@
+"""Inspects the programs that a system starts."""

@@ -1,0 +1,1 @@
+"""Combines the systems of several roles into one."""

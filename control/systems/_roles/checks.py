@@ -1,0 +1,91 @@
+"""Finds mistakes in the roles of a user's class, before anything is started."""
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Final
+
+from labrys.control.node_names import NOT_FOR_ROLES
+from labrys.control.systems.own_results import is_words
+from labrys.control.systems.process_system import ProcessSystem
+from labrys.control.systems.role import _LISTENING, Role, _marks, _roles_of, _serving, _without_port
+
+COUNT_MAX: Final = 253
+_NAME: Final = re.compile(r"[a-z]([a-z0-9_]{0,28}[a-z])?")
+_OF_SYSTEMS: Final = (
+    "env",
+    "seed",
+    "bug",
+    "options",
+    "environ",
+    "damaged",
+    "lost",
+    "leaders",
+    "members",
+)
+
+
+def mistakes(system: type[ProcessSystem]) -> Iterator[tuple[str, str]]:
+    """Yield the name of a role or of a marked method, and what is wrong with it."""
+    roles = _roles_of(system)
+    for name, role in roles.items():
+        for problem in (*_of_name(name, role), *_of_arguments(role)):
+            yield name, f"role {name}: {problem}"
+        if role.serves and name != _serving(roles):
+            yield name, f"role {name}: only one role serves the clients, and {_serving(roles)} does"
+    for method, name, moment in _marks(system):
+        if not hasattr(system, name):
+            yield method, f"{method} would never run: its Role is no attribute of this class"
+        elif moment == _LISTENING and name in _without_port(roles):
+            yield method, f"{method} waits until {name} listens; say where: Role(port=...)"
+
+
+def is_free(name: str) -> bool:
+    """Whether labrys has no other use for this name."""
+    return not (name in NOT_FOR_ROLES or name in _OF_SYSTEMS or hasattr(ProcessSystem, name))
+
+
+def _of_name(name: str, role: Role) -> Iterator[str]:
+    if not _NAME.fullmatch(name):
+        yield (
+            "use up to 30 small letters, digits and _, with a letter at both ends: its nodes get "
+            "numbers. A service of another name is given by service='...'"
+        )
+    elif not is_free(name):
+        yield "labrys uses this name; choose another"
+    elif role._name != name:
+        yield f"it is the role {role._name} again; write a Role(...) for each"
+
+
+def _of_arguments(role: Role) -> Iterator[str]:
+    wanted: Mapping[str, tuple[Callable[[object], bool], str]] = {
+        "system": (_is_system, "the name of a built-in system, or a class without roles"),
+        "count": (_is_up_to(COUNT_MAX), f"a whole number from 1 to {COUNT_MAX}"),
+        "command": (_is_command, "a list of words, or a function of self and node"),
+        "image": (lambda value: isinstance(value, str), "a string, e.g. 'redis:7'"),
+        "service": (_is_services, "the name of a service, or a list of them"),
+        "port": (_is_up_to(65535), "a whole number from 1 to 65535"),
+        "health_path": (lambda value: str(value).startswith("/"), "a string such as '/ok'"),
+        "options": (lambda value: isinstance(value, Mapping), "a mapping"),
+    }
+    for name, (fits, told) in wanted.items():
+        value = getattr(role, name)
+        if value is not None and not fits(value):
+            yield f"{name} must be {told}, not {value!r:.100}"
+
+
+def _is_system(value: object) -> bool:
+    if isinstance(value, type):
+        return issubclass(value, ProcessSystem) and not _roles_of(value)
+    return isinstance(value, str) and value.isalnum()
+
+
+def _is_up_to(most: int) -> Callable[[object], bool]:
+    return lambda value: type(value) is int and 1 <= value <= most
+
+
+def _is_command(value: object) -> bool:
+    return callable(value) or (isinstance(value, Sequence) and not isinstance(value, str | bytes))
+
+
+def _is_services(value: object) -> bool:
+    return bool(value) and (isinstance(value, str) or is_words(value))

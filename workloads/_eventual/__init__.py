@@ -1,0 +1,1 @@
+"""Workload support for eventual consistency."""
