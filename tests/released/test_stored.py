@@ -3,8 +3,9 @@
 Each folder of `stored/` was made once, by the commands of that release: runs, a suite's folder, the
 data of a node, a recorded history, the files of `labrys new`, and those that a user writes. The
 first has runs of every verdict, one that was killed and one in namespaces. The second has a hunt's
-finding and its shrunk form, a simulated system of one's own, and a run of `labrys.cluster`. Reports
-were left out for their size, and paths begin with `/srv`.
+finding and its shrunk form, a simulated system of one's own, and a run of `labrys.cluster`. The
+third has a power failure, a system with roles on the native kernel and a Maelstrom run, with the
+files that only such runs have. Reports were left out for their size, and paths begin with `/srv`.
 """
 
 import json
@@ -12,6 +13,7 @@ import re
 import shutil
 from pathlib import Path
 
+import msgspec
 import pytest
 import yaml
 from starlette.testclient import TestClient
@@ -23,16 +25,19 @@ from tests.released.listing import RELEASES
 from labrys import cluster
 from labrys.control.commands.cli import main
 from labrys.control.environments import process
+from labrys.control.spec._project.tested import read_tested
 from labrys.control.spec.spec import resolve, to_yaml
+from labrys.control.store._files.digests import read_digests
+from labrys.control.store._files.roles import read_roles
 from labrys.control.viewer.app import make_app
 
 STORED = Path(__file__).with_name("stored")
-FIRST, SECOND = "2209df6", "ff7de3a"
+FIRST, SECOND, THIRD = "2209df6", "ff7de3a", "f6de06e1"
 RUNS = [
     (path.parents[2].name, str(path.relative_to(path.parents[2])))
     for path in sorted(STORED.glob("*/results/*/2*"))
 ]
-STATE_HASHES = {FIRST: "1becf922eed4fa12", SECOND: "0811c8ae2594ba48"}
+STATE_HASHES = {FIRST: "1becf922eed4fa12", SECOND: "0811c8ae2594ba48", THIRD: "ca64fe4383df84d5"}
 EXIT_CODES = {"valid": 0, "invalid": 1, "unknown": 3}
 CORRECT = (0, 3)
 """What a run of the correct node ends in: a seed may give another run, with other faults, today."""
@@ -148,13 +153,60 @@ def test_a_shrunk_spec_still_fails(labrys):
     assert results_of("runs/latest")["checkers"]["linearizable"]["verdict"] == "invalid"
 
 
-@only(SECOND)
+@pytest.mark.parametrize("release", [SECOND, THIRD])
 def test_a_cluster_stores_the_fields_that_it_did(stored):
     with cluster(nodes=3, env="sim", seed=1, runs_dir="new") as nodes:
         nodes.client("n1").put("x", 1)
         nodes.client("n2").get("x")
         nodes.partition(["n1"])
     assert lost(shape(results_of("results/cluster/latest")), shape(results_of("new/latest"))) == []
+
+
+@only(THIRD)
+def test_the_spec_of_a_cluster_is_read(labrys):
+    spec = Path("results/cluster/latest/cluster.yaml")
+    spec.write_text(spec.read_text().replace("workload: register", "workload: read-write"))
+    code, said = labrys("check", "results/cluster/latest")
+    assert code == 0, said
+    assert "workload=read-write" in said
+
+
+@only(THIRD)
+def test_the_losses_and_the_kept_data_of_a_run_are_read(labrys):
+    assert "data/log was cut from 33 bytes to 0" in labrys("check", "results/power/latest")[1]
+    assert "2 files of n1, n2 as they were at the end" in labrys("show", "results/power/latest")[1]
+
+
+@only(THIRD)
+def test_the_roles_the_digests_and_the_checksums_of_a_run_are_read(stored):
+    power, native = Path("results/power/latest"), Path("results/roles/latest")
+    assert [(each.time, each.node, each.role) for each in read_roles(power)] == [
+        (289646869, "n1", "leader")
+    ]
+    lives = read_digests(native)
+    assert [each.node for each in lives] == ["database", "app1", "app2", "database", "database"]
+    assert msgspec.to_builtins(lives[0].marks[0]) == [1304, 218807802, "78eee0eb4dd3c686"]
+    tested = json.loads((native / "tested.json").read_text())
+    read = json.loads(msgspec.json.encode(read_tested(native)))
+    assert {field: read[field] for field in tested} == tested
+
+
+@only(THIRD)
+def test_the_messages_of_a_maelstrom_run_are_drawn(labrys):
+    code, said = labrys("replay", "results/maelstrom-echo/latest", "--diagram")
+    assert code == 0, said
+    assert "Text number 7" in Path("results/maelstrom-echo/latest/diagram.html").read_text()
+
+
+@only(THIRD)
+@pytest.mark.slow
+def test_a_run_is_replayed_from_its_sources_without_its_project(labrys):
+    for name in ("mydb.py", "mydb_service.py"):
+        Path(name).unlink()
+    code, said = labrys("replay", "results/power/latest", "--runs-dir", "replayed")
+    assert code in EXIT_CODES.values(), said
+    assert "with the run's copies of its Python files" in said
+    assert results_of("replayed/latest")["errors"] == []
 
 
 def test_the_viewer_shows_runs_and_suites(stored):
