@@ -4,12 +4,14 @@ from collections.abc import Mapping
 from typing import Any
 
 from labrys.checkers import kinds
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.proof import of_node
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
 
+@reads_run
 class Agreement:
     """Do all nodes that applied the same entries have the same state, by its hash?
 

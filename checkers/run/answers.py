@@ -6,6 +6,7 @@ other checker learns anything from it.
 
 from typing import Final
 
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import Operation, Phases
 from labrys.checkers.op import Op
@@ -24,6 +25,7 @@ def is_wrong_answer(event: Op) -> bool:
     return event.error is not None and error_code(event) == WRONG_ANSWER
 
 
+@reads_run
 class Answers(Measuring):
     """Invalid if a client got an answer that the protocol does not allow."""
 

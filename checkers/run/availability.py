@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from labrys.checkers import kinds
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
 from labrys.checkers.history import FINAL, HEAL, MAIN, Operation, Phases
@@ -18,6 +19,7 @@ _NAMED_MAX: Final = 10
 """How many keys a finding names; `data` has all."""
 
 
+@reads_run
 class Availability(Measuring):
     """Figures, and invalid only below `--availability`; unknown if nothing worked after the heal.
 

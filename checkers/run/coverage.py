@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import Any, Final
 
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
@@ -16,6 +17,7 @@ _MISSED_MAX: Final = 3
 """If so many faults found no leader, and none ever did, the system does not name its leaders."""
 
 
+@reads_run
 class FaultCoverage:
     """Every kind of fault that was asked for must have been seen to take effect, else unknown."""
 

@@ -3,6 +3,7 @@
 import builtins
 from typing import Any, Final
 
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import Operation, Phases
 from labrys.checkers.models import json_text
@@ -27,6 +28,7 @@ _KINDS_KEPT_MAX: Final = 20_000
 """So many are counted one by one."""
 
 
+@reads_run
 class UnhandledErrors(Measuring):
     """Groups the errors of the clients' operations by code. No violation in them: always valid."""
 

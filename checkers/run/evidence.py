@@ -16,6 +16,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, HEAL, MAIN, Operation, Phases
 from labrys.checkers.op import Op
@@ -51,6 +52,7 @@ class Recorded(NamedTuple):
     """How many it had; None: not known."""
 
 
+@reads_run
 class Collector(Measuring):
     """Collects what the history shows; `completed` adds what other checkers found."""
 
@@ -59,7 +61,7 @@ class Collector(Measuring):
     def __init__(
         self, recorded: Recorded, is_read: Callable[[Op], bool] | None, nodes: Sequence[str] = ()
     ) -> None:
-        """Without `is_read` it is a test that chose its own operations, and has no final phase."""
+        """Without `is_read` it is a test that chose its own operations and had no final phase."""
         self._recorded = recorded
         self._is_read = is_read
         self._nodes = nodes

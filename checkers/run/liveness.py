@@ -10,6 +10,7 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers import kinds
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import MAIN, Operation, Phases
@@ -49,6 +50,7 @@ class NotRecovered(msgspec.Struct, frozen=True):
         return f"the cluster is not healthy after {self.waited_s:.3g} s: {self.problems}"
 
 
+@reads_run
 class Liveness(Measuring):
     """Judges the recovery and the stalls of a run."""
 

@@ -14,6 +14,7 @@ from signal import SIGBUS, SIGFPE, SIGINT, SIGKILL, SIGSEGV, SIGTERM
 from typing import Any, Final
 
 from labrys.checkers import kinds
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.run._logs.excuses import Excuses
@@ -37,6 +38,7 @@ _LINE_CHARS_MAX: Final = 300
 _TOLD_PER_NODE_MAX: Final = 10
 
 
+@reads_run
 class LogPatterns:
     """Looks for crashes and failed assertions of the nodes; any is invalid."""
 

@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import MAIN, Operation, Phases
 from labrys.checkers.run.measure import Measure, Measuring
@@ -47,6 +48,7 @@ class Counts(msgspec.Struct):
         return " ".join([_COUNTS, *(f"{name}={count}" for name, count in numbers.items())])
 
 
+@reads_run
 class Messages(Measuring):
     """Counts messages. Invalid if a node wrote a line that is none, or if there are too many."""
 

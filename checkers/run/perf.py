@@ -2,6 +2,7 @@
 
 from typing import Any, Final
 
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import MAIN, Operation, Phases
 from labrys.checkers.run.measure import Measure, Measuring
@@ -11,6 +12,7 @@ from labrys.checkers.verdict import CheckResult, Verdict
 _SECOND_NS: Final = 1_000_000_000
 
 
+@reads_run
 class Perf(Measuring):
     """Latencies by function and outcome, and throughput, in the main phase.
 

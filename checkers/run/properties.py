@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.proof import logged
@@ -50,6 +51,7 @@ class _Assertion(msgspec.Struct):
         return _printable(self.id if self.message is None else self.message)
 
 
+@reads_run
 class Properties:
     """Whether the assertions in the programs held: `always` and `unreachable` must.
 

@@ -14,6 +14,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.kinds import STATES_DIFFER, TWO_LEADERS, VIOLATION
@@ -33,6 +34,7 @@ _LINE: Final = re.compile(
 _TOLD_MAX: Final = 20
 
 
+@reads_run
 class RaftLog:
     """Looks for broken invariants in the nodes' logs; any is invalid. No such lines: unknown."""
 

@@ -2,6 +2,7 @@
 
 from typing import Any, Final
 
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
 from labrys.checkers.history import MAIN, Operation, Phases
@@ -20,6 +21,7 @@ OK_MIN: Final = 10
 """With fewer successful operations in the main phase a run has shown nothing."""
 
 
+@reads_run
 class Stats(Measuring):
     """Counts per phase and function. Without successes in the main phase, or in it after the first
     fault: unknown.

@@ -5,7 +5,6 @@
 
 import gc
 import time
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime
@@ -14,13 +13,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from labrys.checkers._support.reads import is_of_run
 from labrys.checkers.budget import _Overdue
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Checker, DataChecker, Evidence, Limits, run_checker
 from labrys.checkers.fault import FaultEvent
-from labrys.checkers.history import History
-from labrys.checkers.kinds import LOST, MISSING, VIOLATION
-from labrys.checkers.text import counted
+from labrys.checkers.history import FINAL, History
+from labrys.checkers.kinds import LOST, MISSING
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.verdict import conclude_verdict as conclude_verdict
 from labrys.control.errors import UsageError
@@ -34,6 +33,7 @@ if TYPE_CHECKING:
     from labrys.checkers.run._facts.losses import PowerLoss
     from labrys.checkers.run.evidence import Recorded
     from labrys.checkers.run.liveness import NotRecovered
+    from labrys.control.judging.in_force import LineTime
     from labrys.control.spec.spec import Spec
     from labrys.workloads.workload import Workload
 
@@ -94,101 +94,25 @@ def judge_run(
     `started_at` is the wall clock time at time 0 of the history, to place log lines. `recorded` is
     what a stored run said of itself. `losses` only explain findings.
     """
-    from labrys.checkers.run import evidence as _evidence
-    from labrys.checkers.run import liveness as _liveness
-    from labrys.checkers.run.coverage import FaultCoverage
-    from labrys.checkers.run.damage import damage_hint
-    from labrys.checkers.run.power import power_hint
-    from labrys.control.judging._rules.causes import with_cause_of_failures, with_proven_names
-    from labrys.control.judging._rules.events import with_events
-    from labrys.control.judging._rules.silent_nodes import with_silent_nodes
-    from labrys.control.judging._rules.simulation import with_simulation
-
-    evidence = Evidence(
-        faults=faults,
-        planned_faults=spec.fault_kinds,
-        logs=logs,
-        end_states=end_states,
-        limits=budget,
-        spread=spread,
+    evidence = Evidence(faults, spec.fault_kinds, logs, end_states, budget, spread)
+    return _judge_whole(
+        spec,
+        main_checker(spec),
+        history,
+        evidence,
+        is_scripted=False,
+        started_at=started_at,
+        not_recovered=not_recovered,
+        recorded=recorded,
+        losses=losses,
     )
-    checkers = checkers_of(spec)
-    if not spec.no_invariants:
-        checkers += _called_for(evidence, checkers)
-    checkers = _named(checkers + _of_whole_run(spec, not_recovered, recorded))
-    if isinstance(history, History):
-        results = _judge(checkers, history, evidence)
-    else:
-        from labrys.control.judging._large.long_run import judge_long, with_named
-
-        with no_collection():
-            results = judge_long(main_checker(spec), checkers[1:], history, evidence)
-        history = with_named(results, history)
-    if results[_liveness.NAME].verdict is Verdict.VALID and not results[_liveness.NAME].data:
-        del results[_liveness.NAME]  # it has nothing to say
-    results = with_simulation(results, logs)
-    coverage = FaultCoverage.name
-    results[coverage] = with_silent_nodes(results)
-    results[coverage] = with_events(results[coverage], spec.fault_options, faults)
-    if spec.regression:
-        results = as_regression(results, spec)
-    main = checkers[0].name
-    results[_evidence.NAME] = _evidence.completed(results, _of_history(checkers))
-    results[main] = with_proven_names(results[main], results[_evidence.NAME])
-    results = with_cause_of_failures(results)
-    if spec.env == "sim" and _has_violation(results):
-        ended = "the run ended at a broken invariant; to judge only what clients saw"
-        results = _with_hint(results, f"{ended}: --no-invariants")
-    found = results[main]
-    if found.verdict is Verdict.INVALID:
-        hints = (found.hint, power_hint(faults), damage_hint(faults))
-        hint = "; ".join(filter(None, hints)) or None
-        results[main] = msgspec.structs.replace(found, hint=hint)
-    return _with_faults(results, history, faults, logs, started_at, losses)
 
 
 def as_regression(results: dict[str, CheckResult], spec: "Spec") -> dict[str, CheckResult]:
-    """Accept few operations, and faults without an observed effect.
+    """Accept few operations, and faults without an observed effect, as a regression test does."""
+    from labrys.control.judging._rules import regression
 
-    A run has failed with no more than these, so the test can find what it was made for. But it must
-    have sent all its operations and applied all its faults, and every key must have been read after
-    that: then it does not matter that the cluster refused what it once got wrong. Without any
-    operations, an invariant or a log had shown the failure, and has to be valid now.
-    """
-    from labrys.checkers.run import evidence as _evidence
-    from labrys.checkers.run.availability import Availability
-    from labrys.checkers.run.coverage import FaultCoverage
-    from labrys.checkers.run.stats import Stats
-
-    accepted = {}
-    stats, coverage = results[Stats.name], results[FaultCoverage.name]
-    outcomes = stats.data.get("main", {})
-    planned = len(spec.operations or ())
-    is_sent = sum(outcomes.values()) >= planned
-    if stats.verdict is Verdict.UNKNOWN and is_sent:
-        counts = ", ".join(f"{count} {outcome}" for outcome, count in outcomes.items())
-        accepted[Stats.name] = f"sent {counted(planned, 'operation')}, as planned: {counts}"
-    main, found = next(iter(results.items()))
-    after = results[Availability.name].data
-    is_read_again = "recovery_s" in after and not after["never_read_again"]
-    if planned and is_sent and is_read_again and found.is_vacuous:
-        accepted[main] = f"nothing is wrong after {counted(planned, 'operation')}, as planned"
-    kinds = coverage.data.get("kinds", {})
-    faults = Counter(fault.kind for fault in spec.fault_plan)
-    if coverage.verdict is Verdict.UNKNOWN and all(
-        kinds[kind]["applied"] >= count for kind, count in faults.items()
-    ):
-        accepted[FaultCoverage.name] = f"applied {counted(faults.total(), 'fault')}, as planned"
-    if not planned and not stats.data.get("phases") and not spec.no_invariants:
-        for name in (main_checker(spec).name, Availability.name):
-            if results[name].verdict is Verdict.UNKNOWN:
-                accepted[name] = "no operations, as planned"
-    if spec.follow_leader and is_read_again:
-        results = results | {_evidence.NAME: _evidence.with_followers(results[_evidence.NAME])}
-    return results | {
-        name: CheckResult(Verdict.VALID, summary, data=results[name].data)
-        for name, summary in accepted.items()
-    }
+    return regression.as_regression(results, spec)
 
 
 def judge_history(main: DataChecker, history: History, budget: Limits) -> dict[str, CheckResult]:
@@ -208,38 +132,71 @@ def judge_test(
     end_states: Mapping[str, Mapping[str, Any] | None] | None = None,
     not_recovered: "NotRecovered | None" = None,
     recorded: "Recorded | None" = None,
+    losses: "Sequence[PowerLoss]" = (),
 ) -> dict[str, CheckResult]:
-    """Check a test that injected its faults itself, so without the checkers of load and faults.
+    """Check a scripted test, whose own code chose its operations and injected its faults.
 
-    Its history by `main`, if there are client operations; and the nodes as in every run.
+    It is judged as a run is, but without the checkers that ask for enough load and faults. `main`
+    judges its history, if it used a client.
     """
-    from labrys.checkers.run import evidence as _evidence
-    from labrys.checkers.run import liveness as _liveness
-    from labrys.checkers.run.agreement import Agreement
-    from labrys.checkers.run.availability import Availability
-    from labrys.control.judging._rules.simulation import with_simulation
-    from labrys.control.systems.registry import find_system
-
-    evidence = Evidence(
-        faults=faults, logs=logs, end_states=end_states or {}, limits=budget, spread=spread
+    return _judge_whole(
+        spec,
+        main if history.operations else None,
+        history,
+        Evidence(faults, (), logs, end_states or {}, budget, spread),
+        is_scripted=True,
+        started_at=started_at,
+        not_recovered=not_recovered,
+        recorded=recorded,
+        losses=losses,
     )
-    checkers: list[Checker] = [main, *_also_checked(spec)] if history.operations else []
-    checkers += [
-        checker
-        for checker in find_system(spec.system).checkers()
-        if checker.name != Agreement.name or len(evidence.end_states) > 1
-    ]
-    checkers += find_system(spec.system)._checkers_with(spec.system_options)
-    checkers += _called_for(evidence, checkers)
-    if spec.availability is not None:
-        checkers.append(Availability(spec._least_ok))
-    checkers = _named([*checkers, _evidence.Collector(recorded or _evidence.Recorded(), None)])
-    results = _judge(checkers, history, evidence)
-    if not_recovered is not None:
-        results[_liveness.NAME] = _liveness.judge_recovery(not_recovered, faults)
-    results = with_simulation(results, logs)
-    results[_evidence.NAME] = _evidence.completed(results, _of_history(checkers))
-    return _with_faults(results, history, faults, logs, started_at)
+
+
+def _judge_whole(
+    spec: "Spec",
+    main: DataChecker | None,
+    history: "History | LongHistory",
+    evidence: Evidence,
+    *,
+    is_scripted: bool,
+    started_at: datetime | None,
+    not_recovered: "NotRecovered | None",
+    recorded: "Recorded | None",
+    losses: "Sequence[PowerLoss]",
+) -> dict[str, CheckResult]:
+    """Run the checkers of a run or a scripted test, and apply the rules to their results."""
+    from labrys.checkers.run.agreement import Agreement
+    from labrys.control.judging._rules.facts import Facts
+    from labrys.control.judging._rules.order import amended
+
+    checkers = _of_spec(spec, main, is_scripted=is_scripted)
+    if is_scripted and len(evidence.end_states) < 2:
+        checkers = [checker for checker in checkers if checker.name != Agreement.name]
+    if not spec.no_invariants:
+        checkers += _called_for(evidence, checkers)
+    needs_final_reads = not is_scripted or FINAL in history.phases.began_ns
+    checkers += _of_whole_run(spec, not_recovered, recorded, needs_final_reads=needs_final_reads)
+    checkers = _named(checkers)
+    if isinstance(history, History):
+        results = _judge(checkers, history, evidence)
+    else:
+        from labrys.control.judging._large.long_run import judge_long, with_named
+
+        assert main is not None, "a long history has operations"
+        with no_collection():
+            results = judge_long(main, checkers[1:], history, evidence)
+        history = with_named(results, history)
+    facts = Facts(
+        spec,
+        history,
+        evidence,
+        of_history=[checker.name for checker in checkers if not is_of_run(checker)],
+        main=None if main is None else main.name,
+        is_scripted=is_scripted,
+        losses=losses,
+        line_time=_line_time(evidence, started_at),
+    )
+    return amended(results, facts)
 
 
 def _called_for(evidence: Evidence, checkers: Sequence[Checker]) -> list[Checker]:
@@ -262,7 +219,11 @@ def _called_for(evidence: Evidence, checkers: Sequence[Checker]) -> list[Checker
 
 
 def _of_whole_run(
-    spec: "Spec", not_recovered: "NotRecovered | None", recorded: "Recorded | None"
+    spec: "Spec",
+    not_recovered: "NotRecovered | None",
+    recorded: "Recorded | None",
+    *,
+    needs_final_reads: bool,
 ) -> list[Checker]:
     """Return the checkers of liveness and of the evidence."""
     from labrys.checkers.run.evidence import Collector, Recorded
@@ -278,51 +239,28 @@ def _of_whole_run(
         not_recovered=not_recovered,
         _roles=[*by_role(spec.node_names).values()],
     )
-    return [liveness, Collector(recorded or Recorded(), is_read, spec._client_nodes)]
+    after_heal = is_read if needs_final_reads else None
+    return [liveness, Collector(recorded or Recorded(), after_heal, spec._client_nodes)]
 
 
 def _named(checkers: Sequence[Checker]) -> list[Checker]:
     """Return the checkers with names of their own; the first, and those of labrys, keep theirs."""
     from labrys.control.judging._names import uniquely_named
 
-    ours = {each.name: each for each in reversed(checkers) if _is_of_run(each)}
+    ours = {each.name: each for each in reversed(checkers) if is_of_run(each)}
     return uniquely_named(checkers, {**ours, checkers[0].name: checkers[0]}.values())
 
 
-def _of_history(checkers: Sequence[Checker]) -> list[str]:
-    """Return the names of the checkers that judge the clients' operations."""
-    return [checker.name for checker in checkers if not _is_of_run(checker)]
-
-
-def _is_of_run(checker: Checker) -> bool:
-    """Whether it is one of labrys that takes figures, or looks at faults, logs or end states."""
-    return type(checker).__module__.startswith("labrys.checkers.run.")
-
-
-def _with_faults(
-    results: dict[str, CheckResult],
-    history: History,
-    faults: Sequence[FaultEvent],
-    logs: Mapping[str, Sequence[str]],
-    started_at: datetime | None,
-    losses: "Sequence[PowerLoss]" = (),
-) -> dict[str, CheckResult]:
-    """Add to each finding the faults that were in force at its time, and the evidence for it."""
-    from labrys.control.judging._rules.finding_evidence import with_evidence
-    from labrys.control.judging.in_force import with_faults
-    from labrys.control.judging.when_lost import with_time_of_loss
+def _line_time(evidence: Evidence, started_at: datetime | None) -> "LineTime":
+    """Return a function that places a line of a node's log in the time of the history."""
     from labrys.control.store.log_times import bends
     from labrys.control.store.run_files import line_times
 
     @lru_cache(maxsize=1)
     def times(node: str) -> list[int | None]:
-        return line_times(logs.get(node, ()), started_at, bends(faults, node))
+        return line_times(evidence.logs.get(node, ()), started_at, bends(evidence.faults, node))
 
-    def line_time(node: str, line: int) -> int | None:
-        return times(node)[line - 1]
-
-    results = with_evidence(results, history, faults, logs, losses, line_time)
-    return with_time_of_loss(with_faults(results, history, faults, line_time), history, faults)
+    return lambda node, line: times(node)[line - 1]
 
 
 def ended_early(
@@ -332,8 +270,10 @@ def ended_early(
 
     What the final reads could still have found is not lost, unless it `was_read` all the same.
     """
+    from labrys.control.judging._rules.causes import with_hint
+
     hint = "the run ended at its first violation; to continue: --to-the-end"
-    results = _with_hint(checkers, hint)
+    results = with_hint(checkers, hint)
     found = results[main.name]
     if found.verdict is Verdict.INVALID and not was_read:
         certain = tuple(filter(main.is_final, found.findings)) or found.findings
@@ -345,21 +285,6 @@ def ended_early(
             )
         results[main.name] = msgspec.structs.replace(found, findings=certain)
     return results
-
-
-def _has_violation(results: Mapping[str, CheckResult]) -> bool:
-    """Whether the simulation reported a broken invariant, which ends a run at once."""
-    return any(one.kind == VIOLATION for result in results.values() for one in result.findings)
-
-
-def _with_hint(results: Mapping[str, CheckResult], hint: str) -> dict[str, CheckResult]:
-    """Say `hint` of each check that saw too little."""
-    return {
-        name: msgspec.structs.replace(result, hint=hint)
-        if result.verdict is Verdict.UNKNOWN
-        else result
-        for name, result in results.items()
-    }
 
 
 def _judge(
@@ -412,6 +337,11 @@ def _workload_of(spec: "Spec") -> "tuple[Workload[Any], Any]":
 
 def checkers_of(spec: "Spec") -> list[Checker]:
     """Return all checkers of a test, the main one first."""
+    return _of_spec(spec, main_checker(spec), is_scripted=False)
+
+
+def _of_spec(spec: "Spec", main: DataChecker | None, *, is_scripted: bool) -> list[Checker]:
+    """Return the checkers that are known before the run; `main` is None if it has no history."""
     from labrys.checkers.run.availability import Availability
     from labrys.checkers.run.coverage import FaultCoverage
     from labrys.checkers.run.errors import UnhandledErrors
@@ -419,14 +349,13 @@ def checkers_of(spec: "Spec") -> list[Checker]:
     from labrys.checkers.run.stats import Stats
     from labrys.control.systems.registry import find_system
 
-    return [
-        main_checker(spec),
-        *_also_checked(spec),
-        Stats(),
-        FaultCoverage(),
-        Availability(spec._least_ok),
-        *find_system(spec.system)._checkers_with(spec.system_options),
-        *(() if spec.no_invariants else find_system(spec.system).checkers()),
-        UnhandledErrors(),
-        Perf(),
+    system = find_system(spec.system)
+    of_data = [] if main is None else [main, *_also_checked(spec)]
+    of_nodes = [
+        *system._checkers_with(spec.system_options),
+        *(() if spec.no_invariants else system.checkers()),
     ]
+    availability = Availability(spec._least_ok)
+    if is_scripted:  # its author decides how much load and which faults are enough
+        return [*of_data, *of_nodes, *([] if spec.availability is None else [availability])]
+    return [*of_data, Stats(), FaultCoverage(), availability, *of_nodes, UnhandledErrors(), Perf()]

@@ -5,6 +5,7 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Checker, Evidence
 from labrys.checkers.history import History
 from labrys.checkers.run._logs.lives import Life
@@ -15,6 +16,7 @@ _STARTS_WITHIN_MS: Final = 10_000
 _CUTS: Final = frozenset({"partition", "flap", "loss", "reset"})
 
 
+@reads_run
 class OfNodes:
     """A checker that sees the logs and the end states of only some nodes."""
 
@@ -31,6 +33,7 @@ class OfNodes:
         return self._checker.check(history, seen)
 
 
+@reads_run
 class LogsByRole(LogPatterns):
     """Reads each log by the patterns of its program: what is harmless in one is not in another.
 

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
+from labrys.checkers._support.reads import is_of_run
 from labrys.checkers.checker import (
     Checker,
     DataChecker,
@@ -26,7 +27,6 @@ from labrys.checkers.op import Op
 from labrys.checkers.run.measure import Measuring
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.interruption import Interrupted
-from labrys.control.judging.judge import _is_of_run
 from labrys.control.judging.strategies import _judge_apart, judge_events
 from labrys.control.judging.when_lost import moments_of_loss
 
@@ -61,7 +61,7 @@ def judge_long(
     for checker in others:
         if checker.name in measures:
             results[checker.name] = measures[checker.name].result()
-        elif _is_of_run(checker):  # it looks at other evidence
+        elif is_of_run(checker):  # it looks at other evidence
             results[checker.name] = run_checker(checker, beginning, evidence)
         else:
             results[checker.name] = _judge_apart(checker, history.path, evidence)

@@ -1,23 +1,44 @@
 """Corrects what one checker says by what the others know of the run."""
 
-from collections.abc import Mapping
-
 import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers.run import evidence as _evidence
+from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.coverage import FaultCoverage
+from labrys.checkers.run.damage import damage_hint
 from labrys.checkers.run.logs import LogPatterns
+from labrys.checkers.run.power import power_hint
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import HINTS, NOTHING_SUCCEEDED, CheckResult, Finding
+from labrys.checkers.verdict import HINTS, NOTHING_SUCCEEDED, Finding, Verdict
+from labrys.control.judging._rules.facts import Facts, Results
 
 
-def with_proven_names(main: CheckResult, evidence: CheckResult) -> CheckResult:
+def complete_evidence(results: Results, facts: Facts) -> Results:
+    """Add to the evidence what the other checkers have found."""
+    return results | {_evidence.NAME: _evidence.completed(results, facts.of_history)}
+
+
+def drop_quiet_liveness(results: Results, facts: Facts) -> Results:
+    """Leave out the result of the liveness checker if it has nothing to say."""
+    return {
+        name: result
+        for name, result in results.items()
+        if name != _liveness.NAME or result.verdict is not Verdict.VALID or result.data
+    }
+
+
+def name_unproven_losses(results: Results, facts: Facts) -> Results:
     """Call a write only missing unless the run shows whether it is lost or a read was stale.
 
-    What was not looked for after the heal may be on other nodes. These findings come last.
+    What was not looked for after the heal may be on other nodes. These findings come last. A
+    scripted test without final reads keeps the names that a history file would have.
     """
+    evidence = results[_evidence.NAME]
+    if facts.main is None or (facts.is_scripted and "keys" not in evidence.data):
+        return results
+    main = results[facts.main]
 
     def named(finding: Finding) -> Finding:
         if finding.kind == kinds.LOST and not _evidence.was_read_again(evidence, finding.key):
@@ -27,7 +48,7 @@ def with_proven_names(main: CheckResult, evidence: CheckResult) -> CheckResult:
         return finding
 
     findings = sorted(map(named, main.findings), key=lambda each: each.kind == kinds.MISSING)
-    return msgspec.structs.replace(main, findings=tuple(findings))
+    return results | {facts.main: msgspec.structs.replace(main, findings=tuple(findings))}
 
 
 def _as_missing(finding: Finding, title: str, instead: str) -> Finding:
@@ -38,11 +59,11 @@ def _as_missing(finding: Finding, title: str, instead: str) -> Finding:
     return msgspec.structs.replace(finding, message=message, data=data, kind=kinds.MISSING)
 
 
-def with_cause_of_failures(results: Mapping[str, CheckResult]) -> dict[str, CheckResult]:
+def hint_at_failed_operations(results: Results, facts: Facts) -> Results:
     """If operations of some kind always failed, point to their errors, and not to a longer run."""
-    always_failed = results[Stats.name].data.get("always_failed")
-    if not always_failed:
-        return dict(results)
+    stats = results.get(Stats.name)
+    if stats is None or not (always_failed := stats.data.get("always_failed")):
+        return results
     hint = HINTS[NOTHING_SUCCEEDED]
     logs = results.get(LogPatterns.name)
     if logs is not None and (survived := logs.data.get("survived")):
@@ -53,6 +74,34 @@ def with_cause_of_failures(results: Mapping[str, CheckResult]) -> dict[str, Chec
     return {
         name: msgspec.structs.replace(result, hint=hint)
         if result.is_vacuous and name != FaultCoverage.name
+        else result
+        for name, result in results.items()
+    }
+
+
+def hint_at_broken_invariant(results: Results, facts: Facts) -> Results:
+    """Say why checks saw too little if a broken invariant ended a simulated run at once."""
+    found = (finding.kind for result in results.values() for finding in result.findings)
+    if facts.is_scripted or facts.spec.env != "sim" or kinds.VIOLATION not in found:
+        return results
+    ended = "the run ended at a broken invariant; to judge only what clients saw"
+    return with_hint(results, f"{ended}: --no-invariants")
+
+
+def hint_at_storage_faults(results: Results, facts: Facts) -> Results:
+    """Say what power failures and damaged files may have to do with an invalid history."""
+    if facts.main is None or (found := results[facts.main]).verdict is not Verdict.INVALID:
+        return results
+    hints = (found.hint, power_hint(facts.evidence.faults), damage_hint(facts.evidence.faults))
+    hint = "; ".join(filter(None, hints)) or None
+    return results | {facts.main: msgspec.structs.replace(found, hint=hint)}
+
+
+def with_hint(results: Results, hint: str) -> Results:
+    """Give every unknown result this hint."""
+    return {
+        name: msgspec.structs.replace(result, hint=hint)
+        if result.verdict is Verdict.UNKNOWN
         else result
         for name, result in results.items()
     }

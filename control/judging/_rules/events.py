@@ -6,15 +6,27 @@ from collections.abc import Mapping, Sequence
 import msgspec
 
 from labrys.checkers.fault import FaultEvent
+from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.judging._rules.facts import Facts, Results
 from labrys.control.nemesis._timing.events import asked
 from labrys.control.nemesis.nemesis import Faults
 from labrys.workloads.booleans import as_boolean
 
 
-def with_events(coverage: CheckResult, faults: Faults, ledger: Sequence[FaultEvent]) -> CheckResult:
-    """Return the coverage of faults with that of their events."""
+def require_events(results: Results, facts: Facts) -> Results:
+    """Add event coverage to the fault coverage result, which is unknown if an event never came."""
+    name = FaultCoverage.name
+    if name not in results:
+        return results
+    coverage = _with_events(results[name], facts.spec.fault_options, facts.evidence.faults)
+    return results | {name: coverage}
+
+
+def _with_events(
+    coverage: CheckResult, faults: Faults, ledger: Sequence[FaultEvent]
+) -> CheckResult:
     waited = [each for each in ledger if each.at]
     waits = Counter((each.kind, each.at["event"]) for each in waited)
     came = Counter((each.kind, each.at["event"]) for each in waited if "place" in each.at)

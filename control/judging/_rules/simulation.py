@@ -1,6 +1,6 @@
 """What the simulation has noticed or could not do, beside the verdict."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Final
 
 import msgspec
@@ -9,19 +9,31 @@ from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run._logs.marks import INEXACT, TOO_EARLY, UNKNOWN_CALL, without_time
 from labrys.checkers.run.logs import _AFTER_UNKNOWN_CALLS, LogPatterns
 from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.control.judging._rules.facts import Facts, Results
 
 NAME: Final = "simulation"
 _FLUSHES: Final = "flushes"
 _OURS: Final = "labrys: "
 
 
-def with_simulation(
-    results: dict[str, CheckResult], logs: Mapping[str, Sequence[str]]
-) -> dict[str, CheckResult]:
+def excuse_unknown_calls(results: Results, facts: Facts) -> Results:
+    """Do not blame a cluster for its liveness if a node crashed after an unknown system call."""
+    crashes, liveness = results.get(LogPatterns.name), results.get(_liveness.NAME)
+    is_excused = crashes is not None and _AFTER_UNKNOWN_CALLS in crashes.data
+    if not is_excused or liveness is None or liveness.verdict is not Verdict.INVALID:
+        return results
+    summary = f"{liveness.summary}; but a node had crashed after an unknown system call"
+    excused = msgspec.structs.replace(
+        liveness, verdict=Verdict.UNKNOWN, summary=summary, findings=()
+    )
+    return results | {_liveness.NAME: excused}
+
+
+def add_notes(results: Results, facts: Facts) -> Results:
     """Add unknown system calls, what the seed did not decide, and sends before flushes."""
     notes: dict[str, dict[str, None]] = {}
     habits: dict[str, list[str]] = {}
-    for node, lines in logs.items():
+    for node, lines in facts.evidence.logs.items():
         for line in (without_time(line) for line in lines if _OURS in line):
             if line.startswith((UNKNOWN_CALL, INEXACT)):
                 notes.setdefault(line.removeprefix(_OURS).strip(), {})[node] = None
@@ -32,17 +44,7 @@ def with_simulation(
     if not notes:
         return results
     data = {"notes": {note: [*nodes] for note, nodes in notes.items()}}
-    results = {**results, NAME: CheckResult(Verdict.VALID, "; ".join(notes), data=data)}
-    crashes, liveness = results.get(LogPatterns.name), results.get(_liveness.NAME)
-    is_excused = crashes is not None and _AFTER_UNKNOWN_CALLS in crashes.data
-    if is_excused and liveness is not None and liveness.verdict is Verdict.INVALID:
-        results[_liveness.NAME] = msgspec.structs.replace(
-            liveness,
-            verdict=Verdict.UNKNOWN,
-            summary=f"{liveness.summary}; but a node had crashed after an unknown system call",
-            findings=(),
-        )
-    return results
+    return {**results, NAME: CheckResult(Verdict.VALID, "; ".join(notes), data=data)}
 
 
 def _of_flushes(habits: Mapping[str, list[str]]) -> CheckResult:

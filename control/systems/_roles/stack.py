@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cache, partial
 from typing import Any, ClassVar, Final, TypeVar
 
+from labrys.checkers._support.reads import is_of_run
 from labrys.checkers.checker import Checker
 from labrys.checkers.run._logs.by_role import LogsByRole, OfNodes
 from labrys.checkers.run.agreement import Agreement
@@ -135,8 +136,7 @@ class Stack(ProcessSystem):
                 if type(checker) is LogPatterns:
                     logs[role] = checker
                 elif not isinstance(checker, Agreement):  # it is added where there are states
-                    is_ours = type(checker).__module__.startswith("labrys.checkers.run.")
-                    sees_all = role == cls.serving and not is_ours
+                    sees_all = role == cls.serving and not is_of_run(checker)
                     others.append(checker if sees_all else OfNodes(checker, partial(_has, role)))
         order = [*cls.roles]
         needs = {

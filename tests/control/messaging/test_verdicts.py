@@ -11,7 +11,9 @@ from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.messages import Counts, Messages
-from labrys.control.judging._rules.silent_nodes import with_silent_nodes
+from labrys.control.judging._rules.facts import Facts
+from labrys.control.judging._rules.silent_nodes import excuse_silent_nodes
+from labrys.control.spec.spec import Spec
 
 
 def history(**operations):
@@ -53,8 +55,10 @@ def test_a_limit_that_could_not_be_checked_is_unknown():
 def test_only_a_fault_between_silent_nodes_needs_no_effect(kind, stage, counts, verdict):
     faults = [FaultEvent(id=1, time=1, stage=stage, kind=kind)]
     coverage = FaultCoverage().check(History([]), Evidence(faults, planned_faults=(kind,)))
-    assert with_silent_nodes({"coverage": coverage, "messages": judged(counts)}).verdict == verdict
-    assert with_silent_nodes({"coverage": coverage}).verdict == "unknown"
+    facts = Facts(Spec(), History([]), Evidence())
+    results = {"coverage": coverage, "messages": judged(counts)}
+    assert excuse_silent_nodes(results, facts)["coverage"].verdict == verdict
+    assert excuse_silent_nodes({"coverage": coverage}, facts)["coverage"].verdict == "unknown"
 
 
 def test_a_crash_after_an_unknown_call_names_no_environment_that_is_refused():

@@ -4,15 +4,18 @@ from pathlib import Path
 
 import pytest
 
+from labrys.checkers.checker import Evidence
+from labrys.checkers.history import History
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.doctor import machine
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.hunt.swarm import vary
-from labrys.control.judging._rules.simulation import with_simulation
+from labrys.control.judging._rules.facts import Facts
+from labrys.control.judging._rules.simulation import add_notes, excuse_unknown_calls
 from labrys.control.run.versions import changes
 from labrys.control.sim._native import requirements
 from labrys.control.sim._native.guest import schedule_of
-from labrys.control.spec.spec import rerun_command, resolve, to_yaml
+from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
 from labrys.control.store._files.digests import DIGESTS, Life, Mark, first_difference, read_digests
 from labrys.control.systems import example
 from labrys.control.systems.registry import SYSTEMS
@@ -116,7 +119,8 @@ def test_a_cluster_that_an_unknown_call_keeps_down_is_not_blamed(data, verdict):
         "liveness": CheckResult(Verdict.INVALID, "not recovered"),
     }
     lines = ["labrys: unknown system call 425", "labrys: not decided by the seed: rdrand"]
-    found = with_simulation(results, {"n1": lines})
+    facts = Facts(Spec(), History([]), Evidence(logs={"n1": lines}))
+    found = add_notes(excuse_unknown_calls(results, facts), facts)
     assert found["liveness"].verdict is verdict
     assert found["simulation"].summary == "unknown system call 425; not decided by the seed: rdrand"
 

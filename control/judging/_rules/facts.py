@@ -1,0 +1,35 @@
+"""What the rules know about a run, apart from the results of its checkers."""
+
+from collections.abc import Callable, Sequence
+
+import msgspec
+
+from labrys.checkers.checker import Evidence
+from labrys.checkers.history import History
+from labrys.checkers.run._facts.losses import PowerLoss
+from labrys.checkers.verdict import CheckResult
+from labrys.control.judging.in_force import LineTime
+from labrys.control.spec.spec import Spec
+
+Results = dict[str, CheckResult]
+"""The result of each checker, by its name."""
+
+
+class Facts(msgspec.Struct, frozen=True):
+    """The facts of one run."""
+
+    spec: Spec
+    history: History
+    """For a long run, only the operations that findings name."""
+    evidence: Evidence
+    of_history: Sequence[str] = ()
+    """The names of the checkers that judge the clients' data."""
+    main: str | None = None
+    """The name of the checker of the model; None for a scripted test that used no client."""
+    is_scripted: bool = False
+    """Whether the code of a test chose the operations and the faults."""
+    losses: Sequence[PowerLoss] = ()
+    line_time: LineTime = lambda node, line: None
+
+
+Rule = Callable[[Results, Facts], Results]

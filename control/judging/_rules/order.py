@@ -1,0 +1,58 @@
+"""Everything that amends the results of the checkers, in the order in which it is applied.
+
+Runs and tests with the fixture `cluster` use the same two lists. A rule whose checker has not run
+leaves the results as they are.
+"""
+
+from typing import Final
+
+from labrys.control.judging._rules import causes, regression, simulation
+from labrys.control.judging._rules.events import require_events
+from labrys.control.judging._rules.facts import Facts, Results, Rule
+from labrys.control.judging._rules.finding_evidence import with_evidence
+from labrys.control.judging._rules.silent_nodes import excuse_silent_nodes
+from labrys.control.judging.in_force import with_faults
+from labrys.control.judging.when_lost import with_time_of_loss
+
+
+def _add_evidence(results: Results, facts: Facts) -> Results:
+    faults, logs = facts.evidence.faults, facts.evidence.logs
+    return with_evidence(results, facts.history, faults, logs, facts.losses, facts.line_time)
+
+
+def _add_active_faults(results: Results, facts: Facts) -> Results:
+    return with_faults(results, facts.history, facts.evidence.faults, facts.line_time)
+
+
+def _add_time_of_loss(results: Results, facts: Facts) -> Results:
+    return with_time_of_loss(results, facts.history, facts.evidence.faults)
+
+
+VERDICT_RULES: Final[tuple[Rule, ...]] = (
+    simulation.excuse_unknown_calls,  # liveness: invalid to unknown
+    excuse_silent_nodes,  # coverage: unknown to valid
+    require_events,  # coverage: valid to unknown
+    regression.accept_regression,  # checkers that saw too little: unknown to valid
+    causes.complete_evidence,  # evidence: valid to unknown, so it has to see the final verdicts
+)
+"""Only these rules may change a verdict."""
+
+EXPLANATIONS: Final[tuple[Rule, ...]] = (
+    causes.drop_quiet_liveness,
+    simulation.add_notes,
+    causes.name_unproven_losses,
+    causes.hint_at_failed_operations,
+    causes.hint_at_broken_invariant,
+    causes.hint_at_storage_faults,
+    _add_evidence,
+    _add_active_faults,
+    _add_time_of_loss,
+)
+"""These change only words and findings. A result that they add or remove is valid."""
+
+
+def amended(results: Results, facts: Facts) -> Results:
+    """Return the results after all rules."""
+    for rule in (*VERDICT_RULES, *EXPLANATIONS):
+        results = rule(results, facts)
+    return results

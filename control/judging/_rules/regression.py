@@ -1,0 +1,57 @@
+"""A regression test repeats the few operations and faults with which a run once failed."""
+
+from collections import Counter
+
+from labrys.checkers.run import evidence as _evidence
+from labrys.checkers.run.availability import Availability
+from labrys.checkers.run.coverage import FaultCoverage
+from labrys.checkers.run.stats import Stats
+from labrys.checkers.text import counted
+from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.control.judging._rules.facts import Facts, Results
+from labrys.control.spec.spec import Spec
+
+
+def accept_regression(results: Results, facts: Facts) -> Results:
+    """Ask no more of a regression test than its spec has planned."""
+    is_regression = facts.spec.regression and not facts.is_scripted
+    return as_regression(results, facts.spec) if is_regression else results
+
+
+def as_regression(results: Results, spec: Spec) -> Results:
+    """Accept few operations, and faults without an observed effect.
+
+    A run has failed with no more than these, so the test can find what it was made for. But it must
+    have sent all its operations and applied all its faults, and every key must have been read after
+    that: then it does not matter that the cluster refused what it once got wrong. Without any
+    operations, an invariant or a log had shown the failure, and has to be valid now.
+    """
+    accepted = {}
+    stats, coverage = results[Stats.name], results[FaultCoverage.name]
+    outcomes = stats.data.get("main", {})
+    planned = len(spec.operations or ())
+    is_sent = sum(outcomes.values()) >= planned
+    if stats.verdict is Verdict.UNKNOWN and is_sent:
+        counts = ", ".join(f"{count} {outcome}" for outcome, count in outcomes.items())
+        accepted[Stats.name] = f"sent {counted(planned, 'operation')}, as planned: {counts}"
+    main, found = next(iter(results.items()))
+    after = results[Availability.name].data
+    is_read_again = "recovery_s" in after and not after["never_read_again"]
+    if planned and is_sent and is_read_again and found.is_vacuous:
+        accepted[main] = f"nothing is wrong after {counted(planned, 'operation')}, as planned"
+    kinds = coverage.data.get("kinds", {})
+    faults = Counter(fault.kind for fault in spec.fault_plan)
+    if coverage.verdict is Verdict.UNKNOWN and all(
+        kinds[kind]["applied"] >= count for kind, count in faults.items()
+    ):
+        accepted[FaultCoverage.name] = f"applied {counted(faults.total(), 'fault')}, as planned"
+    if not planned and not stats.data.get("phases") and not spec.no_invariants:
+        for name in (main, Availability.name):
+            if results[name].verdict is Verdict.UNKNOWN:
+                accepted[name] = "no operations, as planned"
+    if spec.follow_leader and is_read_again:
+        results = results | {_evidence.NAME: _evidence.with_followers(results[_evidence.NAME])}
+    return results | {
+        name: CheckResult(Verdict.VALID, summary, data=results[name].data)
+        for name, summary in accepted.items()
+    }

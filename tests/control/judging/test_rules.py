@@ -1,0 +1,121 @@
+"""The rules that amend results, and what a scripted test shares with a run."""
+
+import importlib
+import inspect
+import pkgutil
+from itertools import product
+
+import pytest
+from msgspec.structs import replace
+from tests.checkers.played_run import Played
+
+import labrys.checkers.run
+from labrys.checkers import kinds
+from labrys.checkers._support.reads import is_of_run
+from labrys.checkers.by_key import LOST_AT
+from labrys.checkers.checker import Evidence, Limits
+from labrys.checkers.history import History
+from labrys.checkers.run._facts.losses import FileLoss, PowerLoss
+from labrys.checkers.run._logs.marks import TOO_EARLY
+from labrys.checkers.run.liveness import NotRecovered
+from labrys.checkers.run.logs import LogPatterns
+from labrys.checkers.run.measure import Measuring
+from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.judging import judge
+from labrys.control.judging._rules.facts import Facts
+from labrys.control.judging._rules.order import EXPLANATIONS
+from labrys.control.spec.spec import resolve
+
+SPEC = resolve({"env": "sim", "nodes": 3, "seed": 1, "no_invariants": True})
+
+
+def history_of(run):
+    return History([replace(op, index=at) for at, op in enumerate(run.ops)])
+
+
+def scripted(run, spec=SPEC, **more):
+    main = judge.main_checker(spec)
+    return judge.judge_test(
+        spec, main, history_of(run), logs={}, budget=Limits(), faults=run.faults, **more
+    )
+
+
+def all_results():
+    """Yield results that give every explanation work, with every combination of verdicts."""
+    findings = (
+        Finding("Lost write", ops=(1,), key="k", moment=2, kind=kinds.LOST),
+        Finding("Broken", kind=kinds.VIOLATION, data={"node": "n1", "line": 1}),
+    )
+    keys = {"holds": False, "read": 0, "unread": ["k"]}
+    templates = {
+        "main": CheckResult(Verdict.VALID, "", findings=findings, data={LOST_AT: [2]}),
+        "stats": CheckResult(Verdict.VALID, "", data={"always_failed": ["cas"]}),
+        "liveness": CheckResult(Verdict.VALID, ""),
+        "evidence": CheckResult(Verdict.VALID, "", data={"keys": keys}),
+    }
+    for verdicts in product(Verdict, repeat=len(templates)):
+        yield {
+            name: replace(result, verdict=verdict, saw_too_little=True)
+            for (name, result), verdict in zip(templates.items(), verdicts, strict=True)
+        }
+
+
+@pytest.mark.parametrize("explain", EXPLANATIONS)
+def test_an_explanation_never_changes_a_verdict(explain):
+    run = Played().op("write").fault("power", ["n1"], 0, 1, observed={"n1": {"never_flushed": 1}})
+    logs = {"n1": ["labrys: unknown system call 425", f"{TOO_EARLY} answers first"]}
+    losses = [PowerLoss(1, "n1", 1, (FileLoss("data/log", "gone"),))]
+    facts = Facts(
+        SPEC, history_of(run), Evidence(run.faults, logs=logs), main="main", losses=losses
+    )
+
+    def not_valid(results):
+        return {name: its.verdict for name, its in results.items() if its.verdict != "valid"}
+
+    has_explained = False
+    for before in all_results():
+        after = explain(dict(before), facts)
+        assert not_valid(after) == not_valid(before)
+        has_explained |= after != before
+    assert has_explained, "add a case that gives this explanation something to do"
+
+
+@pytest.mark.parametrize(("promised_s", "verdict"), [(2, "invalid"), (4, "valid")])
+def test_a_scripted_test_is_held_to_the_promised_progress(promised_s, verdict):
+    run = Played().op("write", value=1).fault("kill", ["n3"], 0.1, 9)
+    for _ in range(30):
+        run.op("read", error="no-leader")
+    results = scripted(run, replace(SPEC, progress_within=promised_s))
+    assert results["liveness"].verdict == verdict
+
+
+def test_a_scripted_test_that_does_not_recover_is_invalid():
+    results = scripted(Played(), not_recovered=NotRecovered({"n1": "dead"}, 30))
+    assert results["liveness"].findings[0].kind == kinds.NOT_RECOVERED
+    assert results["liveness"].verdict == "invalid"
+
+
+def test_a_scripted_test_with_a_final_phase_has_to_read_its_keys():
+    run = Played().op("write", value=1).op("read", value=1)
+    assert {result.verdict for result in scripted(run).values()} == {"valid"}
+    assert "not read after the heal: k" in scripted(run.heal())["evidence"].summary
+    assert scripted(run.op("read", value=1))["evidence"].verdict == "valid"
+
+
+def test_every_checker_of_runs_declares_what_it_reads():
+    found = pkgutil.walk_packages(labrys.checkers.run.__path__, "labrys.checkers.run.")
+    classes = {
+        cls
+        for module in found
+        for _, cls in inspect.getmembers(importlib.import_module(module.name), inspect.isclass)
+        if cls.__module__ == module.name and hasattr(cls, "check") and cls is not Measuring
+    }
+    assert LogPatterns in classes
+    assert [cls for cls in classes if not is_of_run(cls.__new__(cls))] == []
+
+
+def test_a_subclass_of_a_user_may_read_anything():
+    class Own(LogPatterns):
+        pass
+
+    assert not is_of_run(Own())
