@@ -76,15 +76,9 @@ def test_no_seed_has_more_operations_than_are_worth_their_time() -> None:
     assert vary(resolve({"env": "sim", "rate": 400}), 1, {"rate"}).rate == 400
 
 
-def test_with_a_given_workload_a_seed_is_the_test_that_it_was() -> None:
-    spec = vary(PLAIN, 1, {"workload"})
-    assert spec.system_options == {"snapshot-entries": 1000}
-    assert spec.faults == {
-        "reset": {"targets": ["subset"]}, "restart-storm": {},
-        "slow-cpu": {"targets": ["one", "subset"]}, "clock": {"targets": ["one", "subset", "all"]},
-        "disk": {"modes": ["readonly"]}, "leadership": {}, "membership": {},
-    }  # fmt: skip
-    assert (spec.nodes, spec.time_limit, spec.rate, spec.fault_interval) == (7, 11, 44, 3.3)
+def test_a_given_workload_changes_nothing_else_that_a_seed_draws() -> None:
+    for seed in range(20):
+        assert vary(PLAIN, seed, {"workload"}) == vary(PLAIN, seed, ())
 
 
 def test_what_was_asked_for_stays() -> None:
