@@ -12,6 +12,7 @@ from labrys.workloads.compare import SqlStore
 from labrys.workloads.generator import PENDING, Generator, Source, Step
 from labrys.workloads.generator.context import Context
 from labrys.workloads.keyed_workload import KeyedOptions, final_reads, keyed_ops, validate
+from labrys.workloads.run_keys import prefix_of
 from labrys.workloads.store import KeyValue, KeyValueClient
 from labrys.workloads.workload import Workload
 
@@ -70,7 +71,7 @@ class BookingsClient(KeyValueClient):
     def perform(self, op: Op) -> Any:
         """Book the room, or return its bookings. Raises RefusedError if it is not free."""
         self._make_table()
-        room = (op.key if op.key is not None else "room").replace("'", "''")
+        room = f"{prefix_of(self.kv)}{'room' if op.key is None else op.key}".replace("'", "''")
         match op.f:
             case "read":
                 return self._sql(_READ.format(room=room))

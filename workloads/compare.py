@@ -4,6 +4,7 @@ Every client has a table of its own, and a new one from time to time. The statem
 mean the same in every dialect: no division, no text in capitals, and an order for all rows.
 """
 
+import re
 from collections.abc import Iterable
 from random import Random
 from typing import Any, Final, Protocol, cast
@@ -26,6 +27,7 @@ from labrys.workloads.generator import (
 from labrys.workloads.generator.context import Context
 from labrys.workloads.generator.independent import independent_keys
 from labrys.workloads.keyed_workload import FINAL_RETRY_S, last_used
+from labrys.workloads.run_keys import prefix_of
 from labrys.workloads.store import KeyValueClient
 from labrys.workloads.workload import Workload
 
@@ -49,13 +51,16 @@ class CompareOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class CompareClient(KeyValueClient):
-    """Sends statements as they are."""
+    """Sends the statements of the history."""
 
     def perform(self, op: Op) -> Any:
         """Return the rows of a query, or the statement that changed something."""
         if op.f not in ("query", "execute"):
             raise ValueError(f"compare: unknown operation {op.f!r}")
-        rows = cast(SqlStore, self.kv).sql(op.value)
+        statement = op.value
+        if op.key and (run := re.sub(r"\W", "", prefix_of(self.kv))):  # a table of this run alone
+            statement = re.sub(rf"\b{re.escape(op.key)}\b", f"{op.key}_{run}", statement)
+        rows = cast(SqlStore, self.kv).sql(statement)
         return rows if op.f == "query" else op.value
 
 

@@ -134,7 +134,7 @@ class NatsClient:
 
     def poll(self, key: str, group: str) -> list[list[Any]]:
         """Return the next messages that a durable consumer of a subject has not delivered yet."""
-        consumer = f"{key}-{group}"
+        consumer = _consumer(key, group)
         if consumer not in self._consumers:
             config = {**_CONSUMER, "durable_name": consumer, "filter_subject": f"l.{key}"}
             wanted = {"stream_name": _NAME, "config": config}
@@ -153,7 +153,7 @@ class NatsClient:
 
     def commit(self, key: str, group: str, offsets: list[int]) -> None:
         """Acknowledge messages that `poll` returned, and wait until the server confirms each."""
-        places = [self._received.pop((f"{key}-{group}", offset), None) for offset in offsets]
+        places = [self._received.pop((_consumer(key, group), offset), None) for offset in offsets]
         if None in places:
             raise DefiniteError("not-received", "another connection received these messages")
         for place in places:
@@ -219,6 +219,11 @@ class NatsClient:
                     return _Delivery(subject, words[3] if has_reply else "", is_status, data)
                 case ["MSG" | "HMSG", *_]:
                     raise self._wire.malformed(f"a message without a size: {' '.join(words):.100}")
+
+
+def _consumer(key: str, group: str) -> str:
+    """Return the name of a durable consumer. Unlike a key, it cannot contain a slash or a dot."""
+    return f"{key}-{group}".replace("/", "-").replace(".", "-")
 
 
 def _sequence_number(reply: str) -> int:
