@@ -59,16 +59,24 @@ class Collector(Measuring):
     name = NAME
 
     def __init__(
-        self, recorded: Recorded, is_read: Callable[[Op], bool] | None, nodes: Sequence[str] = ()
+        self,
+        recorded: Recorded,
+        is_read: Callable[[Op], bool] | None,
+        nodes: Sequence[str] = (),
+        *,
+        _is_scripted: bool = False,
     ) -> None:
-        """Without `is_read` it is a test that chose its own operations and had no final phase."""
+        """Without `is_read` the test has no final phase. A scripted one chose its operations."""
+        self._is_scripted = _is_scripted
         self._recorded = recorded
         self._is_read = is_read
         self._nodes = nodes
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """See `Measuring`."""
-        after = None if self._is_read is None else AfterHeal(evidence.faults, self._is_read)
+        after = None
+        if self._is_read is not None:
+            after = AfterHeal(evidence.faults, self._is_read, is_scripted=self._is_scripted)
         return _Collected(self._recorded, phases, after, self._nodes)
 
 

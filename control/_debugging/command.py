@@ -14,7 +14,7 @@ from labrys.control._debugging.moments import VIOLATION, Moments, Violation, sec
 from labrys.control._debugging.watched_replay import Replayed, Stop, replayed
 from labrys.control._messaging.journal import read_trace
 from labrys.control.choices import check_choice
-from labrys.control.environments.registry import _LOCAL
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED, MachineError, UsageError
 from labrys.control.interruption import Interrupted
 from labrys.control.judging.judge import EXIT_CODES
@@ -27,11 +27,12 @@ from labrys.control.sim._inspection.debugging import Session
 from labrys.control.sim.base_environment import BaseEnvironment
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.simulator import MS_NS, SECOND_NS
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store._files.inspection import Inspection
 from labrys.control.store._files.trace import Trace
 from labrys.control.store.run_directory import RunDirectory, find_run, write_atomically
-from labrys.control.systems.registry import SIMULATED, find_system
+from labrys.control.systems.registry import find_system
 
 _BEFORE_NS: Final = 3 * SECOND_NS
 _AFTER_NS: Final = 200 * MS_NS
@@ -86,7 +87,7 @@ def look(run: RunDirectory, wish: Wish, say: Callable[[str], None]) -> Told:
 
     Raises LabrysError, and Interrupted.
     """
-    if wish.diagram and wish.debug is None and run.has_spec and run.spec().env == _LOCAL:
+    if wish.diagram and wish.debug is None and run.has_spec and _has_recorded_messages(run):
         return _drawn_from_record(run, wish, say)
     spec, results = _simulated(run, wish.flag, say)
     if wish.debug is not None:
@@ -95,8 +96,9 @@ def look(run: RunDirectory, wish: Wish, say: Callable[[str], None]) -> Told:
     violation = moments.violation
     until_ns = None if wish.until is None else moments.named(wish.until, "--until")
     # A line of a log has only milliseconds, but an invariant tells when it is broken.
+    has_invariants = not Scenario.of(spec).backend.runs_programs
     is_at_invariant = bool(
-        wish.until == VIOLATION and spec.system == SIMULATED and violation and violation.log_line
+        wish.until == VIOLATION and has_invariants and violation and violation.log_line
     )
     if until_ns is not None and is_at_invariant:
         until_ns += MS_NS
@@ -154,11 +156,16 @@ def _drawn_from_record(run: RunDirectory, wish: Wish, say: Callable[[str], None]
     return Told(str(run.path), None, None, [], None, str(run.path / DIAGRAM))
 
 
+def _has_recorded_messages(run: RunDirectory) -> bool:
+    """Whether labrys carried the messages of a real run, and so recorded them."""
+    return not backend_of(run.spec().env).has_network
+
+
 def _simulated(
     run: RunDirectory, flag: str, say: Callable[[str], None]
 ) -> tuple[Spec, Mapping[str, Any]]:
     spec = recorded_for(run, None, lambda line: say(f"replay     {line}"))
-    if spec.env != "sim":
+    if not backend_of(spec.env).is_simulated:
         again = shlex.join(["labrys", "replay", str(run.path), "--env", "sim"])
         raise UsageError(
             f"{flag}: {run.path} ran in {spec.env}, and only a simulated run comes again exactly. "
@@ -222,7 +229,8 @@ def _page(
         describe=find_system(spec.system).describe_message,
     )
     diagram.notes[:0] = notes
-    command = shlex.join(["labrys", "replay", str(run.path)]) if spec.env == "sim" else ""
+    is_exact = backend_of(spec.env).is_simulated
+    command = shlex.join(["labrys", "replay", str(run.path)]) if is_exact else ""
     return diagram_page(diagram, title=f"{spec.name}, seed {spec.seed}", command=command)
 
 

@@ -19,15 +19,15 @@ from labrys.control._messaging.journal import Journal
 from labrys.control._messaging.launch import with_streams
 from labrys.control._messaging.pipes import Pipes
 from labrys.control._messaging.router import Router
+from labrys.control.environments._backends.table import LOCAL
 from labrys.control.environments.base import Output, output
 from labrys.control.environments.process import State
-from labrys.control.environments.registry import _LOCAL
 from labrys.control.environments.scripts import run_script
 from labrys.control.environments.supervisor import Launch, _ShellSupervisor
 from labrys.control.errors import MachineError
 from labrys.control.nemesis.network.net import Counters, Rule
 from labrys.control.sim.simulator import MS_NS, World
-from labrys.control.spec.spec import Spec
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store._files.trace import Kind
 from labrys.control.systems.builtin.maelstrom import PROCESS, settings_of
 from labrys.control.temporary import temporary_folder
@@ -42,16 +42,17 @@ _MEASURES_NS: Final = 250 * MS_NS
 class LocalEnvironment:
     """Implements `Environment`, and `Exchange` for the system `maelstrom`."""
 
-    name = _LOCAL
+    name = LOCAL.env
 
     def __init__(
         self,
-        spec: Spec,
+        scenario: Scenario,
         run_dir: Path,
         say: Callable[[str], None],
         clock_ns: Callable[[], int],
         stop: Callable[[], None],
     ) -> None:
+        spec = scenario.spec
         assert spec.seed is not None, "only a resolved spec can be run"
         self.nodes = spec.node_names
         self.network = _NetInTurns(self)
@@ -69,7 +70,7 @@ class LocalEnvironment:
             self,
             say,
             is_real=True,
-            first_requests=first_requests_of(spec),
+            first_requests=first_requests_of(scenario),
         )
         self._left = ExitStack()
         """What `destroy` has to end."""
@@ -86,7 +87,7 @@ class LocalEnvironment:
         """Create the folders of the nodes, and start the router and the keeper."""
         left = self._left
         try:
-            self._folder = left.enter_context(temporary_folder(_LOCAL))
+            self._folder = left.enter_context(temporary_folder(self.name))
             for node in self.nodes:
                 Path(self.home(node)).mkdir()
                 Path(self.log_dir(node)).mkdir(parents=True, exist_ok=True)
@@ -102,7 +103,7 @@ class LocalEnvironment:
             )
             left.callback(keeping.communicate, b"\n")
         except OSError as error:
-            raise MachineError(f"{_LOCAL}: cannot set up the nodes: {error}") from error
+            raise MachineError(f"{self.name}: cannot set up the nodes: {error}") from error
         if self._settings.log_stderr:
             ended = threading.Event()
             following = threading.Thread(target=self._follow_logs, args=(ended,), daemon=True)

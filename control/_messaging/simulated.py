@@ -14,10 +14,10 @@ from labrys.control._messaging import flood
 from labrys.control._messaging.first_requests import first_requests_of
 from labrys.control._messaging.launch import with_streams
 from labrys.control._messaging.router import Router
-from labrys.control.environments.registry import _LOCAL
+from labrys.control.environments._backends.table import LOCAL
 from labrys.control.environments.supervisor import Launch
 from labrys.control.errors import MachineError
-from labrys.control.nemesis.nemesis import _OF_MESSAGES, build_packages
+from labrys.control.nemesis.nemesis import _OF_MESSAGES
 from labrys.control.sim._native.guest import NativeGuest
 from labrys.control.sim._native.launch import path_for
 from labrys.control.sim._native.process import NativeProcess
@@ -27,10 +27,8 @@ from labrys.control.sim.own.environment import OwnEnvironment
 from labrys.control.sim.own.guest_choice import Guests
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.simulator import SECOND_NS, Signal
-from labrys.control.sim.supervisor import SimSupervisor
-from labrys.control.spec.spec import Spec
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.systems.builtin.maelstrom import settings_of
-from labrys.control.systems.registry import find_system
 from labrys.workloads._lines.envelope import Body
 
 _DEVICE: Final = "/dev/messages"
@@ -42,22 +40,17 @@ class SimulatedStage(BaseStage):
     """Implements `Stage`. The clients are labrys' own, so they need no simulated machine."""
 
     def __init__(
-        self, spec: Spec, run_dir: Path, say: Callable[[str], None], stop: Callable[[], None]
+        self,
+        scenario: Scenario,
+        run_dir: Path,
+        say: Callable[[str], None],
+        stop: Callable[[], None],
     ) -> None:
-        super().__init__(spec, say)
-        self._native = NativeGuest(spec, run_dir)
-        self.env = self._env = _Environment(self, spec, self._native, say, stop)
-        self.system = find_system(spec.system)(
-            self.env, seed=self.world.seed, options=spec.system_options
-        )
-        if spec._aims_at_leader:
-            self.system._observe_leader()
-        kinds = {**SIM_FAULTS, **_OF_MESSAGES}
-        self.packages = build_packages(spec.fault_options, self.env, self.system, kinds)
-
-    def probes(self) -> dict[str, int]:
-        """See `Stage`: the program names none."""
-        return {}
+        super().__init__(scenario.spec, say)
+        self._native = NativeGuest(scenario.spec, run_dir)
+        self.env = _Environment(self, scenario, self._native, say, stop)
+        self.system = scenario.system_on(self.env)
+        self.packages = scenario.faults_on(self.system, {**SIM_FAULTS, **_OF_MESSAGES})
 
     def versions(self) -> dict[str, str]:
         """See `Stage`."""
@@ -70,35 +63,39 @@ class _Environment(OwnEnvironment):
     def __init__(
         self,
         stage: BaseStage,
-        spec: Spec,
+        scenario: Scenario,
         native: NativeGuest,
         say: Callable[[str], None],
         stop: Callable[[], None],
     ) -> None:
         if (obstacle := native.obstacle()) is not None:
             raise MachineError(
-                f"--env sim: the native kernel cannot run here: {obstacle}. Use --env {_LOCAL}"
+                f"--env sim: the native kernel cannot run here: {obstacle}. Use --env {LOCAL.env}"
             )
-        guests = Guests(native, for_nodes=True)
-        super().__init__(
-            stage.world, spec.node_names, stage.started_at, Path(__file__).parent, guests
-        )
+        spec = scenario.spec
         self._native = native
         self._say = say
         self._stop = stop
         self._logged = flood.Gauge("logged", flood.LOGGED_PER_S_MAX)
         self._settings = settings_of(spec.system_options)
         self._router = Router(
-            self.world,
-            self.nodes,
+            stage.world,
+            spec.node_names,
             self._settings,
             self,
             say,
             is_real=False,
-            first_requests=first_requests_of(spec),
+            first_requests=first_requests_of(scenario),
         )
-        self.network = self._router.network
-        self.supervisor = SimSupervisor(self, self._start)
+        super().__init__(
+            stage.world,
+            spec.node_names,
+            stage.started_at,
+            Path(__file__).parent,
+            Guests(native, for_nodes=True),
+            _start=self._start,
+            _net=self._router.network,
+        )
 
     def _start(self, machine: OwnMachine, launch: Launch) -> None:
         if machine.process is not None:
@@ -113,7 +110,7 @@ class _Environment(OwnEnvironment):
         process: object = machine.process
         assert isinstance(process, NativeProcess), "it was started"
         process.take_messages = partial(router.take_output, node)
-        process.real_env = _LOCAL
+        process.real_env = LOCAL.env
         process.on_end = partial(router.end_life, node)
         process.on_line = partial(self._has_logged, node)
         router.listener = self.world._tracer

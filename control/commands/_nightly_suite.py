@@ -7,15 +7,15 @@ from typing import Any, Final
 import yaml
 
 from labrys.control.errors import UsageError
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, resolve
-from labrys.control.systems.registry import find_system, workloads_for
+from labrys.control.systems.registry import workloads_for
 from labrys.workloads.registry import WORKLOADS
 
 _HEAD: Final = (
     "# The tests of every night. `labrys docs suites` says what else this file can hold.\n"
 )
 _TIME_LIMIT_S: Final = 30
-_IN_DOCKER: Final = ("docker", "containers")
 _FAULTS: Final = ("partition", "kill", "pause")
 _WORKLOADS: Final = ("register", "set", "list-append")
 
@@ -40,7 +40,8 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
             return False
         return True
 
-    by_name = find_system(spec.system)._faults_only_by_name
+    scenario = Scenario.of(spec)
+    by_name = scenario.system._faults_only_by_name
     matrix = {
         "env": [env for env in ("sim", "netns", "local") if suits("env", env)],
         "workload": [name for name in _workloads(spec) if suits("workload", name)],
@@ -50,7 +51,8 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
     matrix = {field: values for field, values in matrix.items() if values and field not in given}
     # These follow from an image or a compose file, but the tests are named after what is written.
     nodes = {} if spec.roles else {"nodes": spec.nodes}
-    implied = {"env": "docker", **nodes} if spec.env in _IN_DOCKER else {}
+    starts_containers = scenario.backend.uses_docker and not scenario.backend.is_attached
+    implied = {"env": "docker", **nodes} if starts_containers else {}
     own = {**implied, "time_limit": _TIME_LIMIT_S}
     test = {**tested, **{field: value for field, value in own.items() if field not in given}}
     parts = {"test": test, "matrix": matrix or {"workload": [fields["workload"]]}}

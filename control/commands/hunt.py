@@ -9,6 +9,7 @@ import msgspec
 
 from labrys.control.commands.options import JSON, RUNS_DIR, TO_THE_END, core_count
 from labrys.control.commands.spec_options import spec_fields, spec_options
+from labrys.control.environments._backends.table import AUTO, SIM, backend_of
 from labrys.control.errors import UsageError
 
 _OF_CONTAINERS: Final = ("compose", "attach", "services", "ports", "without")
@@ -103,11 +104,12 @@ def hunt(
     fields = _with_defaults(spec_fields(runs_dir, **given), to_stderr=as_json)
     if any(map(fields.get, _OF_CONTAINERS)):
         raise UsageError(f"{given['spec_file']}: compose, attach, services: {_NO_CONTAINERS}")
-    if fields.get("env", "auto") == "auto":
-        fields["env"] = "sim"
+    if fields.get("env", AUTO) == AUTO:
+        fields["env"] = SIM.env
+    backend = backend_of(fields["env"])
     swarm = given["spec_file"] is None if swarm is None else swarm
     # There are only so many hosts.
-    asked_for = frozenset(fields).union(["nodes"] if fields["env"] == "ssh" else [])
+    asked_for = frozenset(fields).union(["nodes"] if backend.uses_hosts else [])
     varied = partial(vary, asked_for=asked_for) if swarm else None
     left_out: list[str] = []
     if fields.get("workload") == "all":
@@ -126,7 +128,7 @@ def hunt(
         left_out,
         seeds=seeds,
         budget_s=None if time_budget is None else parse_duration(time_budget, "--time-budget"),
-        jobs=jobs or (core_count() if fields["env"] == "sim" else 1),
+        jobs=jobs or (core_count() if backend.is_simulated else 1),
         cluster=cluster,
         findings_max=findings,
         as_json=as_json,

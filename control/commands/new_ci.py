@@ -17,6 +17,7 @@ from docker.errors import DockerException
 from labrys.control.commands import _nightly_suite
 from labrys.control.commands._drivers import drivers_of
 from labrys.control.commands._origins import Origin, origin_of
+from labrys.control.environments._backends.table import AUTO, NETNS, backend_of
 from labrys.control.environments.docker import engine
 from labrys.control.spec._project.compose_model import files_of
 from labrys.control.spec.compose_file import cluster_of
@@ -170,12 +171,12 @@ def _needs_of(specs: Sequence[Spec]) -> _Needs:
     programs = {
         spec.system_options["bin"]: None for spec in specs if find_system(spec.system)._speaks_lines
     }
-    envs = {spec.env for spec in specs}
+    backends = [NETNS if spec.env == AUTO else backend_of(spec.env) for spec in specs]
     return _Needs(
         packages,
         has_requirements=listed is not None,
-        namespaces=bool(envs & {"auto", "netns"}),
-        docker=bool(envs - {"auto", "sim", "netns", "ssh", "local"}),
+        namespaces=any(backend.uses_namespaces for backend in backends),
+        docker=any(backend.uses_docker for backend in backends),
         images=built,
         doubts=[
             *(package.doubt for package in packages if package.doubt),

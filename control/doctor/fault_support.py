@@ -11,7 +11,7 @@ import msgspec
 from labrys.control.disks import layer
 from labrys.control.doctor.machine import asked_for
 from labrys.control.environments import registry as environments
-from labrys.control.environments.registry import _LOCAL
+from labrys.control.environments._backends.table import LOCAL, backend_of
 from labrys.control.nemesis.nemesis import _KINDS, PACKAGES
 from labrys.control.nemesis.network.rule_fault import RuleFault
 from labrys.control.nemesis.package import FaultPackage
@@ -36,12 +36,13 @@ def table(names: Sequence[str], hosts: Sequence[str] = ()) -> list[Row]:
 
     In ssh on the `hosts`, which are cleaned like those of a test.
     """
-    if names == (_LOCAL,):
+    only = backend_of(names[0] if len(names) == 1 else None)
+    if not only.has_network:
         return [*_of_messages()]
     found = {name: try_faults(name, hosts) for name in names}
     packages: Mapping[str, type[FaultPackage]] = PACKAGES
     words = {kind: (package.mechanism, package.cure_word) for kind, package in packages.items()}
-    if names == ("sim",):
+    if only.is_simulated:
         from labrys.control.sim.faults.wording import mechanism_and_undo
         from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 
@@ -64,14 +65,14 @@ def _of_messages() -> Iterator[Row]:
     from labrys.control.systems.builtin.maelstrom import Maelstrom
 
     for kind, package in _KINDS.items():
-        is_offered = package.is_offered(_LOCAL) and layer.NEED not in package.needs
+        is_offered = package.is_offered(LOCAL.env) and layer.NEED not in package.needs
         if not is_offered or package.refusal(Maelstrom, {}) is not None:
             continue
         words = package.mechanism, package.evidence, package.cure_word
         if issubclass(package, RuleFault) and kind in PACKAGES:
             words = "a rule of the router", "messages that it has hit", "removing the rule"
-        why = environments.obstacle(_LOCAL) or package.obstacle(_LOCAL)
-        yield Row(kind, *words, {_LOCAL: why})
+        why = environments.obstacle(LOCAL.env) or package.obstacle(LOCAL.env)
+        yield Row(kind, *words, {LOCAL.env: why})
 
 
 def print_table(what: str | None, hosts: Sequence[str] = (), *, as_json: bool) -> int:

@@ -13,14 +13,12 @@ import msgspec
 
 from labrys.control.choices import check_choice
 from labrys.control.environments import registry as environments
+from labrys.control.environments._backends.table import DOCKER, LOCAL, NETNS, SIM, SSH, backend_of
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.nemesis import shim
 
-_REAL_ENVIRONMENTS = ("netns", "docker")
-"""The environments that need only this machine."""
-_SSH = "ssh"
-_SIMULATION = "sim"
-"""Checked only on request: it works wherever labrys does."""
+_ON_THIS_MACHINE = (NETNS.env, DOCKER.env)
+"""The environments that are checked without being asked for."""
 _LEAST_FREE_MIB = 500
 
 
@@ -35,7 +33,8 @@ class Fact(msgspec.Struct, frozen=True):
 
 def examine(what: str | None, runs_dir: Path, *, quiet: bool, as_json: bool) -> int:
     """Print the facts and return 0 if a test can run here (in environment `what`), else 4."""
-    places = [_ssh()] if what == _SSH else [_environment(name) for name in asked_for(what)]
+    on_hosts = backend_of(what).uses_hosts
+    places = [_ssh()] if on_hosts else [_environment(name) for name in asked_for(what)]
     facts = places if what else [_python(), *places, _runs_dir(runs_dir), _cores()]
     # These are printed, but decide nothing: a test without clock faults needs no compiler, raftkv
     # is simulated everywhere, compiled code only saves time, local is for one system, and whether
@@ -44,7 +43,7 @@ def examine(what: str | None, runs_dir: Path, *, quiet: bool, as_json: bool) -> 
         []
         if quiet or what
         else [
-            _environment(environments._LOCAL),
+            _environment(LOCAL.env),
             _clocks(),
             _programs(),
             _native(),
@@ -84,22 +83,19 @@ def asked_for(what: str | None, hosts: Sequence[str] = ()) -> tuple[str, ...]:
     Raises UsageError for an unknown one.
     """
     if what is None:
-        return (*_REAL_ENVIRONMENTS, *([_SSH] if hosts else []))
-    check_choice("environment", what, (*_REAL_ENVIRONMENTS, _SSH, _SIMULATION, environments._LOCAL))
-    if what == _SSH and not hosts:
+        return (*_ON_THIS_MACHINE, *([SSH.env] if hosts else []))
+    check_choice("environment", what, (*_ON_THIS_MACHINE, SSH.env, SIM.env, LOCAL.env))
+    if backend_of(what).uses_hosts and not hosts:
         raise UsageError("--faults: to try the faults over ssh, add --hosts A,B,C")
     return (what,)
 
 
 def _environment(name: str) -> Fact:
     reason = environments.obstacle(name)
-    detail = {
-        "netns": "network namespaces with real iptables"
-        + (" (as root)" if os.geteuid() == 0 else " (rootless)"),
-        "docker": "the engine answers",
-        _SIMULATION: "one process, virtual time",
-        environments._LOCAL: "plain processes, for programs written for Maelstrom",
-    }[name]
+    backend = backend_of(name)
+    detail = "the engine answers" if backend.uses_docker else backend.description
+    if backend.uses_namespaces:
+        detail += " (as root)" if os.geteuid() == 0 else " (rootless)"
     return Fact(name=name, ok=reason is None, found=reason or detail)
 
 
@@ -107,7 +103,7 @@ def _ssh() -> Fact:
     from labrys.control.environments.ssh import environment as ssh
 
     ok, found = ssh.describe()
-    return Fact(name=_SSH, ok=ok, found=found)
+    return Fact(name=SSH.env, ok=ok, found=found)
 
 
 def _python() -> Fact:

@@ -5,9 +5,10 @@ from collections.abc import Callable
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis.ledger import in_force, read_ledger
 from labrys.control.nemesis.nemesis import PACKAGES
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems._roles.stack import as_written
-from labrys.control.systems.registry import faults_in_file_of, find_system
+from labrys.control.systems.registry import faults_in_file_of
 
 
 def undo_own(run: RunDirectory, env: Environment) -> Callable[[str], None]:
@@ -20,9 +21,7 @@ def undo_own(run: RunDirectory, env: Environment) -> Callable[[str], None]:
     if not kinds:
         return lambda node: None
     spec = run.spec()
-    system = find_system(spec.system)(
-        env, seed=spec.seed or 0, bug=spec.bug, options=spec.system_options
-    )
+    system = Scenario.of(spec).system_on(env)
     faults = [faults_in_file_of(spec.system)[kind](as_written(system)) for kind in sorted(kinds)]
 
     def undo(node: str) -> None:

@@ -10,6 +10,7 @@ from labrys.checkers.run.agreement import Agreement
 from labrys.checkers.run.raft_log import RaftLog
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging.judge import judge_history, main_checker
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 
 HISTORY: Final = "history"
@@ -17,7 +18,7 @@ INVARIANTS: Final = "invariants"
 
 
 def first_seen_by(
-    spec: Spec,
+    spec: Spec | Scenario,
     checkers: Mapping[str, CheckResult],
     history: History | LongHistory,
     broken_at_ns: int | None,
@@ -28,7 +29,7 @@ def first_seen_by(
     `broken_at_ns` is when the simulation noticed a broken invariant and ended the run; operations
     that were in progress then may have shown it to clients a little later.
     """
-    if spec.no_invariants:
+    if Scenario.of(spec).spec.no_invariants:
         return None
     invalid = {name for name, result in checkers.items() if result.verdict is Verdict.INVALID}
     main = main_checker(spec)

@@ -34,8 +34,8 @@ if TYPE_CHECKING:
     from labrys.checkers.run.evidence import Recorded
     from labrys.checkers.run.liveness import NotRecovered
     from labrys.control.judging.in_force import LineTime
+    from labrys.control.spec._scenario.scenario import Scenario
     from labrys.control.spec.spec import Spec
-    from labrys.workloads.workload import Workload
 
 # What only runs need is imported where it is used: it would double the time for a small file.
 
@@ -77,7 +77,7 @@ def limits(seconds: float, memory_mib: int, moves: int = Limits().moves) -> Limi
 
 
 def judge_run(
-    spec: "Spec",
+    spec: "Spec | Scenario",
     history: "History | LongHistory",
     *,
     faults: Sequence[FaultEvent],
@@ -94,10 +94,11 @@ def judge_run(
     `started_at` is the wall clock time at time 0 of the history, to place log lines. `recorded` is
     what a stored run said of itself. `losses` only explain findings.
     """
-    evidence = Evidence(faults, spec.fault_kinds, logs, end_states, budget, spread)
+    scenario = _scenario_of(spec)
+    evidence = Evidence(faults, scenario.spec.fault_kinds, logs, end_states, budget, spread)
     return _judge_whole(
-        spec,
-        main_checker(spec),
+        scenario,
+        main_checker(scenario),
         history,
         evidence,
         is_scripted=False,
@@ -121,7 +122,7 @@ def judge_history(main: DataChecker, history: History, budget: Limits) -> dict[s
 
 
 def judge_test(
-    spec: "Spec",
+    spec: "Spec | Scenario",
     main: DataChecker,
     history: History,
     *,
@@ -140,7 +141,7 @@ def judge_test(
     judges its history, if it used a client.
     """
     return _judge_whole(
-        spec,
+        _scenario_of(spec),
         main if history.operations else None,
         history,
         Evidence(faults, (), logs, end_states or {}, budget, spread),
@@ -153,7 +154,7 @@ def judge_test(
 
 
 def _judge_whole(
-    spec: "Spec",
+    scenario: "Scenario",
     main: DataChecker | None,
     history: "History | LongHistory",
     evidence: Evidence,
@@ -169,13 +170,13 @@ def _judge_whole(
     from labrys.control.judging._rules.facts import Facts
     from labrys.control.judging._rules.order import amended
 
-    checkers = _of_spec(spec, main, is_scripted=is_scripted)
+    spec = scenario.spec
+    checkers = _of_scenario(scenario, main, is_scripted=is_scripted)
     if is_scripted and len(evidence.end_states) < 2:
         checkers = [checker for checker in checkers if checker.name != Agreement.name]
     if not spec.no_invariants:
         checkers += _called_for(evidence, checkers)
-    needs_final_reads = not is_scripted or FINAL in history.phases.began_ns
-    checkers += _of_whole_run(spec, not_recovered, recorded, needs_final_reads=needs_final_reads)
+    checkers += _of_whole_run(scenario, not_recovered, recorded, history, is_scripted=is_scripted)
     checkers = _named(checkers)
     if isinstance(history, History):
         results = _judge(checkers, history, evidence)
@@ -219,28 +220,32 @@ def _called_for(evidence: Evidence, checkers: Sequence[Checker]) -> list[Checker
 
 
 def _of_whole_run(
-    spec: "Spec",
+    scenario: "Scenario",
     not_recovered: "NotRecovered | None",
     recorded: "Recorded | None",
+    history: "History | LongHistory",
     *,
-    needs_final_reads: bool,
+    is_scripted: bool,
 ) -> list[Checker]:
     """Return the checkers of liveness and of the evidence."""
     from labrys.checkers.run.evidence import Collector, Recorded
     from labrys.checkers.run.liveness import Liveness
-    from labrys.control.systems.registry import find_system, find_workload
 
-    is_read = find_workload(spec.workload, spec.system).has_no_effect
+    spec, is_read = scenario.spec, scenario.workload.has_no_effect
     liveness = Liveness(
         spec.node_names,
         is_read,
         pause_max_s=spec.op_timeout + _PAUSE_MAX_S,
-        progress_within_s=spec.progress_within or find_system(spec.system).progress_within_s,
+        progress_within_s=spec.progress_within or scenario.system.progress_within_s,
         not_recovered=not_recovered,
         _roles=[*by_role(spec.node_names).values()],
     )
-    after_heal = is_read if needs_final_reads else None
-    return [liveness, Collector(recorded or Recorded(), after_heal, spec._client_nodes)]
+    after_heal = is_read if not is_scripted or FINAL in history.phases.began_ns else None
+    nodes = scenario.client_nodes
+    return [
+        liveness,
+        Collector(recorded or Recorded(), after_heal, nodes, _is_scripted=is_scripted),
+    ]
 
 
 def _named(checkers: Sequence[Checker]) -> list[Checker]:
@@ -307,7 +312,7 @@ def _run_in_time(checker: Checker, history: History, evidence: Evidence) -> Chec
         return out_of_time(limits.seconds)
 
 
-def main_checker(spec: "Spec", model: str | None = None) -> DataChecker:
+def main_checker(spec: "Spec | Scenario", model: str | None = None) -> DataChecker:
     """Return the checker of the clients' history of a test: of its workload, or of this `model`.
 
     Raises UsageError for an unknown model.
@@ -317,40 +322,34 @@ def main_checker(spec: "Spec", model: str | None = None) -> DataChecker:
             return checker_for(model)
         except ValueError as error:
             raise UsageError(f"model: {error}") from error
-    workload, options = _workload_of(spec)
-    return workload.checker(options)
-
-
-def _also_checked(spec: "Spec") -> Sequence[Checker]:
-    workload, options = _workload_of(spec)
-    return workload.also_checked(options)
-
-
-def _workload_of(spec: "Spec") -> "tuple[Workload[Any], Any]":
-    """Return the workload of a test, and its options."""
-    from labrys.control.systems.registry import find_workload
-    from labrys.workloads.workload import parse_options
-
-    workload = find_workload(spec.workload, spec.system)
-    return workload, parse_options(workload, spec.workload_options, concurrency=spec.concurrency)
+    scenario = _scenario_of(spec)
+    return scenario.workload.checker(scenario.options)
 
 
 def checkers_of(spec: "Spec") -> list[Checker]:
     """Return all checkers of a test, the main one first."""
-    return _of_spec(spec, main_checker(spec), is_scripted=False)
+    scenario = _scenario_of(spec)
+    return _of_scenario(scenario, main_checker(scenario), is_scripted=False)
 
 
-def _of_spec(spec: "Spec", main: DataChecker | None, *, is_scripted: bool) -> list[Checker]:
+def _scenario_of(spec: "Spec | Scenario") -> "Scenario":
+    from labrys.control.spec._scenario.scenario import Scenario
+
+    return Scenario.of(spec)
+
+
+def _of_scenario(
+    scenario: "Scenario", main: DataChecker | None, *, is_scripted: bool
+) -> list[Checker]:
     """Return the checkers that are known before the run; `main` is None if it has no history."""
     from labrys.checkers.run.availability import Availability
     from labrys.checkers.run.coverage import FaultCoverage
     from labrys.checkers.run.errors import UnhandledErrors
     from labrys.checkers.run.perf import Perf
     from labrys.checkers.run.stats import Stats
-    from labrys.control.systems.registry import find_system
 
-    system = find_system(spec.system)
-    of_data = [] if main is None else [main, *_also_checked(spec)]
+    spec, system = scenario.spec, scenario.system
+    of_data = [] if main is None else [main, *scenario.workload.also_checked(scenario.options)]
     of_nodes = [
         *system._checkers_with(spec.system_options),
         *(() if spec.no_invariants else system.checkers()),

@@ -5,6 +5,7 @@ from typing import Any, ClassVar
 
 from labrys.checkers.run._logs.marks import OWN_FAULT
 from labrys.control.clients.worker import not_json
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import _note_fault
@@ -32,7 +33,7 @@ class OwnFault(AimedFault):
     @classmethod
     def is_offered(cls, environment: str) -> bool:
         """Whether there are real nodes."""
-        return environment != "sim"
+        return not backend_of(environment).is_simulated
 
     def __init__(self, env: Environment, system: ProcessSystem, options: AimedOptions) -> None:
         super().__init__(env, system, options)

@@ -17,6 +17,7 @@ import msgspec
 
 from labrys.checkers.run._facts.losses import PowerLoss
 from labrys.control.environments import registry as environments
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.errors import LabrysError, UsageError
 from labrys.control.nemesis import targets
@@ -152,14 +153,14 @@ class FaultPackage(ABC):
         None: it is available. Called before there are any nodes; `set_up` checks the nodes
         themselves.
         """
-        return None if cls.is_offered(environment) else cls.without
+        if not cls.is_offered(environment):
+            return cls.without
+        return backend_of(environment).refused_faults.get(cls.kind)
 
     @classmethod
     def is_offered(cls, environment: str) -> bool:
         """Whether `environment` supports this fault, if the machine does."""
-        if environment == "sim" or cls.capability is None:
-            return True
-        return environments.offers(environment, cls.capability)
+        return cls.capability is None or environments.offers(environment, cls.capability)
 
     @classmethod
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:

@@ -17,6 +17,7 @@ from labrys.checkers.run._facts.notes import Note, notes_of
 from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED
 from labrys.control.report._wording.failed_set_up import worth_showing
 from labrys.control.report._wording.survived_errors import survived_lines
@@ -140,15 +141,14 @@ def verdict_block(
         lines.append(f"re-run     {one_line(run.rerun)}")
     if run.recheck:
         lines.append(f"re-check   {one_line(run.recheck)}")
-    if run.verdict is Verdict.INVALID and run.environment == "sim" and Path(run_dir, SPEC).exists():
-        replay = f"labrys replay {shlex.quote(str(run_dir))}"
-        lines.append(f"look into  {replay} --diagram   # or --until violation, for the stacks")
-    elif (
+    backend = backend_of(run.environment)
+    if (
         run.verdict is Verdict.INVALID
-        and run.environment == "local"
+        and backend.can_draw_messages
         and Path(run_dir, SPEC).exists()
     ):
-        lines.append(f"look into  labrys replay {shlex.quote(str(run_dir))} --diagram")
+        stacks = "   # or --until violation, for the stacks" if backend.is_simulated else ""
+        lines.append(f"look into  labrys replay {shlex.quote(str(run_dir))} --diagram{stacks}")
     for place, line in enumerate(data_lines(Path(run_dir), f"{run_dir}/{DATA}")):
         lines.append(f"{'' if place else 'data':<11}{one_line(line)}")
     lines.append(f"report     {run_dir}/report.html")

@@ -12,6 +12,7 @@ from typing import Final, Protocol
 import msgspec
 
 from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import LabrysError
 from labrys.control.forking import Died, _Child, _Pipe, _ready
 from labrys.control.interruption import Interrupted, Interruption, _unless_interrupted
@@ -131,7 +132,7 @@ def _child(
     try:
         with _unless_interrupted(interruption):
             fetch_for(spec)
-        if spec.env == "netns":
+        if backend_of(spec.env).uses_namespaces:
             from labrys.control.environments.netns import enter
 
             enter()  # from here on this is another process, inside

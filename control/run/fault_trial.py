@@ -11,6 +11,7 @@ import msgspec
 
 from labrys.control.environments import namespaces
 from labrys.control.environments import registry as environments
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import Environment
 from labrys.control.errors import LabrysError
 from labrys.control.nemesis.nemesis import PACKAGES, needs_of, possible
@@ -28,14 +29,15 @@ def try_faults(name: str, hosts: Sequence[str] = ()) -> Mapping[str, str | None]
 
     If the environment itself does not work, that is the reason for all of them.
     """
-    if name == "sim":  # nothing to try: it needs nothing from this machine
+    backend = backend_of(name)
+    if backend.is_simulated:  # nothing to try: it needs nothing from this machine
         return {
             kind: None if its.is_offered(name) else its.without for kind, its in PACKAGES.items()
         }
     reason = environments.obstacle(name)
     if reason is not None:
         return dict.fromkeys(PACKAGES, reason)
-    nodes = node_names(len(hosts)) if name == "ssh" else NODES
+    nodes = node_names(len(hosts)) if backend.uses_hosts else NODES
     with temporary_folder("doctor") as folder:
         findings = folder / "findings.json"
 
@@ -43,7 +45,7 @@ def try_faults(name: str, hosts: Sequence[str] = ()) -> Mapping[str, str | None]
             env = environments.make(name, nodes, folder, lambda line: None, hosts)
             findings.write_bytes(msgspec.json.encode(_obstacles(env)))
 
-        if name == "netns":
+        if backend.uses_namespaces:
             reason = namespaces.attempt(attempt, timeout_s=_TRY_TIMEOUT_S)
         else:
             try:
@@ -62,7 +64,8 @@ def _obstacles(env: Environment) -> Mapping[str, str | None]:
     can, reasons = possible(PACKAGES, env.name)
     found: _Obstacles = {kind: reasons.get(kind) for kind in PACKAGES}
     try:
-        if env.name != "ssh":  # a host that lacks something would refuse all faults, not only these
+        # A host that lacks something would refuse all faults, not only these.
+        if not backend_of(env.name).uses_hosts:
             env.require(needs_of(can))
         env.provision()
         system = RaftKv(env, seed=0)

@@ -16,6 +16,7 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.choices import check_choice
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import UsageError
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report.text import reason
@@ -36,7 +37,7 @@ def replay_and_print(reference: str, runs_dir: Path, env: str | None, *, as_json
         click.echo(f"replay     {line}", err=as_json)
 
     spec = recorded_for(run, env, say)
-    is_exact = spec.env == "sim" and run.spec().env == "sim"
+    is_exact = _is_exact(run, env)
     if is_exact:
         read_digests(run.path)  # a damaged file is refused before the run
     else:
@@ -85,8 +86,13 @@ def recorded_for(
     if env is not None:
         check_choice("environment", env, ENVIRONMENTS, where="--env")
     assert_can_repeat(run, say)
-    is_exact = spec.env == "sim" and env in (None, "sim")
-    return spec if is_exact else as_recorded(run, env or spec.env)
+    return spec if _is_exact(run, env) else as_recorded(run, env or spec.env)
+
+
+def _is_exact(run: RunDirectory, env: str | None) -> bool:
+    """Whether a replay in `env`, by default the run's own, reproduces the run exactly."""
+    own = run.spec().env
+    return backend_of(own).is_simulated and env in (None, own)
 
 
 def ended_early(results: Mapping[str, Any]) -> bool:
@@ -123,7 +129,7 @@ def as_recorded(run: RunDirectory, env: str) -> Spec:
         "operations": operations_in(run),
         "time_limit": time_limit_of(run),
     }
-    if env != "sim":
+    if not backend_of(env).is_simulated:
         recorded |= {field: getattr(Spec(), field) for field in _native_fields(run.spec())}
     return resolve({**msgspec.to_builtins(run.spec()), **msgspec.to_builtins(recorded), "env": env})
 

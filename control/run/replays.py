@@ -8,6 +8,7 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict, combine
 from labrys.control.environments import registry as environments
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.interruption import Interruption
 from labrys.control.judging.judge import EXIT_CODES
@@ -24,7 +25,7 @@ def replay_until_invalid(
     say = partial(click.echo, err=as_json)
     run = find_run(reference, runs_dir)
     spec = recorded_for(run, env, lambda line: say(f"replay     {line}"))
-    if spec.env == "sim":
+    if backend_of(spec.env).is_simulated:
         raise UsageError("--count: not in the simulation, where every replay gives the same result")
     spec = msgspec.structs.replace(spec, env=environments.choose(spec.env, say))
     to_the_end = not ended_early(run.read_results() or {})

@@ -2,6 +2,7 @@
 
 import gc
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -11,9 +12,11 @@ from typing import Final
 from labrys.control.clients.worker import Crew
 from labrys.control.environments.base import Environment, side_by_side
 from labrys.control.sim._fence import fenced
+from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.simulator import World
 from labrys.control.sim.worker_pool import GreenletCrew
 from labrys.control.spec.spec import Spec
+from labrys.reaching import REACHED
 
 COLLECT_EVERY: Final = 100_000
 """How many new objects trigger a garbage collection. A simulation creates reference cycles only
@@ -71,3 +74,12 @@ class BaseStage:
 
     def await_rest(self) -> None:
         """See `Stage`: by default the program does not tell."""
+
+    def probes(self) -> dict[str, int]:
+        """See `Stage`: by default the states that the program logged with `labrys.reached`."""
+        logs = (machine.log for machine in simulated(self.env).machines.values())
+        found = (REACHED.search(line) for log in logs for _, line in log)
+        return dict(Counter(state[1] for state in found if state is not None))
+
+    def _needs_native(self) -> bool:
+        return False

@@ -9,6 +9,7 @@ import msgspec
 
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.suite._causes import Cause, by_cause, symptom_of
 from labrys.control.suite.expectation import WORST_FIRST
 from labrys.control.suite.summary import Result, Summary, _EarlierNight, _Shrunk
@@ -160,7 +161,8 @@ def _best(cause: Cause, runs: Sequence[Result]) -> tuple[Result, str]:
         run = runs[place]
         has_other_bugs = len(run.causes) > len(cause.names[place])
         is_vague = symptom_of(name) != cause.symptom
-        return name not in run.shrunk, is_vague, run.env != "sim", has_other_bugs, run.seconds
+        is_real = not backend_of(run.env).is_simulated
+        return name not in run.shrunk, is_vague, is_real, has_other_bugs, run.seconds
 
     failures = [(place, name) for place, names in cause.names.items() for name in names]
     place, name = min(failures, key=lambda failure: drawbacks(*failure))

@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import MachineError
 from labrys.control.systems import packages
 from labrys.control.systems.packaged import SHARES_FILES
@@ -61,7 +62,8 @@ class AsInstalled(ProcessSystem):
     def as_installed(self, node: str, command: Sequence[str]) -> list[str]:
         """Return the command that runs `command` on `node` as if the packages were installed."""
         home = ["env", f"HOME={self.home(node)}"]
-        if self.env.name == "sim":  # the mounts are made around the kernel, on which nobody is root
+        # The mounts are made around the simulated kernel, on which nobody is root.
+        if backend_of(self.env.name).is_simulated:
             return [*home, *command]
         user = [] if self.runs_as_root else ["unshare", "--user", f"--map-user={_NOBODY}"]
         return [*self._laid_over(), *user, *home, *command]
@@ -71,4 +73,4 @@ class AsInstalled(ProcessSystem):
         return ("unshare", "--mount", "/bin/sh", "-c", f'{lay_over} && exec "$@"', "sh")
 
     def _around_simulation(self) -> tuple[str, ...]:
-        return self._laid_over() if self.env.name == "sim" else ()
+        return self._laid_over() if backend_of(self.env.name).is_simulated else ()

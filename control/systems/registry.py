@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from labrys.checkers.models.model import Model
 from labrys.control.choices import check_choice
+from labrys.control.environments._backends.table import RAFTKV
 from labrys.control.errors import UsageError
 from labrys.control.systems import own_file
 from labrys.control.systems._roles.stack import stacked
@@ -15,7 +16,7 @@ from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
 
-SIMULATED: Final = "raftkv"
+SIMULATED: Final = RAFTKV
 """The system that is simulated inside labrys, with its invariants; others run as programs."""
 
 

@@ -18,7 +18,16 @@ from labrys.checkers.text import json_text
 class AfterHeal:
     """Takes the operations of a run in order of invocation."""
 
-    def __init__(self, faults: Sequence[FaultEvent], is_read: Callable[[Op], bool]) -> None:
+    def __init__(
+        self,
+        faults: Sequence[FaultEvent],
+        is_read: Callable[[Op], bool],
+        *,
+        is_scripted: bool = False,
+    ) -> None:
+        """A scripted test need not have asked every node before its first fault. There, any error
+        but a timeout may be the refusal of a healthy follower."""
+        self._is_scripted = is_scripted
         self._is_read = is_read
         self._first_fault_ns = min((event.time for event in faults), default=FOREVER)
         self.written: dict[str | None, None] = {}
@@ -86,6 +95,9 @@ class AfterHeal:
             if node not in self._served_at_first
             for code in codes
         }
+        if self._is_scripted:
+            seen = (code for codes in self._errors.values() for code in codes)
+            usual |= {code for code in seen if not ("timeout" in code.lower() or _is_mistake(code))}
         return sorted(
             node
             for node, codes in self._errors.items()
@@ -108,6 +120,10 @@ class AfterHeal:
         if WRONG_ANSWER in codes:
             return "the answers have a wrong form"
         return next((f"the client raised {code}" for code in codes if _is_mistake(code)), None)
+
+    def silent_in_words(self) -> dict[str, str]:
+        """Say how each silent node failed."""
+        return {node: self.in_words(node) for node in self.silent()}
 
     def in_words(self, node: str) -> str:
         """Say how a silent node failed."""

@@ -8,15 +8,15 @@ the bugs that need them.
 
 import random
 from collections.abc import Callable, Collection, Mapping, Sequence
-from functools import partial
 from typing import Any, Final, NamedTuple
 
 from labrys.control.disks import volume
 from labrys.control.nemesis._timing import events as _events
 from labrys.control.nemesis._timing import pivots as _pivots
 from labrys.control.nemesis.package import deal
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, stream
-from labrys.control.systems.registry import SIMULATED, find_system, find_workload
+from labrys.control.systems.registry import find_system
 
 NODES: Final = 3
 _ONLY_SMALL: Final = 22
@@ -101,9 +101,10 @@ def suit(spec: Spec) -> bool:
 
     Nor for nodes that acknowledge at once and gossip later: a round would be over before that.
     """
-    if find_system(spec.system)._speaks_lines:
-        return find_workload(spec.workload, spec.system).model not in _GOSSIPED
-    return spec.no_invariants or not find_system(spec.system).aims()
+    scenario = Scenario.of(spec)
+    if scenario.system._speaks_lines:
+        return scenario.workload.model not in _GOSSIPED
+    return spec.no_invariants or not scenario.system.aims()
 
 
 def is_small(spec: Spec, seed: int) -> bool:
@@ -200,7 +201,7 @@ def _place(spec: Spec, seed: int) -> int:
 
 def _seen_in(spec: Spec, options: Mapping[str, Any]) -> dict[str, Any]:
     """Return the options of a fault without the events that cannot be seen in this test."""
-    obstacle = partial(_events.obstacle, environment=spec.env, is_raftkv=spec.system == SIMULATED)
-    events = [event for event in options.get("at", ()) if obstacle(event) is None]
+    backend = Scenario.of(spec).backend
+    events = [event for event in options.get("at", ()) if not _events.obstacle(event, backend)]
     others = {name: value for name, value in options.items() if name not in ("at", "within_s")}
     return {**options, "at": events, "optional": True} if events else others

@@ -12,6 +12,7 @@ from labrys.checkers.run.power import power_hint
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import HINTS, NOTHING_SUCCEEDED, Finding, Verdict
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.judging._rules.facts import Facts, Results
 
 
@@ -82,7 +83,8 @@ def hint_at_failed_operations(results: Results, facts: Facts) -> Results:
 def hint_at_broken_invariant(results: Results, facts: Facts) -> Results:
     """Say why checks saw too little if a broken invariant ended a simulated run at once."""
     found = (finding.kind for result in results.values() for finding in result.findings)
-    if facts.is_scripted or facts.spec.env != "sim" or kinds.VIOLATION not in found:
+    is_simulated = backend_of(facts.spec.env).is_simulated
+    if facts.is_scripted or not is_simulated or kinds.VIOLATION not in found:
         return results
     ended = "the run ended at a broken invariant; to judge only what clients saw"
     return with_hint(results, f"{ended}: --no-invariants")

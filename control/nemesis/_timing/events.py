@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from labrys.control.choices import check_choice
 from labrys.control.disks import layer
+from labrys.control.environments._backends.table import Backend
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.package import deal
@@ -72,15 +73,12 @@ def asked(options: Mapping[str, Any] | None) -> tuple[str, ...]:
     return tuple(event for event in events if event in EVENTS and event != TIME)
 
 
-def obstacle(event: str, environment: str, *, is_raftkv: bool) -> str | None:
-    """Return why an event cannot be seen in `environment`, or None."""
-    if event not in OF_FILES:
-        return None
-    if environment == "sim":
-        return f"for raftkv it has only {ACK} and {LOG}" if is_raftkv else None
-    if event == FILE:
-        return layer.obstacle(environment)
-    return f"only --env sim sees it; here there are {ACK}, {LOG} and {FILE}"
+def obstacle(event: str, backend: Backend) -> str | None:
+    """Return why an event cannot be seen on a backend on this machine, or None."""
+    needs_mount = event == FILE and not backend.is_simulated
+    return backend.refused_events.get(event) or (
+        layer.obstacle(backend.env) if needs_mount else None
+    )
 
 
 def options_in(plan: Mapping[str, Any]) -> dict[str, Any]:

@@ -149,8 +149,8 @@ class Clock(AimedFault):
     @classmethod
     def obstacle(cls, environment: str) -> str | None:
         """The shim needs a C compiler, and a database that labrys starts."""
-        if environment == "attached":
-            return "the containers must be started for the test: use --compose without --attach"
+        if (reason := super().obstacle(environment)) is not None:
+            return reason
         try:
             shim.build()
         except MachineError as error:

@@ -8,6 +8,7 @@ import random
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import Environment
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
@@ -54,7 +55,7 @@ class Upgrade(AimedFault):
     @classmethod
     def is_offered(cls, environment: str) -> bool:
         """Whether there are real nodes."""
-        return environment != "sim"
+        return not backend_of(environment).is_simulated
 
     @classmethod
     def refusal(cls, system: type[ProcessSystem], given: Mapping[str, Any]) -> str | None:

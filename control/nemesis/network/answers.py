@@ -55,7 +55,6 @@ class Answers(AimedRuleFault):
     mechanism = "iptables DROP of data from the port for clients, chain LABRYS-ANSWERS"
     evidence = "packets dropped"
     cure_word = "emptying the chain"
-    without = "the clients of raftkv have no network there; use --env netns or docker"
     options_type = _AnswersOptions
     system_capability = HasEndpoint
     nodes_min = 1

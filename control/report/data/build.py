@@ -15,6 +15,7 @@ from labrys.checkers.history import Phases
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.report._wording import failed_set_up
 from labrys.control.report._wording.survived_errors import survived_lines
 from labrys.control.report.data import _evidence, _recorded_roles, thinning
@@ -162,7 +163,8 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
 def _replays(run: RunFiles, environment: str) -> list[tuple[str, str]]:
     """Return the commands that look into an invalid simulated run. A test in code has no spec."""
     recheck = run.results.recheck or ""
-    if environment != "sim" or run.results.verdict is not Verdict.INVALID or not run.spec:
+    is_exact = backend_of(environment).is_simulated
+    if not is_exact or run.results.verdict is not Verdict.INVALID or not run.spec:
         return []
     folder = recheck.removeprefix("labrys check ") or shlex.quote(str(run.path))
     return [

@@ -9,8 +9,8 @@ from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, _NotHealthyError, _RefusedUndoError
 from labrys.control.run._diagnostics.doubts import Ticker, doubts_of_nodes
 from labrys.control.run._diagnostics.waits import waits_of
+from labrys.control.run.stage import Stage
 from labrys.control.systems._roles.stack import parts_of
-from labrys.control.systems.process_system import ProcessSystem
 
 
 def refusal_of(heal: Callable[[], object]) -> ExceptionGroup[Exception] | None:
@@ -27,11 +27,10 @@ def refusal_of(heal: Callable[[], object]) -> ExceptionGroup[Exception] | None:
 class Recovery:
     """The recovery of one cluster."""
 
-    def __init__(
-        self, system: ProcessSystem, *, is_real: bool, give_up: Callable[[], bool] = bool
-    ) -> None:
-        self._system = system
-        self._is_real = is_real
+    def __init__(self, stage: Stage, give_up: Callable[[], bool]) -> None:
+        self._stage = stage
+        self._system = system = stage.system
+        self._is_real = stage.is_real
         self._give_up = give_up
         self._ticker = Ticker()
         self._healed_s = system.monotonic_s()
@@ -47,9 +46,31 @@ class Recovery:
     def await_healthy(self, heal: Callable[[], object], first_s: float, then_s: float) -> bool:
         """Wait until the cluster is healthy; False after a `failure` or an interruption.
 
-        After `first_s` it heals once more: a node that was paused may have received a membership
-        change, and carried it out after the undo, and no write succeeds through a removed node. By
-        then every node has carried out all earlier requests. A dead process is started, too.
+        If it does not recover, the backend may look closer and let it try once more.
+        """
+        is_well = False
+
+        def try_again() -> None:
+            nonlocal is_well
+            is_well = self._wait(heal, first_s, then_s)
+            if self.failure is not None:
+                raise ClusterError(self.failure.in_words())
+
+        try:
+            is_well = self._wait(heal, first_s, then_s)
+        except (ClusterError, ExceptionGroup):
+            self._stage.has_not_recovered(try_again)
+            raise
+        if self.failure is not None:
+            self._stage.has_not_recovered(try_again)
+        return is_well
+
+    def _wait(self, heal: Callable[[], object], first_s: float, then_s: float) -> bool:
+        """Wait for `first_s`, heal once more, and wait for `then_s`.
+
+        A node that was paused may have received a membership change, and carried it out after the
+        undo, and no write succeeds through a removed node. After `first_s` every node has carried
+        out all earlier requests. A dead process is started, too.
         """
         system, self.failure, refusal = self._system, None, None
         try:

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.control.environments._backends.table import Backend
 from labrys.control.environments.base import on_nodes
 from labrys.control.environments.supervisor import Origin, supervisor_of
 from labrys.control.errors import ClusterError, LabrysError
@@ -29,13 +30,11 @@ from labrys.control.run._diagnostics.node_files import (
     smallest_first,
 )
 from labrys.control.run._diagnostics.on_node import run_module
-from labrys.control.spec.spec import Spec
 from labrys.control.store._files.kept_data import DATA, NOTE, KeptData, KeptNode, LeftOut
 from labrys.control.systems._roles.stack import parts_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.own_file import in_words
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.control.systems.registry import SIMULATED
 
 _READ_S: Final = 5.0
 """No more files of a node are begun after this time."""
@@ -49,9 +48,11 @@ _PASSED_MAX: Final = 8
 class DataCopies:
     """The files of all nodes, in memory."""
 
-    def __init__(self, spec: Spec, system: ProcessSystem, *, is_left_running: bool = False) -> None:
+    def __init__(
+        self, backend: Backend, system: ProcessSystem, *, is_left_running: bool = False
+    ) -> None:
         """Read them, after the processes have ended and before the disks go. Raises nothing."""
-        self._spec = spec
+        self._backend = backend
         self._system = system
         self._room_bytes = round(system.keeps_data_mib * 2**20)
         self._copies: dict[str, Copy | str] = {}
@@ -62,9 +63,9 @@ class DataCopies:
         nodes = [node for part in keeping for node in part.nodes]
         if not nodes:
             self._copies = dict.fromkeys(system.nodes, "the system has no data_dir")
-        elif spec.attach or is_left_running:
+        elif backend.is_attached or is_left_running:
             self._copies = dict.fromkeys(nodes, "the cluster is still running, and has them")
-        elif spec.env == "sim":  # side by side, the simulation would go on
+        elif backend.is_simulated:  # side by side, the simulation would go on
             self._copies = {node: self._copy(node) for node in nodes}
         else:
             self._copies = on_nodes(nodes, self._copy)
@@ -92,10 +93,10 @@ class DataCopies:
         assert isinstance(system, KeepsData), "it has a data_dir"
         folder = str(system.data_dir(node))
         until_s = time.monotonic() + _READ_S
-        if self._spec.env == "sim":
+        if self._backend.is_simulated:
             from labrys.control.sim.base_environment import simulated
 
-            machine, is_raftkv = simulated(env).machines[node], self._spec.system == SIMULATED
+            machine, is_raftkv = simulated(env).machines[node], not self._backend.runs_programs
             if (files := _simulated(machine, folder, until_s, is_raftkv=is_raftkv)) is not None:
                 return copy_of(smallest_first(files), self._room_bytes, until_s)
         is_container = supervisor_of(env, system.process_name).origin is not Origin.INSTALLED

@@ -4,8 +4,8 @@ import os
 import shutil
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
 
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import LabrysError
 from labrys.control.spec.spec import Spec
@@ -16,8 +16,6 @@ from labrys.control.systems._programs.start_command import python_call
 from labrys.control.systems._roles.stack import parts_of
 from labrys.control.systems.process_system import ProcessSystem
 
-_SHARE_FILES: Final = ("sim", "netns", "local")
-"""The environments whose nodes see the files of this machine."""
 _read_before: dict[str, set[str]] = {}
 """By system and options: what `install` has read once, it may not read again for the next seed."""
 
@@ -43,7 +41,7 @@ def _no_containers() -> tuple[dict[str, str], list[Path]]:
 def _in_place(system: ProcessSystem) -> list[Path]:
     """Return the files of this machine that the start command names, with what they import."""
     command = system._last_command
-    if system.env.name not in _SHARE_FILES or not command:
+    if not backend_of(system.env.name).shares_files or not command:
         return []
     call = python_call(command)
     words = call.args if call else [shutil.which(command[0], path=search_path()) or "", *command]
@@ -60,7 +58,8 @@ def _with_imports(files: list[Path]) -> list[Path]:
 def _on_node(system: ProcessSystem, used: list[Path]) -> dict[str, str]:
     """Return the checksum of the program of a real node, unless it is one of the files `used`."""
     command, node = system._last_command, system.nodes[0]
-    if system.env.name == "sim" or not command or not system._was_healthy:
+    backend = backend_of(system.env.name)
+    if backend.is_simulated or not command or not system._was_healthy:
         return {}
     if python_call(command) or command[0] == system.python(node):
         return {}
@@ -69,7 +68,7 @@ def _on_node(system: ProcessSystem, used: list[Path]) -> dict[str, str]:
         size, path = system.run(node, f"stat -L -c %s {program} && readlink {program}").splitlines()
         if int(size) in {os.path.getsize(file) for file in used if os.path.isfile(file)}:
             return {}
-        if system.env.name in _SHARE_FILES:
+        if backend.shares_files:
             return {path: file_hash(Path(program))}
         return {path: system.run(node, f"sha256sum {program}")[:DIGITS]}
     return {}

@@ -8,7 +8,6 @@ from typing import Final
 import requests
 
 from labrys.control.errors import ClusterError
-from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network.net import Mute
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.sim.base_stage import COLLECT_EVERY as COLLECT_EVERY
@@ -22,6 +21,7 @@ from labrys.control.sim.raftkv.invariants.violation import Violation
 from labrys.control.sim.raftkv.invariants.watch import Unwatched, Watch
 from labrys.control.sim.raftkv.system import SimRaftKv
 from labrys.control.sim.simulator import SECOND_NS
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 
 LIVENESS_S: Final = 20.0
@@ -40,7 +40,7 @@ class SimStage(BaseStage):
 
     def __init__(
         self,
-        spec: Spec,
+        spec: Spec | Scenario,
         say: Callable[[str], None],
         stop: Callable[[], None] = lambda: None,
     ) -> None:
@@ -48,6 +48,8 @@ class SimStage(BaseStage):
 
         `stop` is called when an invariant was violated, since there is nothing more to find out.
         """
+        scenario = Scenario.of(spec)
+        spec = scenario.spec
         super().__init__(spec, say)
         self._stop = stop
         self._watch = (Unwatched if spec.no_invariants else Watch)(
@@ -56,16 +58,8 @@ class SimStage(BaseStage):
         )
         self._sim = SimEnvironment(self.world, spec.node_names, self.started_at, self._watch)
         self.env = self._sim
-        self.system = SimRaftKv(
-            self._sim,
-            self._session,
-            seed=self.world.seed,
-            bug=spec.bug,
-            options=spec.system_options,
-        )
-        self.packages = build_packages(
-            spec.fault_options, self.env, self.system, packages=SIM_PACKAGES
-        )
+        self.system = scenario.construct(partial(SimRaftKv, session=self._session), self.env)
+        self.packages = scenario.faults_on(self.system, SIM_PACKAGES)
 
     @contextmanager
     def entered(self) -> Iterator[None]:

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.spec.faults_notation import in_one_line
 
 
@@ -15,7 +16,7 @@ def defaults_for(
         replaced.add("faults")
     if "faults" in fields:
         replaced.add("fault_plan")
-    if fields.get("env", "ssh") != "ssh":
+    if "env" in fields and not backend_of(str(fields["env"])).uses_hosts:
         replaced.add("hosts")
     return {name: value for name, value in defaults.items() if name not in replaced}
 

@@ -9,7 +9,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from labrys.control.environments.registry import _LOCAL, CONTAINERS
+from labrys.control.environments._backends.table import (
+    ATTACH,
+    AUTO,
+    COMPOSE,
+    DOCKER,
+    LOCAL,
+    backend_of,
+)
 from labrys.control.errors import UsageError
 from labrys.control.spec._project import compose_model
 from labrys.control.spec._scenario import roles
@@ -69,7 +76,7 @@ def _with_hosts(spec: Spec, fields: Mapping[str, Any]) -> Spec:
     """Return the spec with one node for each host. Raises UsageError."""
     if not spec.hosts:
         return spec
-    if spec.env != "ssh":
+    if not backend_of(spec.env).uses_hosts:
         raise UsageError(f"--hosts: only with --env ssh; the nodes of {spec.env} need no hosts")
     check_hosts(spec.hosts)
     count = len(spec.hosts)
@@ -87,8 +94,8 @@ def _with_services(spec: Spec, fields: Mapping[str, Any]) -> Spec:
         raise UsageError("--without: only with --compose, which starts services, not with --attach")
     if not (spec.compose or spec.services or spec.attach or spec.ports):
         return spec
-    env = CONTAINERS[spec.attach]
-    if spec.env not in ("auto", "docker", env):
+    env = (ATTACH if spec.attach else COMPOSE).env
+    if spec.env not in (AUTO, DOCKER.env, env):
         raise UsageError(
             f"--compose, --attach, --services: not with --env {spec.env}; leave out --env"
         )
@@ -129,24 +136,28 @@ def _with_replicas(spec: Spec) -> Spec:
 
 def with_only_env(spec: Spec, system: type[ProcessSystem]) -> Spec:
     """Return the spec with the environment of its system, if that is fixed. Raises UsageError."""
-    if spec.env in CONTAINERS and not system._speaks_lines:
-        raise UsageError(f"--env {spec.env}: needs --compose FILE or --attach, and --services")
+    backend = backend_of(spec.env)
     if system._speaks_lines:
-        if spec.env not in ("auto", _LOCAL, "sim"):
+        if spec.env == AUTO:
+            return msgspec.structs.replace(spec, env=LOCAL.env)
+        if backend.has_network and not backend.is_simulated:
             raise UsageError(
                 f"--env {spec.env}: the nodes of {short_name(spec.system)} use no network, only "
-                f"their standard streams; use --env {_LOCAL} or sim"
+                f"their standard streams; use --env {LOCAL.env} or sim"
             )
-        return msgspec.structs.replace(spec, env=_LOCAL) if spec.env == "auto" else spec
-    if spec.env == _LOCAL:
+        return spec
+    if backend.uses_given_containers:
+        raise UsageError(f"--env {spec.env}: needs --compose FILE or --attach, and --services")
+    if not backend.has_network:
         raise UsageError(
-            f"--env {_LOCAL}: has no network, and is only for --system {_MAELSTROM}; "
+            f"--env {spec.env}: has no network, and is only for --system {_MAELSTROM}; "
             "use --env netns, docker or sim"
         )
-    only = system.only_env if system.image is None else "docker"
-    if only is None or (spec.env == "sim" and only == "netns" and system._is_simulated_too):
+    only = system.only_env if system.image is None else DOCKER.env
+    is_simulated_too = backend_of(only).uses_namespaces and system._is_simulated_too
+    if only is None or (backend.is_simulated and is_simulated_too):
         return spec
-    if spec.env not in ("auto", only):
+    if spec.env not in (AUTO, only):
         why = f"runs only in {only}" if system.image is None else "runs from an image"
         raise UsageError(f"--env {spec.env}: {short_name(spec.system)} {why}; use --env {only}")
     return msgspec.structs.replace(spec, env=only)

@@ -18,11 +18,12 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from labrys.control.choices import check_choice
 from labrys.control.environments import process
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import ClusterError
 from labrys.control.systems import packages
 from labrys.control.systems.health import write_problem
-from labrys.control.systems.packaged import SHARES_FILES, PackagedSystem
+from labrys.control.systems.packaged import PackagedSystem
 from labrys.control.systems.process_system import Access, Option
 
 if TYPE_CHECKING:
@@ -139,9 +140,10 @@ class Postgres(PackagedSystem):
             "log_min_messages": "log",
         }
         owner: int | str
-        if self.env.name == SHARES_FILES:
+        backend = backend_of(self.env.name)
+        if backend.uses_namespaces:
             owner, somebody = 0, ["unshare", "--user", f"--map-user={NOBODY}"]
-        elif self.env.name == "sim":  # nobody is root there
+        elif backend.is_simulated:  # nobody is root there
             owner, somebody = '"$(id -u)"', []
         else:
             owner, somebody = NOBODY, ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}"]

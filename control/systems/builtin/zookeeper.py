@@ -8,6 +8,7 @@ import socket
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
 
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import on_nodes
 from labrys.control.systems.as_installed import AsInstalled
 from labrys.control.systems.health import flush_files
@@ -54,7 +55,7 @@ class ZooKeeper(AsInstalled):
 
     def first_start(self, node: str) -> Sequence[str]:
         """Return the same, but write the number again: a real faulty disk begins empty."""
-        if self.env.name == "sim":
+        if backend_of(self.env.name).is_simulated:
             return self.command(node)
         script = f'echo {self._number(node)} >data/myid && exec "$@"'
         return ["/bin/sh", "-c", script, "sh", *self.command(node)]

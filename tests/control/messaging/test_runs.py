@@ -67,6 +67,13 @@ def test_no_process_and_no_folder_outlives_a_killed_labrys(tmp_path):
     assert not os.path.exists(home.read_text().strip())
 
 
+def test_the_states_that_simulated_nodes_reach_are_counted(tmp_path):
+    program = script(tmp_path, f"echo 'labrys: reached started' >&2; exec {NODE}")
+    run = run_of(tmp_path, program, "--env", "sim", "--time-limit", "0.1")
+    run.end()
+    assert run.results()["probes"] == {"started": 2}
+
+
 def test_simulated_nodes_show_doubled_requests_and_do_so_again(tmp_path):
     doubled = "{duplicate: {targets: [[n0]], within_ms: [200]}}"
     words = ("--env", "sim", "--faults", doubled, "--fault-interval", "1", "--time-limit", "5")

@@ -12,7 +12,7 @@ from labrys.control.environments import process
 from labrys.control.environments import registry as environments
 from labrys.control.environments.process import State
 from labrys.control.interruption import Interruption
-from labrys.control.run import lifecycle
+from labrys.control.run._deployment import deployment
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.spec.spec import resolve
 
@@ -27,7 +27,7 @@ class Rig:
         self.fail_in: str | None = None
         self.env: LoopbackEnvironment | None = None
         monkeypatch.setattr(environments, "make", self._make)
-        monkeypatch.setattr(lifecycle, "remove_leftovers", lambda name, say: None)
+        monkeypatch.setattr(deployment, "remove_leftovers", lambda name, say: None)
 
     def _make(
         self, name: str, nodes: tuple[str, ...], run_dir: Path, say: Callable[[str], None], *_: Any

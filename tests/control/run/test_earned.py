@@ -62,7 +62,8 @@ REFUSES_MEMBERS = """\
 
 def forty_operations(run):
     """However long they take."""
-    return generator.limit(40, generator.clients(run._workload.generator(run._options, 3)))
+    ops = run._workload.generator(run._scenario.options, 3)
+    return generator.limit(40, generator.clients(ops))
 
 
 @pytest.fixture

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from tests.control.run.loopback import LoopbackEnvironment
 
+from labrys.control.environments._backends.table import NETNS
 from labrys.control.run._diagnostics import data as _data
 from labrys.control.run._diagnostics import node_files
 from labrys.control.run._diagnostics.data import DataCopies
-from labrys.control.spec.spec import Spec
 from labrys.control.store._files.kept_data import data_lines
 from labrys.control.systems.process_system import ProcessSystem
 
@@ -36,7 +36,7 @@ def env(tmp_path):
 
 
 def kept(system, run, **more):
-    DataCopies(Spec(env="netns"), system, **more).write(run)
+    DataCopies(NETNS, system, **more).write(run)
     return data_lines(run, "data")
 
 

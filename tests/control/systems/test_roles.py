@@ -25,6 +25,7 @@ from labrys.control.nemesis.network.net import Net
 from labrys.control.run._deployment.recovery import Recovery
 from labrys.control.shrinking import smaller
 from labrys.control.spec._scenario.roles import parse_roles
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import fetch_for, read_spec, rerun_command, resolve, to_yaml
 from labrys.control.systems.builtin.redis import Redis
 from labrys.control.systems.registry import find_system
@@ -59,12 +60,12 @@ def made(spec):
 def test_nodes_are_named_after_their_roles_and_clients_go_to_the_last():
     spec = resolve({"system": TIERS})
     assert (spec.nodes, spec.node_names) == (3, ("database", "app1", "app2"))
-    assert spec._client_nodes == ("app1", "app2")
+    assert Scenario.of(spec).client_nodes == ("app1", "app2")
 
 
 def test_another_role_can_serve(file_with):
     spec = resolve({"system": file_with("app = Role(serves=True)", DB)})
-    assert spec._client_nodes == ("app",)
+    assert Scenario.of(spec).client_nodes == ("app",)
 
 
 def test_counts_can_be_changed_and_come_back_from_the_file_and_the_command(tmp_path):

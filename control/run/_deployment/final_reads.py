@@ -1,94 +1,99 @@
 """The reads after recovery: every key once more, and every node until it answers."""
 
 from collections.abc import Callable, Collection, Sequence
-from typing import Any, Final, Protocol
+from typing import Final
 
 from labrys.checkers.history import History
 from labrys.checkers.live.long_history import LongHistory, paired
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.after_heal import AfterHeal
-from labrys.control.clients.interpreter import Summary
+from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.spec.spec import Spec
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads import generator
 from labrys.workloads._eventual.converging import ConvergingReads
 from labrys.workloads.generator import Generator, Source
 from labrys.workloads.keyed_workload import FINAL_RETRY_S
-from labrys.workloads.workload import Workload
 
+_SHARE_OF_RUN: Final = 0.1
+"""After a long run the reads may take this part of its time, because they read all its keys."""
+_LAST_TRY_S: Final = 0.5
+"""Reads that are repeated up to a time limit may end this much before it."""
 _OTHERS_S: Final = 10.0
 """How long the reads may take at nodes that had no client."""
 _FOLLOWERS_S: Final = 1.0
 """How long nodes are asked again that may be followers: a list of operations need not show that."""
 
 
-class Play(Protocol):
-    """Plays and records operations; see `Interpreter.run`."""
-
-    def __call__(
-        self,
-        source: Generator,
-        *,
-        without: Collection[str] = (),
-        by_node: bool = False,
-        router: Router | None = None,
-    ) -> Summary: ...
-
-
 class FinalReads:
-    """Those of one run."""
+    """Performs the final reads of a run, or of a test with the fixture."""
 
     def __init__(
         self,
-        spec: Spec,
-        workload: Workload[Any],
-        options: Any,
+        scenario: Scenario,
         directory: RunDirectory,
+        interpreter: Interpreter,
         *,
-        play: Play,
         recorded: Callable[[], History | LongHistory],
+        clock_ns: Callable[[], int],
+        is_scripted: bool = False,
     ) -> None:
         """`recorded` returns the history so far."""
-        self._spec = spec
-        self._workload = workload
-        self._options = options
+        self._scenario = scenario
+        self._spec = scenario.spec
+        self._workload = scenario.workload
+        self._nodes = scenario.client_nodes
         self._directory = directory
-        self._play = play
+        self._play = interpreter.run
         self._recorded = recorded
+        self._clock_ns = clock_ns
+        self._is_scripted = is_scripted
 
     def read(
-        self, left_s: Callable[[], float], without: Collection[str], router: Router | None = None
+        self, within_s: float, without: Collection[str] = (), router: Router | None = None
     ) -> AfterHeal | None:
-        """Read while time is left. Returns what the clients learned, or None if nothing failed.
+        """Read for up to `within_s`, or longer if the system or the length of the run needs it.
 
-        With a new `router` each node is asked, but the clients of one that refuses soon move on.
+        If reads were still failing at that limit, returns what the clients learned. With a new
+        `router` each node is asked, but the clients of one that refuses soon move on.
         """
-        spec = self._spec
-        reads: Source = self._workload.final_generator(
-            self._options, spec.concurrency, self._recorded().ops
-        )
+        needed_s = self._scenario.system.healthy_within_s, self._spec.time_limit * _SHARE_OF_RUN
+        until_s = self._clock_ns() / 1e9 + max(within_s, *needed_s)
+
+        def left_s() -> float:
+            return until_s - self._clock_ns() / 1e9
+
+        after = self._read(left_s, without, router)
+        return after if left_s() <= _LAST_TRY_S else None
+
+    def _read(
+        self, left_s: Callable[[], float], without: Collection[str], router: Router | None
+    ) -> AfterHeal | None:
+        reads = self._reads()
         if isinstance(reads, ConvergingReads):  # they ask every node, up to a limit of their own
-            reads = reads.at([node for node in spec._client_nodes if node not in without])
+            reads = reads.at([node for node in self._nodes if node not in without])
             summary = self._play(generator.clients(reads), without=without, by_node=True)
             return self._after_heal() if summary.fail else None
         reads = generator.time_limit(max(left_s(), FINAL_RETRY_S), generator.clients(reads))
-        summary = self._play(reads, without=without, router=router)
+        summary = self._play(reads, without=without, _router=router)
         if not summary.fail and not summary.info:
             return None
         if not summary.ok:
-            self._ask_nodes_without_client([n for n in spec._client_nodes if n not in without])
+            self._ask_nodes_without_client([n for n in self._nodes if n not in without])
         return self._ask_silent_nodes(left_s)
+
+    def _reads(self) -> Source:
+        options, recorded = self._scenario.options, self._recorded().ops
+        return self._workload.final_generator(options, self._spec.concurrency, recorded)
 
     def _ask_nodes_without_client(self, nodes: Sequence[str]) -> None:
         """Read there, too, until one answers: it may be the leader, and no other serves."""
         spec = self._spec
         for first in range(spec.concurrency, len(nodes), spec.concurrency):
-            reads = self._workload.final_generator(
-                self._options, spec.concurrency, self._recorded().ops
-            )
-            others = {*spec._client_nodes} - {*nodes[first:]}
+            reads = self._reads()
+            others = {*self._nodes} - {*nodes[first:]}
             if self._play(
                 generator.time_limit(_OTHERS_S, generator.clients(reads)), without=others
             ).ok:
@@ -96,7 +101,7 @@ class FinalReads:
 
     def _ask_silent_nodes(self, left_s: Callable[[], float]) -> AfterHeal:
         """Repeat the last read at each node that has answered none: it may only need longer."""
-        after, nodes = self._after_heal(), self._spec._client_nodes
+        after, nodes = self._after_heal(), self._nodes
         is_read = self._workload.has_no_effect
         last = {node: one.invoke for node, one in after.silent().items() if is_read(one.invoke)}
         if not last or (seconds := left_s()) <= 0:
@@ -109,7 +114,8 @@ class FinalReads:
         return self._after_heal()
 
     def _after_heal(self) -> AfterHeal:
-        after = AfterHeal(read_ledger(self._directory.ledger), self._workload.has_no_effect)
+        faults = read_ledger(self._directory.ledger)
+        after = AfterHeal(faults, self._workload.has_no_effect, is_scripted=self._is_scripted)
         history = self._recorded()
         for operation in paired(history.ops):
             after.see(operation, history.phases.of(operation.call))

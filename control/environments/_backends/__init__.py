@@ -1,0 +1,1 @@
+"""Describes each way to run the nodes of a test, so that no other module compares their names."""

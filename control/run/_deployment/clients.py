@@ -1,0 +1,82 @@
+"""Connects the clients of a test to its system, and creates the interpreter that drives them."""
+
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from labrys.checkers.op import Op
+from labrys.control.clients.guarded import GuardedClient
+from labrys.control.clients.interpreter import Interpreter
+from labrys.control.clients.worker import Crew
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import stream
+from labrys.control.systems.process_system import ProcessSystem
+from labrys.workloads import run_keys
+from labrys.workloads.client import Client
+
+
+class Clients:
+    """The clients of one test."""
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        run: str,
+        system: Callable[[], ProcessSystem],
+        address: Callable[[str], str],
+        report: Callable[[str], None] = lambda error: None,
+    ) -> None:
+        """`run` is the name of the run directory. `system` returns the system once it has been
+        started. `report` gets the errors that a client should not have raised."""
+        self._scenario = scenario
+        self._run = run
+        self._system = system
+        self._address = address
+        self._report = report
+
+    def at(
+        self, node: str, margin_s: float | None = None, of: Callable[[Any], Client] | None = None
+    ) -> Client:
+        """Return a new client of the workload, or one that `of` makes from the connection.
+
+        Where earlier tests may have left data, its keys begin with the name of the run.
+        """
+        scenario = self._scenario
+        access = scenario.access(margin_s)
+
+        def make() -> Client:
+            system = self._system()
+            connection = run_keys.of_run(system, system.client(node, access), self._run)
+            return (
+                of(connection) if of else scenario.workload.client_of(scenario.options, connection)
+            )
+
+        return GuardedClient(make, self._report, lambda: self._address(node), access.begin)
+
+    def interpreter(
+        self,
+        margin_s: float,
+        *,
+        clock_ns: Callable[[], int],
+        sleep: Callable[[float], None],
+        crew: Callable[[], Crew],
+        record: Callable[[Op], Op],
+        nemesis: Callable[[Op], Op],
+        stop: threading.Event,
+    ) -> Interpreter:
+        """Return an interpreter that gives up on an operation `margin_s` after its limit."""
+        spec = self._scenario.spec
+        return Interpreter(
+            clients=lambda node: self.at(node, margin_s),
+            nodes=self._scenario.client_nodes,
+            concurrency=spec.concurrency,
+            nemesis=nemesis,
+            record=record,
+            clock=clock_ns,
+            rng=stream(spec.seed or 0, "interpreter"),
+            op_timeout_s=spec.op_timeout + margin_s,
+            is_read=self._scenario.workload.has_no_effect,
+            stop=stop,
+            crew=crew,
+            sleep=sleep,
+        )

@@ -1,0 +1,162 @@
+"""The life cycle of a test's nodes: set-up, recovery, end states and tear-down.
+
+`labrys test` and the pytest fixture both go through these steps. They differ only in who sends the
+operations and injects the faults in between.
+"""
+
+from collections.abc import Callable, Collection
+from contextlib import AbstractContextManager
+from typing import Any
+
+import msgspec
+
+from labrys.control._messaging.first_requests import send_first_requests
+from labrys.control.clients.guarded import assert_has
+from labrys.control.environments.base import on_nodes
+from labrys.control.heal.leftovers import remove_leftovers
+from labrys.control.nemesis.ledger import Ledger
+from labrys.control.nemesis.nemesis import Nemesis
+from labrys.control.run._deployment.recovery import Recovery
+from labrys.control.run._diagnostics.data import DataCopies
+from labrys.control.run._diagnostics.leaders import LeaderWatch
+from labrys.control.run._diagnostics.tested import record_tested
+from labrys.control.run.stage import make_stage
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import Spec, stream
+from labrys.control.store.run_directory import RunDirectory
+from labrys.control.systems._roles.stack import Stack
+from labrys.control.systems.own_file import _unused_command
+from labrys.control.systems.process_system import Access
+from labrys.workloads.client import UnavailableError
+
+Step = Callable[[str], AbstractContextManager[object]]
+"""Returns the context of a named step. It keeps an error, so that later steps are still done."""
+
+
+class Deployment:
+    """The nodes of one test, with the system and the faults on them."""
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        directory: RunDirectory,
+        say: Callable[[str], None],
+        stop: Callable[[], None],
+        give_up: Callable[[], bool] = bool,
+    ) -> None:
+        """Prepare the deployment, without creating a node.
+
+        The backend calls `stop` when there is nothing more to find out. Every wait for the cluster
+        ends as soon as `give_up` returns True.
+        """
+        seed = scenario.spec.seed
+        assert seed is not None, "only a resolved spec can be run"
+        self.scenario = scenario
+        self._directory = directory
+        self._say = say
+        self._give_up = give_up
+        self.stage = stage = make_stage(scenario, directory.path, say, stop)
+        self.system = stage.system
+        self.leaders = LeaderWatch(scenario.spec.system, stage, directory.path)
+        self._ledger = Ledger(directory.ledger, stage.clock_ns, is_durable=stage.is_real)
+        self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"))
+        self.has_nodes = False
+        self.started_ns = 0
+        """When the system was started."""
+        self.data: DataCopies | None = None
+        """The data of the nodes, after the tear-down."""
+
+    def start(self, timeout_s: float, access: Access, needs: Collection[str] = ()) -> bool:
+        """Create the nodes, install and start the system, and wait until it is healthy.
+
+        Returns False if it gave up. Clients made during the set-up get `access`. Raises UsageError
+        if they lack an operation that the test `needs`.
+        """
+        scenario, system, env = self.scenario, self.system, self.stage.env
+        if unused := _unused_command(scenario.system):
+            self._say(unused)
+        remove_leftovers(scenario.spec.env, self._say)
+        env.provision()
+        self.has_nodes = True
+        system.install_all()
+        self.nemesis.setup()
+        system.environ = {node: self.nemesis.environ(node) for node in env.nodes}
+        self.started_ns = self.stage.clock_ns()
+        if isinstance(system, Stack):
+            system.give_up = self._give_up
+        system.start_all()
+        if not system.await_healthy(timeout_s, give_up=self._give_up):
+            return False
+        system._end_set_up()
+        self.nemesis.begin()
+        self.leaders.begin()
+        if needs:
+            first = system.client(scenario.client_nodes[0], access)
+            assert_has(first, sorted(needs), scenario.spec.workload)
+        send_first_requests(scenario, lambda node: system.client(node, access))
+        return True
+
+    def record_tested(self) -> None:
+        """Record which files and programs are being tested."""
+        record_tested(self._directory.path, self.scenario.spec, self.system)
+
+    def on_native_kernel(self) -> Spec | None:
+        """Return the test with which to begin again, if the Python guest has refused a program."""
+        if not self.stage._needs_native():
+            return None
+        return msgspec.structs.replace(self.scenario.spec, native=True)
+
+    def recovery(self) -> Recovery:
+        """Begin a recovery. Call it when the faults have just been undone."""
+        return Recovery(self.stage, self._give_up)
+
+    def end_states(self, timeout_s: float) -> dict[str, dict[str, Any] | None]:
+        """Return what each node holds once the cluster is at rest."""
+        states = dict(self.system.end_states(timeout_s, give_up=self._give_up))
+        if not self._give_up():
+            self.stage.await_rest()
+        return states
+
+    def tear_down(
+        self,
+        step: Step,
+        *,
+        leave_running: bool = False,
+        wants_data: Callable[[], bool] = lambda: True,
+    ) -> None:
+        """Stop the system, collect its data and logs, and remove the nodes.
+
+        Nodes that were not all created are only removed.
+        """
+        env, leave_running = self.stage.env, leave_running and self.has_nodes
+        self.leaders.end()
+        # The system stops before the faults are removed, because its data may be on a faulty disk.
+        if leave_running:
+            self._say(f"the cluster is left running: {', '.join(map(self._address, env.nodes))}")
+        elif self.has_nodes:
+            with step("stop the nodes"):
+                self.system.stop_all()
+        if self.has_nodes and wants_data():
+            with step("copy the data"):
+                backend = self.scenario.backend
+                self.data = DataCopies(backend, self.system, is_left_running=leave_running)
+        with step("heal at tear-down"):
+            self.nemesis.teardown()
+        with step("collect logs"):
+            on_nodes(env.nodes, self._collect_logs)
+        if not leave_running:
+            with step("remove the nodes"):
+                env.destroy()
+        self._ledger.close()
+
+    def _address(self, node: str) -> str:
+        try:
+            host, port = self.system.endpoint(node)
+        except UnavailableError:
+            return f"{node} dead"
+        return f"{node} {host}:{port}"
+
+    def _collect_logs(self, node: str) -> None:
+        folder = self._directory.node(node)
+        folder.mkdir(parents=True, exist_ok=True)
+        self.stage.env.collect_logs(node, folder)

@@ -1,0 +1,99 @@
+"""What the names in a spec stand for. `Spec` is the file format, and `Scenario` is its meaning."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from labrys.control.environments._backends.table import Backend, backend_for
+from labrys.control.environments.base import Environment
+from labrys.control.nemesis.nemesis import build_packages, packages_for
+from labrys.control.nemesis.package import FaultPackage
+from labrys.control.node_names import by_role
+from labrys.control.spec._scenario.timing import Timing, timing_of
+from labrys.control.systems._roles.stack import classes_of
+from labrys.control.systems.process_system import Access, ProcessSystem
+from labrys.control.systems.registry import find_system, find_workload
+from labrys.workloads.workload import Workload, parse_options
+
+if TYPE_CHECKING:
+    from labrys.control.spec.spec import Spec
+
+_System = TypeVar("_System", bound=ProcessSystem)
+
+
+class Scenario:
+    """A resolved spec with its system, workload, backend and timing.
+
+    Each is looked up once, when it is first needed. Looking one up can load a user's file, and
+    raises UsageError if that fails.
+    """
+
+    def __init__(self, spec: Spec) -> None:
+        self.spec = spec
+
+    @classmethod
+    def of(cls, test: Spec | Scenario) -> Scenario:
+        """Return the scenario of a spec. Functions that take a spec can thus be given either."""
+        return test if isinstance(test, Scenario) else cls(test)
+
+    @cached_property
+    def system(self) -> type[ProcessSystem]:
+        """The class of the system under test."""
+        return find_system(self.spec.system)
+
+    @cached_property
+    def workload(self) -> Workload[Any]:
+        """What the clients do."""
+        return find_workload(self.spec.workload, self.spec.system)
+
+    @cached_property
+    def options(self) -> Any:
+        """The parsed options of the workload. Raises ValueError for invalid ones."""
+        spec = self.spec
+        return parse_options(self.workload, spec.workload_options, concurrency=spec.concurrency)
+
+    @cached_property
+    def backend(self) -> Backend:
+        """How the nodes run."""
+        return backend_for(self.spec.env, self.spec.system, self.system)
+
+    @cached_property
+    def timing(self) -> Timing:
+        """When faults and operations happen."""
+        return timing_of(self.spec)
+
+    @cached_property
+    def client_nodes(self) -> tuple[str, ...]:
+        """The nodes that clients connect to: with roles, those of the role that serves them."""
+        if not self.spec.roles:
+            return self.spec.node_names
+        return by_role(self.spec.node_names)[next(iter(classes_of(self.system)))]
+
+    def access(self, margin_s: float | None = None) -> Access:
+        """Return the settings for one new client, which is given up `margin_s` after its limit."""
+        consistency = self.workload.consistency(self.options)
+        has_session = self.workload.sessions(self.options)
+        return Access(self.spec.op_timeout, consistency, has_session, _margin_s=margin_s)
+
+    def system_on(self, env: Environment) -> ProcessSystem:
+        """Construct the system on the nodes of an environment."""
+        return self.construct(self.system, env)
+
+    def construct(self, variant: Callable[..., _System], env: Environment) -> _System:
+        """Construct a variant of the system's class, such as the one for a simulator."""
+        spec = self.spec
+        system = variant(env, seed=spec.seed or 0, bug=spec.bug, options=spec.system_options)
+        if spec._aims_at_leader:
+            system._observe_leader()
+        if self.backend.uses_given_containers:
+            vars(system)["data_outlives_runs"] = True
+        return system
+
+    def faults_on(
+        self, system: ProcessSystem, kinds: Mapping[str, type[FaultPackage]] | None = None
+    ) -> tuple[FaultPackage, ...]:
+        """Construct the faults of the test. A simulator has classes of its own for the `kinds`."""
+        classes = kinds or packages_for(self.spec.system)
+        return build_packages(self.spec.fault_options, system.env, system, classes)

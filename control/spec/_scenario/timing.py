@@ -1,0 +1,142 @@
+"""The four ways to decide when the faults and operations of the main phase happen."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from labrys.checkers.text import counted
+from labrys.control.choices import check_choice
+from labrys.control.errors import UsageError
+from labrys.control.nemesis._timing import pivots
+from labrys.control.nemesis._timing.progress import Progress
+from labrys.control.nemesis._timing.rounds import MixedRounds
+from labrys.control.nemesis.fault_plan import _check_names, check_plan
+from labrys.control.nemesis.nemesis import Faults, Nemesis, packages_for, parse_faults
+from labrys.workloads import generator
+from labrys.workloads.generator import Generator, operation_plan
+
+if TYPE_CHECKING:
+    from labrys.control.spec._scenario.scenario import Scenario
+    from labrys.control.spec.spec import Spec
+
+
+class FixedTimes:
+    """Faults follow a schedule that the seed draws, whatever the cluster does."""
+
+    def __init__(self, spec: Spec) -> None:
+        self.spec = spec
+
+    @property
+    def length(self) -> str:
+        """How long the main phase lasts, in words."""
+        return f"{self.spec.time_limit:g} s"
+
+    def check_flags(self) -> None:
+        """Raise UsageError for flags that belong to another timing."""
+        if self.spec.pivots is not None:
+            raise UsageError("--pivots: only with --fault-rounds; add --fault-rounds 20, say")
+
+    def check_faults(self, faults: Faults) -> None:
+        """Raise UsageError if these faults have invalid options, or do not suit this timing."""
+        spec = self.spec
+        spec.timetable.check(parse_faults(faults, spec.node_names, packages_for(spec.system)))
+
+    def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
+        """Return the operations of the clients and the nemesis, without the time limit."""
+        spec = self.spec
+        if spec.operations is not None:
+            clients = generator.clients(operation_plan.play(spec.operations, spec.concurrency))
+        else:  # In this order, the workload's generator is called only when an operation is due.
+            clients = generator.stagger(1 / spec.rate, _workload_operations(scenario))
+        return generator.any_of(clients, generator.nemesis(self._faults(nemesis)))
+
+    def _faults(self, nemesis: Nemesis) -> Generator:
+        return nemesis.generator(self.spec.timetable)
+
+
+class Listed(FixedTimes):
+    """Faults happen at the times that `fault_plan` lists."""
+
+    def check_faults(self, faults: Faults) -> None:
+        """See `FixedTimes`."""
+        super().check_faults(faults)
+        spec = self.spec
+        for number, fault in enumerate(spec.fault_plan, start=1):
+            parse_faults({fault.kind: fault.options}, spec.node_names, packages_for(spec.system))
+            _check_names(number, fault.kind, fault.plan or {}, spec.node_names)
+        check_plan(spec.fault_plan, spec.time_limit)
+
+    def _faults(self, nemesis: Nemesis) -> Generator:
+        return nemesis.fixed(self.spec.fault_plan)
+
+
+class Rounds(FixedTimes):
+    """Each round of faults waits until the clients have made progress."""
+
+    script: type[MixedRounds | pivots.Pivots] = MixedRounds
+
+    @property
+    def length(self) -> str:
+        """See `FixedTimes`."""
+        return f"{counted(self.spec.fault_rounds or 0, 'round')} within {super().length}"
+
+    def check_flags(self) -> None:
+        """See `FixedTimes`."""
+        defaults = type(self.spec)()
+        for field in ("fault_interval", "fault_quiet", "fault_plan", "operations"):
+            if getattr(self.spec, field) != getattr(defaults, field):
+                raise UsageError(
+                    f"--fault-rounds, --{field.replace('_', '-')}: use only one of them; in rounds "
+                    "the times follow the cluster"
+                )
+
+    def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
+        """See `FixedTimes`."""
+        spec, clients = self.spec, _workload_operations(scenario)
+        has_promise = bool(spec.progress_within or scenario.system.progress_within_s)
+        return nemesis._in_rounds(
+            self.script, spec.timetable, clients, progress, spec.rate, keeps_rate=has_promise
+        )
+
+
+class PivotRounds(Rounds):
+    """Each round isolates another minority, and crashes the node that both majorities share."""
+
+    script = pivots.Pivots
+
+    def check_flags(self) -> None:
+        """See `FixedTimes`."""
+        super().check_flags()
+        check_choice("style", str(self.spec.pivots), pivots.STYLES, where="--pivots")
+        if self.spec.faults_at_once is not None:
+            raise UsageError("--pivots, --faults-at-once: use only one of them")
+
+    def check_faults(self, faults: Faults) -> None:
+        """See `FixedTimes`."""
+        if len(self.spec.roles) > 1:
+            raise UsageError("--pivots: not with several roles, which have no common majority")
+        given = faults if isinstance(faults, Mapping) else dict.fromkeys(faults)
+        pivots.check(given, self.spec.nodes)
+        super().check_faults(faults)
+
+
+Timing = FixedTimes | Listed | Rounds | PivotRounds
+
+
+def timing_of(spec: Spec) -> Timing:
+    """Return the timing that the fields of a spec ask for."""
+    if spec.fault_rounds is not None and not repeats_lists(spec):
+        return Rounds(spec) if spec.pivots is None else PivotRounds(spec)
+    return Listed(spec) if spec.fault_plan else FixedTimes(spec)
+
+
+def repeats_lists(spec: Spec) -> bool:
+    """Whether the spec repeats a recorded run, whose lists replace the rounds that it had."""
+    return spec.operations is not None and not spec.faults
+
+
+def _workload_operations(scenario: Scenario) -> Generator:
+    return generator.clients(
+        scenario.workload.generator(scenario.options, scenario.spec.concurrency)
+    )

@@ -1,0 +1,51 @@
+"""Adds the final reads of a run to the history of a test that chose its own operations."""
+
+import threading
+
+from msgspec.structs import replace
+
+from labrys.checkers.op import Op
+from labrys.checkers.run._facts.after_heal import AfterHeal
+from labrys.control.clients.router import Router
+from labrys.control.run import lifecycle
+from labrys.control.run._deployment.clients import Clients
+from labrys.control.run._deployment.final_reads import FinalReads
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import stream
+from labrys.control.store.run_directory import RunDirectory
+from labrys.control.testing.nodes import Nodes
+from labrys.control.testing.recorded import TestHistory
+
+
+def read_at_last(
+    scenario: Scenario, run: RunDirectory, nodes: Nodes, clients: Clients, history: TestHistory
+) -> AfterHeal | None:
+    """Perform the workload's final reads, and return what `FinalReads.read` returns."""
+    first_process = history.new_process()
+
+    def record(op: Op) -> Op:
+        """The interpreter counts its processes from 0, as the clients of the test did."""
+        process = op.process + first_process if isinstance(op.process, int) else op.process
+        return replace(history.record(replace(op, process=process)), process=op.process)
+
+    interpreter = clients.interpreter(
+        lifecycle.CLIENT_MARGIN_S,
+        clock_ns=nodes.clock_ns,
+        sleep=nodes.sleep,
+        crew=nodes._crew,
+        record=record,
+        nemesis=lambda op: op,
+        stop=threading.Event(),
+    )
+    reads = FinalReads(
+        scenario,
+        run,
+        interpreter,
+        recorded=run.read_history,
+        clock_ns=nodes.clock_ns,
+        is_scripted=True,
+    )
+    # The test may never have asked a follower, so the reads move on from nodes that refuse them.
+    rng = stream(scenario.spec.seed or 0, "router")
+    router = Router(scenario.client_nodes, scenario.workload, rng)
+    return reads.read(lifecycle.FINAL_TIMEOUT_S, router=router)

@@ -1,0 +1,99 @@
+"""One table describes the backends, and nothing else compares their names."""
+
+import ast
+from pathlib import Path
+from pkgutil import resolve_name
+
+import pytest
+
+from labrys.control.environments._backends import table
+from labrys.control.nemesis._timing.events import EVENTS
+from labrys.control.nemesis.nemesis import PACKAGES
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import Spec
+
+CONTROL = Path(table.__file__).parents[2]
+NAMES = {backend.env for backend in table.BACKENDS}
+NOT_ABOUT_A_BACKEND = {
+    "commands/_origins.py": "the scheme of a URL",
+    "systems/own_file.py": "validates only_env",
+}
+WITH_IMAGE = """
+from labrys.system import ProcessSystem
+class Db(ProcessSystem):
+    image = "db"
+    def client(self, node, access): ...
+"""
+
+
+def compares_a_name(text):
+    def is_name(node):
+        if isinstance(node, ast.Tuple | ast.List | ast.Set):
+            return any(map(is_name, node.elts))
+        if isinstance(node, ast.Attribute):  # such as SIM.env
+            return node.attr == "env" and getattr(node.value, "id", "").isupper()
+        return isinstance(node, ast.Constant) and node.value in NAMES
+
+    return any(
+        isinstance(node, ast.Compare) and any(map(is_name, (node.left, *node.comparators)))
+        for node in ast.walk(ast.parse(text))
+    )
+
+
+@pytest.mark.parametrize(
+    ("code", "is_found"),
+    [
+        ('spec.env == "sim"', True),
+        ('env.name not in ("netns", other)', True),
+        ("spec.env != SIM.env", True),
+        ('which("docker") is None', False),
+        ("backend_of(spec.env).is_simulated", False),
+    ],
+)
+def test_a_comparison_with_a_name_is_recognized(code, is_found):
+    assert compares_a_name(code) is is_found
+
+
+def test_no_module_compares_the_name_of_an_environment():
+    found = {
+        str(path.relative_to(CONTROL))
+        for path in CONTROL.rglob("*.py")
+        if compares_a_name(path.read_text())
+    }
+    # `placement` turns the flags into the environment, before there is a backend.
+    assert found == {*NOT_ABOUT_A_BACKEND, "spec/_scenario/placement.py"}
+
+
+def test_every_backend_is_chosen_by_an_environment_and_a_system(tmp_path):
+    (tmp_path / "db.py").write_text(WITH_IMAGE)
+    chosen = {
+        ("netns", "raftkv"): "netns",
+        ("docker", "raftkv"): "docker",
+        ("docker", str(tmp_path / "db.py")): "image",
+        ("containers", str(tmp_path / "db.py")): "compose",
+        ("attached", "etcd"): "attach",
+        ("ssh", "raftkv"): "ssh",
+        ("local", "maelstrom"): "local",
+        ("sim", "raftkv"): "sim-raftkv",
+        ("sim", "etcd"): "sim-programs",
+        ("sim", "maelstrom"): "sim-maelstrom",
+    }
+    assert chosen == {
+        (env, system): Scenario.of(Spec(env=env, system=system)).backend.name
+        for env, system in chosen
+    }
+    assert [*chosen.values()] == [backend.name for backend in table.BACKENDS]
+
+
+def test_the_table_names_only_things_that_exist():
+    for backend in table.BACKENDS:
+        for name in filter(None, (backend.environment_class, backend.probe)):
+            assert callable(resolve_name(name))
+        assert {*backend.refused_faults} <= {*PACKAGES}
+        assert {*backend.refused_events} <= {*EVENTS}
+
+
+@pytest.mark.parametrize("env", ["auto", "of-a-later-release", None])
+def test_an_unknown_environment_is_taken_for_real_machines(env):
+    backend = table.backend_of(env)
+    assert not any((backend.is_simulated, backend.shares_files, backend.can_draw_messages))
