@@ -1,16 +1,37 @@
-"""Sequences that spend a budget while they are walked, so that no loop over them outlasts it."""
+"""Loops whose work grows with the history, and which end when their budget does."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain
+from itertools import chain, compress, repeat
 from typing import Final, TypeVar
 
 from labrys.checkers.budget import Budget
+from labrys.checkers.checker import Limits
 from labrys.checkers.history import Operation
 
 T = TypeVar("T")
 
 _PIECE_MOVES: Final = 512
 """So much is walked between two looks at the budget."""
+_ITEMS_PER_POLL: Final = 256
+
+
+def unlimited() -> Budget:
+    """Return a budget that never ends."""
+    return Budget(Limits())
+
+
+def polled(items: Iterable[T], budget: Budget) -> Iterator[T]:
+    """Yield the items, also those that a list gains meanwhile. Raises `BudgetSpent` between them.
+
+    No moves are counted: only searches have to be bounded alike on every machine.
+    """
+    return compress(items, chain.from_iterable(_stretches(budget)))
+
+
+def _stretches(budget: Budget) -> Iterator[Iterable[bool]]:
+    while True:
+        budget.poll()
+        yield repeat(True, _ITEMS_PER_POLL)
 
 
 def paced(items: Iterable[T], budget: Budget) -> tuple[T, ...]:

@@ -9,13 +9,13 @@ the transactional checkers look at.
 
 import re
 from bisect import bisect_left
-from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
-from labrys.checkers._support.graph_order import sort_graph
+from labrys.checkers._support.graph_order import shortest_way, sort_graph, spending
 from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import ByKey, Tally
@@ -338,32 +338,12 @@ def _circle(demands: Iterable[_Demand], budget: Budget) -> list[_Demand]:
     successors: dict[int, dict[int, _Demand]] = {}
     for demand in demands:
         successors.setdefault(demand.before, {}).setdefault(demand.after, demand)
-    nodes = sort_graph(successors, budget).cycle
-    pairs = zip(nodes, [*nodes[1:], *nodes[:1]], strict=True)
-    circle = [successors[before][after] for before, after in pairs]
+    circle = sort_graph(successors, budget).cycle
     with suppress(BudgetSpent):  # a longer one proves the same
-        for node in nodes[:_STARTS_MAX]:
-            circle = min(circle, _around(node, successors, budget), key=len)
-    return circle
-
-
-def _around(
-    start: int, successors: Mapping[int, Mapping[int, _Demand]], budget: Budget
-) -> list[_Demand]:
-    """Return the shortest circle through `start`, which is on one."""
-    came_by: dict[int, _Demand] = {}
-    queue = deque([start])
-    while start not in came_by:
-        node = queue.popleft()
-        budget.spend(1 + len(successors.get(node, ())))
-        for after, demand in successors.get(node, {}).items():
-            if after not in came_by:
-                came_by[after] = demand
-                queue.append(after)
-    path = [came_by[start]]
-    while path[-1].before != start:
-        path.append(came_by[path[-1].before])
-    return path[::-1]
+        for node in circle[:-1][:_STARTS_MAX]:
+            around = shortest_way(node, node, spending(successors, budget))[::-1]
+            circle = min(circle, around, key=len)
+    return [successors[before][after] for before, after in pairwise(circle)]
 
 
 def _tell_of_all(

@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Sequence
 from itertools import repeat
 
+from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget
-from labrys.checkers.transactions._polling import _polled
 
 
 def _components(
@@ -14,7 +14,7 @@ def _components(
     without: tuple[int, ...] = (),
 ) -> list[list[int]]:
     """Return the components of more than one node, by edges (target, kind) of all other kinds."""
-    turns = _polled(repeat(None), budget)
+    turns = polled(repeat(None), budget)
     among = set(nodes)
     index: dict[int, int] = {}
     low: dict[int, int] = {}

@@ -17,9 +17,9 @@ from collections.abc import Iterator, Sequence
 from itertools import accumulate, pairwise
 from typing import Final
 
+from labrys.checkers._support.graph_order import shortest_way, sort_by_predecessors
+from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget
-from labrys.checkers.transactions._polling import _polled
-from labrys.checkers.transactions._precedence import _follows, _in_order, _way
 from labrys.checkers.transactions.cycles import Cycle, _name_of
 from labrys.checkers.transactions.dependencies import (
     _SHIFT,
@@ -52,13 +52,13 @@ class _Precedence:
         self.following = REALTIME if form == REALTIME_FORM else PROCESS
         """The kind of the edges in `follows`."""
         self._unheeded = (WR, RW) if base == "read-uncommitted" else (RW,)
-        self.earlier = earlier = [[*before] for before in _polled(self.follows, budget)]
+        self.earlier = earlier = [[*before] for before in polled(self.follows, budget)]
         unheeded = self._unheeded
-        for node, codes in enumerate(_polled(graph.successors, budget)):
+        for node, codes in enumerate(polled(graph.successors, budget)):
             for code in codes:
                 if code & 7 not in unheeded:
                     earlier[code >> _SHIFT].append(node)
-        self.order, self._circle = _in_order(earlier, budget)
+        self.order, self._circle = sort_by_predecessors(earlier, budget)
         """Empty if there is a cycle."""
 
     def cycles(self) -> list[Cycle]:
@@ -106,7 +106,7 @@ class _Visibility:
         """By node: the number of a key, and the writer of the version; -1 for the initial one."""
         self._writes: list[list[int]] = [[] for _ in place]
         last_read = [0] * len(place)
-        for key, (_, order, others, readers) in enumerate(_polled(versions, known.budget)):
+        for key, (_, order, others, readers) in enumerate(polled(versions, known.budget)):
             writers = (*order, *others)
             if not writers:
                 continue
@@ -135,9 +135,9 @@ class _Visibility:
                 return self._missed(*missed)
         if not any(self._back):
             return None
-        for first, second in _polled(self._inferred, known.budget):
+        for first, second in polled(self._inferred, known.budget):
             known.earlier[second].append(first)
-        _, circle = _in_order(known.earlier, known.budget)
+        _, circle = sort_by_predecessors(known.earlier, known.budget)
         if not circle:
             return None
         steps = list(known.shortened([self._step(*pair) for pair in pairwise(circle)]))
@@ -168,7 +168,7 @@ class _Visibility:
         listed: dict[int, int] = defaultdict(int)  # by key: the same of its last version so far
         written: dict[int, int] = defaultdict(int)
         nodes = order[start : self._horizon(start + _BLOCK) + 1]
-        for number, node in enumerate(_polled(nodes, known.budget)):
+        for number, node in enumerate(polled(nodes, known.budget)):
             before = 0
             for other in follows[node]:
                 before |= past[other]
@@ -227,7 +227,7 @@ class _Visibility:
                 if self._is_causal:
                     yield from self._read_from(node, looked_at)
 
-        for source, target in pairwise(_way(writer, reader, earlier)):
+        for source, target in pairwise(shortest_way(writer, reader, earlier)):
             kind = known.following if source in known.follows[target] else WR
             steps.append(Step(Edge(source, kind, target)))
         return known.shortened(steps)
@@ -243,3 +243,29 @@ class _Visibility:
                     yield order[count]
                     count += 1
                 looked_at[key] = count
+
+
+def _follows(graph: Graph, form: str, budget: Budget) -> list[Sequence[int]]:
+    """Return by node what comes right before it in its process, or in time, as `form` heeds that.
+
+    Real time adds nodes after those of the graph: moments, which follow what had ended by then. So
+    it takes two edges a transaction, however many run at once.
+    """
+    follows: list[Sequence[int]] = [()] * len(graph.successors)
+    if form == PROCESS_FORM:
+        for first, second in polled(graph.process_edges(), budget):
+            follows[second] = (first,)
+    elif form == REALTIME_FORM:
+        call, ret = graph.call, graph.ret
+        by_ret = sorted(range(graph.size), key=ret.__getitem__)
+        ended = 0
+        moment: tuple[int, ...] = ()
+        for txn in polled(range(graph.size), budget):
+            before = ended
+            while ret[by_ret[ended]] < call[txn]:
+                ended += 1
+            if before < ended:
+                follows.append((*moment, *by_ret[before:ended]))
+                moment = (len(follows) - 1,)
+            follows[txn] = moment
+    return follows

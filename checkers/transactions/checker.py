@@ -7,6 +7,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from labrys.checkers._support.pace import unlimited
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import combined, of_key
 from labrys.checkers.checker import Evidence
@@ -20,7 +21,6 @@ from labrys.checkers.together import those_that_count
 from labrys.checkers.transactions import list_append, rw_register
 from labrys.checkers.transactions._findings import _findings
 from labrys.checkers.transactions._inquiry import _Inquiry
-from labrys.checkers.transactions._polling import _unlimited
 from labrys.checkers.transactions.dependencies import Graph
 from labrys.checkers.transactions.describe import Reason
 from labrys.checkers.transactions.level_names import _level_named
@@ -98,7 +98,7 @@ class Transactions:
 
     def assert_fits(self, history: History) -> None:
         """Raise `HistoryError` naming the first operation that is no such transaction."""
-        self._fitted = (history, self._collected(history, _unlimited()))
+        self._fitted = (history, self._collected(history, unlimited()))
 
     def _collected(self, history: History, budget: Budget) -> dict[str | None, _Collected]:
         if self._initial is not None and history.readings.get("format") in _WITH_START:

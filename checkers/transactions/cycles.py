@@ -12,9 +12,9 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple, TypeAlias
 
+from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.transactions._components import _components
-from labrys.checkers.transactions._polling import _polled
 from labrys.checkers.transactions.dependencies import (
     PROCESS,
     REALTIME,
@@ -140,7 +140,7 @@ def find_cycles(
         return  # what a process did one after the other is in order in real time too
     undecided = set() if undecided is None else undecided
     view = _View(
-        [graph.edges(node) for node in _polled(range(len(graph.successors)), budget)],
+        [graph.edges(node) for node in polled(range(len(graph.successors)), budget)],
         graph.call,
         graph.ret,
         graph.size,
@@ -151,9 +151,9 @@ def find_cycles(
         for cycle in _plain(view, later, budget, undecided, needs_process=False, skip=found):
             found.add(cycle.name)
             yield cycle
-    with_process = view._replace(edges=[list(edges) for edges in _polled(view.edges, budget)])
-    later_in_process = later._replace(edges=[list(edges) for edges in _polled(later.edges, budget)])
-    for source, target in _polled(graph.process_edges(), budget):
+    with_process = view._replace(edges=[list(edges) for edges in polled(view.edges, budget)])
+    later_in_process = later._replace(edges=[list(edges) for edges in polled(later.edges, budget)])
+    for source, target in polled(graph.process_edges(), budget):
         with_process.edges[source].append((target, PROCESS))
         later_in_process.edges[source].append((target, PROCESS))
     for cycle in _plain(
@@ -173,10 +173,10 @@ def _with_all_later(graph: Graph, view: _View, budget: Budget) -> _View:
     Other cycles come there by ww edges, which say nothing about what is visible. Of a list,
     all earlier versions are visible in the one that is read.
     """
-    edges = [[edge for edge in edges if edge[1] != WW] for edges in _polled(view.edges, budget)]
+    edges = [[edge for edge in edges if edge[1] != WW] for edges in polled(view.edges, budget)]
     for key, order, others, readers in graph.see_versions():
         after = [(other, SAME) for other in others]
-        for writer in _polled((*reversed(order), -1), budget):
+        for writer in polled((*reversed(order), -1), budget):
             if after:
                 node = graph.add_after(key)
                 edges.append(after)
@@ -185,7 +185,7 @@ def _with_all_later(graph: Graph, view: _View, budget: Budget) -> _View:
                 after = [(node, SAME)]
             after.append((writer, SAME))
         shown = -1  # the node that leads to all who read a later version
-        for writer in _polled(reversed(order), budget) if graph._is_cumulative else ():
+        for writer in polled(reversed(order), budget) if graph._is_cumulative else ():
             if shown >= 0:
                 edges[writer].append((shown, WR))
             if writer in readers:
@@ -281,7 +281,7 @@ def _without_adjacent(view: _View, component: list[int], budget: Budget) -> list
     """
     place = {node: 2 * number for number, node in enumerate(component)}
     edges: list[list[tuple[int, int]]] = [[] for _ in range(2 * len(component))]
-    for node in _polled(component, budget):
+    for node in polled(component, budget):
         for target, kind in view.edges[node]:
             if target not in place:
                 continue
@@ -300,7 +300,7 @@ def _walk(view: _View, layered: list[tuple[int, int]], budget: Budget) -> tuple[
     start = layered[0]
     came: dict[tuple[int, int], tuple[tuple[int, int], int]] = {}
     queue = [start]
-    for node, layer in _polled(queue, budget):
+    for node, layer in polled(queue, budget):
         for target, kind in view.edges[node]:
             after = (target, int(kind == RW or (kind == SAME and layer)))
             if (layer and kind == RW) or after not in inside or after in came:
@@ -324,7 +324,7 @@ def _shortest(
     wanted = PROCESS if needs_process else kind.through
     starts = [
         (len(view.edges[target]), node, edge, target)
-        for node in _polled(component, budget)
+        for node in polled(component, budget)
         for target, edge in view.edges[node]
         if edge == wanted and target in inside
     ]

@@ -8,9 +8,9 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final, NamedTuple
 
+from labrys.checkers._support.pace import polled, unlimited
 from labrys.checkers.budget import Budget
 from labrys.checkers.history import FOREVER
-from labrys.checkers.transactions._polling import _polled, _unlimited
 from labrys.checkers.transactions.txn import Txns
 
 WW, WR, RW, PROCESS, REALTIME, SAME = range(6)
@@ -138,7 +138,7 @@ class Graph:
 
 def realtime_edges(call: Sequence[int], ret: Sequence[int]) -> list[tuple[int, int]]:
     """Return who had returned before who was called, without what follows from others."""
-    return _realtime_edges(call, ret, _unlimited())
+    return _realtime_edges(call, ret, unlimited())
 
 
 def _realtime_edges(
@@ -149,7 +149,7 @@ def _realtime_edges(
     )
     edges: list[tuple[int, int]] = []
     last: list[int] = []
-    for _, is_call, number in _polled(events, budget):
+    for _, is_call, number in polled(events, budget):
         if is_call:
             edges += [(before, number) for before in last]
         else:
@@ -175,7 +175,7 @@ def sort(graph: Graph) -> Sorted:
     edges in a cycle one always suffices. So no edge for real time is needed; the rest is Kahn's
     algorithm (1962).
     """
-    cyclic, late = _disorder(graph, _unlimited())
+    cyclic, late = _disorder(graph, unlimited())
     return Sorted(cyclic, bool(late))
 
 
@@ -184,13 +184,13 @@ def _disorder(graph: Graph, budget: Budget) -> tuple[list[int], list[int]]:
     successors, ret = graph.successors, graph.ret
     count = len(successors)
     open_edges = [0] * count
-    for codes in _polled(successors, budget):
+    for codes in polled(successors, budget):
         for code in codes:
             open_edges[code >> _SHIFT] += 1
     latest = list(graph.call)
     ready = [node for node in range(count) if not open_edges[node]]
     late = []
-    for node in _polled(ready, budget):
+    for node in polled(ready, budget):
         call = latest[node]
         if call > ret[node]:
             late.append(node)

@@ -11,8 +11,8 @@ from functools import cached_property
 from itertools import pairwise
 from typing import Final
 
+from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget, BudgetSpent
-from labrys.checkers.transactions._polling import _polled
 from labrys.checkers.transactions._weak_levels import _WEAK, _form, _Precedence, _Visibility
 from labrys.checkers.transactions.cycles import Cycle
 from labrys.checkers.transactions.dependencies import (
@@ -272,7 +272,7 @@ class Isolation:
                     if writer in number and (readers := known(who))
                 },
             )
-            for one in _polled(self._versions, budget)
+            for one in polled(self._versions, budget)
         ]
         if form == REALTIME_FORM:
             pairs, kind = _realtime_edges(*self._spans(members), budget), REALTIME
@@ -280,7 +280,7 @@ class Isolation:
             pairs, kind = self._graph.process_edges(members), PROCESS
         else:
             pairs, kind = [], PROCESS
-        return versions, [Edge(source, kind, target) for source, target in _polled(pairs, budget)]
+        return versions, [Edge(source, kind, target) for source, target in polled(pairs, budget)]
 
 
 def _named(steps: tuple[Step, ...], rule: Rule) -> list[Cycle]:

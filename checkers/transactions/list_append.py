@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final
 
+from labrys.checkers._support.pace import polled, unlimited
 from labrys.checkers.budget import Budget
 from labrys.checkers.history import FOREVER, HistoryError, Operation
 from labrys.checkers.text import as_key, told
@@ -28,7 +29,6 @@ from labrys.checkers.transactions._list_anomalies import (
     _see_parts,
     _see_twice,
 )
-from labrys.checkers.transactions._polling import _polled, _unlimited
 from labrys.checkers.transactions.dependencies import (
     _UPDATERS_MAX,
     RW,
@@ -51,8 +51,8 @@ def dependencies(operations: Iterable[Operation]) -> Graph:
 
     Raises `HistoryError` for values of another shape, or an element appended twice to a key.
     """
-    graph, connect = _collected(operations, _unlimited())
-    connect(_unlimited())
+    graph, connect = _collected(operations, unlimited())
+    connect(unlimited())
     return graph
 
 
@@ -60,12 +60,12 @@ def _collected(
     operations: Iterable[Operation], budget: Budget
 ) -> tuple[Graph, Callable[[Budget], None]]:
     """Return the graph without its edges, and what adds them. Only this raises `HistoryError`."""
-    txns = collect(_polled(operations, budget), _UPDATES)
+    txns = collect(polled(operations, budget), _UPDATES)
     graph = Graph(txns)
     graph._is_cumulative = True
     keys: dict[Any, _Key] = {}
     _collect_appends(txns, keys, budget)
-    for number, micros in enumerate(_polled(txns.micros, budget)):
+    for number, micros in enumerate(polled(txns.micros, budget)):
         if txns.ret[number] != FOREVER:
             _collect_reads(graph, number, micros, keys)
     return graph, partial(_connect_all, graph, keys)
@@ -75,14 +75,14 @@ def _connect_all(graph: Graph, keys: dict[Any, _Key], budget: Budget) -> None:
     failed = aborted(graph.txns)
     uncertain = _uncertain(graph.txns, keys, budget)
     graph.see_versions = partial(_versions, keys, uncertain, budget)
-    for key, known in _polled(keys.items(), budget):
+    for key, known in polled(keys.items(), budget):
         _connect(graph, key, known, failed.get(key, {}), uncertain, budget)
 
 
 def _versions(keys: dict[Any, _Key], uncertain: set[int], budget: Budget) -> list[Versions]:
     """Return who appended to each key, in order as far as it was read, and who read that."""
     found = []
-    for key, known in _polled(keys.items(), budget):
+    for key, known in polled(keys.items(), budget):
         # Who appended by turns with others made the version that has all of it.
         sizes = {known.writers.get(element): n for n, element in enumerate(known.longest, 1)}
         made = {size: writer for writer, size in sizes.items() if writer is not None}
@@ -106,17 +106,17 @@ def _uncertain(txns: Txns, keys: dict[Any, _Key], budget: Budget) -> set[int]:
     Of one that somebody saw a part of, all the rest has happened as well.
     """
     uncertain = {number for number, ret in enumerate(txns.ret) if ret == FOREVER}
-    for known in _polled(keys.values(), budget) if uncertain else ():
+    for known in polled(keys.values(), budget) if uncertain else ():
         uncertain.difference_update(map(known.writers.get, known.longest))
         unread = {e for e, writer in known.writers.items() if writer in uncertain}
-        for _, read in _polled(known.reads, budget) if unread else ():
+        for _, read in polled(known.reads, budget) if unread else ():
             if known.longest[: len(read)] != read:
                 uncertain.difference_update(known.writers[e] for e in unread.intersection(read))
     return uncertain
 
 
 def _collect_appends(txns: Txns, keys: dict[Any, _Key], budget: Budget) -> None:
-    for number, micros in enumerate(_polled(txns.micros, budget)):
+    for number, micros in enumerate(polled(txns.micros, budget)):
         before: dict[Any, Any] = {}
         for f, key, element in micros:
             if type(key) is not int:
@@ -239,7 +239,7 @@ def _connect(
     updated: dict[int, int] = {}
     updaters: set[int] = set()
     agreeing = []
-    for one in _polled(known.reads, budget):
+    for one in polled(known.reads, budget):
         reader, read = one
         size = len(read)
         if order[:size] != read:

@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final
 
+from labrys.checkers._support.pace import polled, unlimited
 from labrys.checkers.budget import Budget
 from labrys.checkers.history import FOREVER, HistoryError, Operation
 from labrys.checkers.text import as_key, told
-from labrys.checkers.transactions._polling import _polled, _unlimited
 from labrys.checkers.transactions.dependencies import (
     _UPDATERS_MAX,
     RW,
@@ -55,8 +55,8 @@ def dependencies(operations: Iterable[Operation], initial: Any = None) -> Graph:
     Every key begins with `initial`; if that is a map, with its value there, or else with null.
     Raises `HistoryError` for values of another shape, or a value that a key is given twice.
     """
-    graph, connect = _collected(operations, _unlimited(), initial)
-    connect(_unlimited())
+    graph, connect = _collected(operations, unlimited(), initial)
+    connect(unlimited())
     return graph
 
 
@@ -64,11 +64,11 @@ def _collected(
     operations: Iterable[Operation], budget: Budget, initial: Any = None
 ) -> tuple[Graph, Callable[[Budget], None]]:
     """Return the graph without its edges, and what adds them. Only this raises `HistoryError`."""
-    txns = collect(_polled(operations, budget), _UPDATES)
+    txns = collect(polled(operations, budget), _UPDATES)
     graph = Graph(txns)
     keys: dict[Any, _Key] = {}
     _collect_writes(txns, keys, initial, budget)
-    for number, micros in enumerate(_polled(txns.micros, budget)):
+    for number, micros in enumerate(polled(txns.micros, budget)):
         if txns.ret[number] != FOREVER:
             _collect_reads(graph, number, micros, keys)
     for key, known in keys.items():
@@ -103,11 +103,11 @@ def _connect_all(graph: Graph, keys: dict[Any, _Key], budget: Budget) -> None:
     uncertain = {number for number, ret in enumerate(graph.txns.ret) if ret == FOREVER}
     if uncertain:
         # Of a crashed one that somebody saw a part of, all the rest has happened as well.
-        for known in _polled(keys.values(), budget):
+        for known in polled(keys.values(), budget):
             uncertain.difference_update(known.writers.get(value) for _, value in known.reads)
     graph.see_versions = partial(_versions, keys, uncertain, budget)
     unordered = 0
-    for key, known in _polled(keys.items(), budget):
+    for key, known in polled(keys.items(), budget):
         unordered += _connect(graph, key, known, failed.get(key, {}), uncertain, budget)
     graph.is_complete = not unordered
     if unordered:
@@ -120,7 +120,7 @@ def _connect_all(graph: Graph, keys: dict[Any, _Key], budget: Budget) -> None:
 def _versions(keys: dict[Any, _Key], uncertain: set[int], budget: Budget) -> list[Versions]:
     """Return who wrote and who read what. The order is known if each one read the one before."""
     found = []
-    for key, known in _polled(keys.items(), budget):
+    for key, known in polled(keys.items(), budget):
         readers: dict[int, list[int]] = {}
         for reader, value in known.reads:
             writer = known.writers.get(value, -1)
@@ -146,7 +146,7 @@ def _chain(known: _Key) -> list[int]:
 
 
 def _collect_writes(txns: Txns, keys: dict[Any, _Key], initial: Any, budget: Budget) -> None:
-    for number, micros in enumerate(_polled(txns.micros, budget)):
+    for number, micros in enumerate(polled(txns.micros, budget)):
         for f, key, value in micros:
             key = as_key(key)
             known = keys.get(key)
@@ -223,7 +223,7 @@ def _connect(
             if writer not in uncertain:
                 add(first, SAME, writer)
     starters: set[int] = set()
-    for reader, value in _polled(known.reads, budget):
+    for reader, value in polled(known.reads, budget):
         writer = writers.get(value, -1)
         if writer < 0 and value != start:
             _unwritten(graph, key, value, reader, aborted)
@@ -317,7 +317,7 @@ def _see_order(graph: Graph, key: Any, known: _Key, budget: Budget) -> None:
         for value, followers in known.next_of.items()
     }
     colour: dict[Any, int] = {}
-    for root in _polled(after, budget):
+    for root in polled(after, budget):
         if root in colour:
             continue
         path: list[Any] = []

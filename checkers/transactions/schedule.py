@@ -16,8 +16,8 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
+from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget
-from labrys.checkers.transactions._polling import _polled
 from labrys.checkers.transactions.dependencies import Edge, Versions
 
 _MOVES_PER_TXN: Final = 4
@@ -75,9 +75,9 @@ class Schedule:
         self._holder = [-1] * len(versions)
         self._opens = [False] * size
         """Whether it writes what it did not read, and somebody reads that."""
-        for key, one in enumerate(_polled(versions, budget)):
+        for key, one in enumerate(polled(versions, budget)):
             self._add_key(key, one, budget)
-        for source, _, target in _polled(self._edges, budget):
+        for source, _, target in polled(self._edges, budget):
             self._wait(source, target)
         if in_time:
             for one in versions:
@@ -106,12 +106,12 @@ class Schedule:
     def _add_key(self, key: int, versions: Versions, budget: Budget) -> None:
         _, order, others, readers = versions
         self._left.append({writer: len(who) for writer, who in readers.items()})
-        for writer, who in _polled(readers.items(), budget):
+        for writer, who in polled(readers.items(), budget):
             for reader in who:
                 self._reads[reader].append((key, writer))
                 if writer >= 0:
                     self._wait(writer, reader)
-        for writer in _polled((*order, *others), budget):
+        for writer in polled((*order, *others), budget):
             self._writes[writer].append(key)
             is_blind = all(key != read for read, _ in self._reads[writer])
             if is_blind and (self._snapshots or writer in readers):
@@ -130,7 +130,7 @@ class Schedule:
         """Put a writer before another one if it had returned when that one's version was read."""
         others = sorted(versions.others, key=self._ret.__getitem__)
         returns = [self._ret[other] for other in others]
-        for writer in _polled(others, budget):
+        for writer in polled(others, budget):
             last = max((self._call[r] for r in versions.readers.get(writer, ())), default=-1)
             begin = bisect_left(returns, self._call[writer])
             for other in others[begin : min(bisect_left(returns, last), begin + _HURRIES)]:
@@ -140,12 +140,12 @@ class Schedule:
         deadline = list(self._ret)
         missing = list(self._missing)
         done = [one for one, count in enumerate(missing) if not count]
-        for one in _polled(done, budget):
+        for one in polled(done, budget):
             for follower in self._followers[one]:
                 missing[follower] -= 1
                 if not missing[follower]:
                     done.append(follower)
-        for one in _polled(reversed(done), budget):
+        for one in polled(reversed(done), budget):
             for follower in self._followers[one]:
                 if deadline[follower] < deadline[one]:
                     deadline[one] = deadline[follower]

@@ -24,8 +24,8 @@ from enum import Enum
 from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
+from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget, BudgetSpent
-from labrys.checkers.transactions._polling import _polled
 from labrys.checkers.transactions.dependencies import (
     PROCESS,
     REALTIME,
@@ -237,7 +237,7 @@ class _Search:
 
     def _begin(self) -> bool:
         """Add what is known; whether that closes no cycle."""
-        for edge in _polled(self._edges, self._budget):
+        for edge in polled(self._edges, self._budget):
             self._add(edge)
         if self._edges:
             if not self._close():
@@ -309,7 +309,7 @@ class _Search:
         missing = [len(sources) for sources in self._sources]
         ready = [node for node, count in enumerate(missing) if not count]
         before = list(self._itself)
-        for node in _polled(ready, self._budget):
+        for node in polled(ready, self._budget):
             own = before[node]
             for target in self._targets[node]:
                 before[target] |= own
@@ -323,7 +323,7 @@ class _Search:
             self._conflict = self._plainest(nodes)
             return False
         after = list(self._itself)
-        for node in _polled(reversed(ready), self._budget):
+        for node in polled(reversed(ready), self._budget):
             own = after[node]
             for source in self._sources[node]:
                 after[source] |= own
@@ -443,7 +443,7 @@ class _Search:
             in_time = sorted(writers, key=times.__getitem__)
             read = self._read[place]
             rest = self._all[place]
-            for number, first in enumerate(_polled(in_time, self._budget)):
+            for number, first in enumerate(polled(in_time, self._budget)):
                 rest &= ~(1 << first)
                 known = self._later(first) | self._before[first]
                 known |= self._before[first + self._arrived]

@@ -9,12 +9,12 @@ there these edges are wr edges, whose cycles they forbid anyway.
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FOREVER, History
 from labrys.checkers.text import as_key, counted, told
 from labrys.checkers.transactions._findings import _findings
-from labrys.checkers.transactions._polling import _polled
 from labrys.checkers.transactions._weak_levels import _Precedence
 from labrys.checkers.transactions.dependencies import WW, Edge, Graph, Why
 from labrys.checkers.transactions.rw_register import _UPDATES, _versions_of
@@ -44,14 +44,14 @@ class WriteCycles:
 
 
 def _graph(history: History, budget: Budget) -> Graph:
-    txns = collect(_polled(history.operations, budget), _UPDATES)
+    txns = collect(polled(history.operations, budget), _UPDATES)
     graph = Graph(txns)
     writers = {
         version: number
-        for number, micros in enumerate(_polled(txns.micros, budget))
+        for number, micros in enumerate(polled(txns.micros, budget))
         for _, version in _versions_of(micros, reads=False)
     }
-    for number, micros in enumerate(_polled(txns.micros, budget)):
+    for number, micros in enumerate(polled(txns.micros, budget)):
         for _, version in _overwritten(micros) if txns.ret[number] != FOREVER else ():
             if version in writers:
                 graph.add(writers[version], WW, number)

@@ -7,6 +7,7 @@ isolate the sends of transactions from each other.
 """
 
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import Final
 
 from labrys.checkers._support.graph_order import sort_graph
@@ -34,12 +35,9 @@ def look_for_cycles(done: Sequence[Steps], logs: Logs, tally: Tally) -> None:
                 readers.setdefault(send.by.call, {}).setdefault(record.by.call, record)
     order, cycle = sort_graph(readers, tally.budget)
     if cycle:
-        pairs = zip(cycle, [*cycle[1:], cycle[0]], strict=True)
-        records = [readers[sender][reader] for sender, reader in pairs]
-        says = (
-            f"in a cycle of {len(cycle)} transactions that each polled a message of the one before"
-        )
-        _tell(records, f"{says} (G1c)", tally)
+        records = [readers[sender][reader] for sender, reader in pairwise(cycle)]
+        says = f"{len(records)} transactions that each polled a message of the one before"
+        _tell(records, f"in a cycle of {says} (G1c)", tally)
     latest: dict[int, tuple[int, Record]] = {}
     """By call: when the last of those began that a transaction depends on, and through what."""
     for sender in paced(order, tally.budget):
