@@ -11,17 +11,15 @@ from typing import Final
 
 import msgspec
 
-from labrys.checkers.kinds import LOST, MISSING, STALE
 from labrys.checkers.verdict import Verdict
 from labrys.control.bisection import search
+from labrys.control.judging._failures.causes import are_alike
 from labrys.control.judging.judge import EXIT_CODES
 
 SHOWS_WITHIN: Final = search._CONFIRM
 """After this number of valid runs a revision is considered to be good."""
 INCONCLUSIVE_MAX: Final = 3
 """After this number of runs without any verdict a revision is skipped."""
-_ALIKE: Final = ({MISSING, LOST}, {MISSING, STALE})
-"""Kinds that one bug has, depending on what a run could tell."""
 _OTHERS_MAX: Final = 8
 """The same for runs that all had only findings of other kinds: another bug may be frequent."""
 _FAILS_MIN: Final = 2
@@ -88,7 +86,7 @@ class Progress:
     def add(self, revision: Revision, verdict: Verdict, why: str, kinds: Sequence[str]) -> None:
         """Add the result of a run whose findings have these kinds."""
         self.kind = self.kind or next(iter(kinds), None)
-        others = [kind for kind in kinds if kind != self.kind and {kind, self.kind} not in _ALIKE]
+        others = [kind for kind in kinds if not are_alike(kind, self.kind)]
         for kind in others:
             revision.other_kinds[kind] = revision.other_kinds.get(kind, 0) + 1
         if not others or len(others) < len(kinds):

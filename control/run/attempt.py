@@ -4,23 +4,23 @@ import os
 import signal
 import time
 import traceback
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final, Protocol
 
 import msgspec
 
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import LabrysError
 from labrys.control.forking import Died, _Child, _Pipe, _ready
 from labrys.control.interruption import Interrupted, Interruption, _unless_interrupted
+from labrys.control.judging._failures.names import kinds_of
 from labrys.control.report import text
 from labrys.control.report.labels import one_line
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import Spec, fetch_for
-from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RESULTS, RunDirectory
 
 TOLD_CHARS_MAX: Final = 8_000
@@ -174,18 +174,8 @@ def _run(
         path=str(outcome.run.path) if keep(verdict) else None,
         interrupted=results["interrupted"],
         rerun=results["rerun"],
-        kinds=_kinds(msgspec.convert(results, Results).checkers),
+        kinds=kinds_of(results),
     )
-
-
-def _kinds(checkers: Mapping[str, CheckResult]) -> tuple[str, ...]:
-    kinds = (
-        kind or name
-        for name, result in checkers.items()
-        if result.verdict is Verdict.INVALID
-        for kind in [finding.kind for finding in result.findings] or [""]
-    )
-    return tuple(dict.fromkeys(kinds))
 
 
 def _shortened(told: str) -> str:

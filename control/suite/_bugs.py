@@ -1,6 +1,5 @@
 """The findings of a suite as people read them: one for each bug, however many runs show it."""
 
-import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
@@ -10,7 +9,7 @@ import msgspec
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
 from labrys.control.environments._backends.table import backend_of
-from labrys.control.suite._causes import Cause, by_cause, symptom_of
+from labrys.control.judging._failures.causes import Cause, by_cause, lasting_symptom, symptom_of
 from labrys.control.suite.expectation import WORST_FIRST
 from labrys.control.suite.summary import Result, Summary, _EarlierNight, _Shrunk
 
@@ -139,7 +138,8 @@ def facts_of(summary: Summary) -> dict[str, Any]:
 
 def _among(runs: Sequence[Result], runs_of_system: int) -> Iterator[Bug]:
     named = [run for run in runs if run.causes]
-    for cause in by_cause(named):
+    has_one_bug = bool(runs[0].bug) and runs[0].verdict is Verdict.INVALID
+    for cause in by_cause(named, has_one_bug=has_one_bug):
         shown, name = _best(cause, named)
         places = sorted(cause.names)
         yield Bug(
@@ -171,14 +171,17 @@ def _best(cause: Cause, runs: Sequence[Result]) -> tuple[Result, str]:
 
 def _dated(bug: Bug, earlier: Sequence[_EarlierNight]) -> Bug:
     """Return the bug with what earlier nights know of it."""
-    symptoms = {*map(_lasting, bug.names)}
+    symptoms = {*map(lasting_symptom, bug.names)}
     days = []
     for night in earlier:
         same = [
             old.since or night.day
             for old in night.bugs
             if (old.verdict, old.system) == (bug.verdict, bug.system)
-            and (_lasting(old.name) in symptoms or _lasting(bug.name) in map(_lasting, old.names))
+            and (
+                lasting_symptom(old.name) in symptoms
+                or lasting_symptom(bug.name) in map(lasting_symptom, old.names)
+            )
         ]
         days += [min(same)] if same else []
     return msgspec.structs.replace(
@@ -187,11 +190,6 @@ def _dated(bug: Bug, earlier: Sequence[_EarlierNight]) -> Bug:
         nights=len(days),
         nights_kept=len(earlier) if bug.name else None,
     )
-
-
-def _lasting(name: str) -> str:
-    """Return the symptom without the line of a crash, which every edit above it moves."""
-    return re.sub(r"(:\d+)+$", "", symptom_of(name))
 
 
 def _some(names: Sequence[str]) -> str:

@@ -17,10 +17,10 @@ import msgspec
 from labrys.checkers.verdict import Verdict
 from labrys.control.forking import end_with_parent
 from labrys.control.interruption import Interruption
+from labrys.control.judging._failures.causes import stored_causes
 from labrys.control.report.labels import one_line
 from labrys.control.store.run_directory import REPORT
 from labrys.control.suite._bugs import Bug, bugs_of
-from labrys.control.suite._causes import stored_causes
 from labrys.control.suite.night import POLL_S
 from labrys.control.suite.record import _replay_command
 from labrys.control.suite.summary import Summary, _Shrunk

@@ -7,8 +7,9 @@ from typing import Any
 import msgspec
 
 from labrys.checkers.text import counted
-from labrys.control.hunt._search.set_aside import ERROR, is_among
 from labrys.control.hunt.trial import Hunted
+from labrys.control.judging._failures.causes import always_together
+from labrys.control.judging._failures.names import ERROR, is_among
 
 
 class Group(msgspec.Struct, frozen=True):
@@ -67,13 +68,12 @@ def group_lines(groups: Sequence[Group], set_aside: Sequence[str]) -> Iterator[s
     together most likely have one cause, and are told as one."""
     if groups:
         yield "failures by cause:"
-    together: dict[tuple[frozenset[int], bool], list[Group]] = {}
-    for group in groups:
-        together.setdefault((group.seeds, group.is_set_aside), []).append(group)
-    for first, *others in together.values():
-        yield from first.lines()
-        if others:
-            yield f"    always with {', '.join(group.name for group in others)}"
+    for is_set_aside in (False, True):
+        by_name = {group.name: group for group in groups if group.is_set_aside == is_set_aside}
+        for first, *others in always_together({name: its.seeds for name, its in by_name.items()}):
+            yield from by_name[first].lines()
+            if others:
+                yield f"    always with {', '.join(others)}"
     for name in set_aside:
         if not any(is_among(group.name, [name]) for group in groups):
             yield f"set aside, but in no seed: {name}"

@@ -7,12 +7,10 @@ from labrys.checkers import kinds
 from labrys.checkers.transactions.levels import LEVELS
 from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
-from labrys.control.judging._failures.names import in_plain_words
+from labrys.control.judging._failures.names import ERROR, in_plain_words
 from labrys.control.judging.judge import checkers_of
 from labrys.control.spec.spec import Spec
 
-ERROR: Final = "error"
-"""Takes the place of the checker in the name of a run that ended with an error."""
 _NEVER_INVALID: Final = {"stats", "coverage", "availability", "errors", "perf"}
 _OF_NODES: Final = ("logs", "properties", "agreement")
 _KINDS: Final[Mapping[str, Collection[str]]] = {
@@ -27,11 +25,6 @@ _KINDS: Final[Mapping[str, Collection[str]]] = {
     "agreement": (kinds.DIVERGENCE,),
 }
 """What the checkers can find whose kinds are known beforehand."""
-
-
-def is_among(failure: str, names: Iterable[str]) -> bool:
-    """Whether one of the names is that of the failure, or its first parts."""
-    return any(f"{failure}:".startswith(f"{name}:") for name in names)
 
 
 def assert_can_match(names: Iterable[str], specs: Iterable[Spec]) -> None:

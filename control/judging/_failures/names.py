@@ -1,14 +1,17 @@
-"""What counts as the same failure, for a hunt and for shrinking."""
+"""Names the failures of a run. Hunts, suites, shrinking and bisection all use these names."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers.verdict import Finding, Verdict
+from labrys.control.report.labels import one_line
 
+ERROR: Final = Verdict.ERROR.value
+"""Takes the place of the checker in the name of a run that ended with an error."""
 _VAGUE: Final = ("", kinds.MISSING, kinds.NO_ORDER)
 """Causes that a smaller test may tell more exactly."""
 _NO_FAILURES: Final = (
@@ -78,6 +81,30 @@ def findings_of(results: Mapping[str, Any]) -> Iterator[tuple[Failure, Finding]]
         ]
         for finding in convicting or [Finding(result["summary"])]:
             yield _failure(checker, finding), finding
+
+
+def sentences_of(results: Mapping[str, Any]) -> dict[str, str]:
+    """Return the headline of each failure of a run, by the name of the failure."""
+    return {
+        failure.name: one_line(finding.message.partition("\n")[0])
+        for failure, finding in failures_of(results).items()
+    }
+
+
+def named_reason(verdict: Verdict, why: str) -> dict[str, str]:
+    """Return the same for a run that is unknown or an error, and so has only a reason."""
+    return {Failure(verdict.value, in_plain_words(why)).name: why}
+
+
+def kinds_of(results: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the kinds of a run's failures; the name of the checker where it gives no kind."""
+    found = (finding.kind or failure.checker for failure, finding in findings_of(results))
+    return tuple(dict.fromkeys(found))
+
+
+def is_among(failure: str, names: Iterable[str]) -> bool:
+    """Whether one of the names is the name of the failure, or a prefix of it."""
+    return any(f"{failure}:".startswith(f"{name}:") for name in names)
 
 
 def in_plain_words(line: str) -> str:

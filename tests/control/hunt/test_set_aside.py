@@ -16,11 +16,11 @@ from labrys.checkers.run._logs.marks import STARTED, End
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.errors import UsageError
-from labrys.control.hunt._search.set_aside import assert_can_match, is_among
+from labrys.control.hunt._search.set_aside import assert_can_match
 from labrys.control.hunt.command import hunt_and_print
 from labrys.control.hunt.tally import Tally
 from labrys.control.hunt.trial import Trial
-from labrys.control.judging._failures.names import _NO_FAILURES, Failure, failures_of
+from labrys.control.judging._failures.names import _NO_FAILURES, Failure, failures_of, is_among
 from labrys.control.spec.spec import Spec, resolve
 
 SMALL = {"env": "sim", "nodes": 3, "time_limit": 3, "rate": 50, "seed": 1, "fault_interval": 1}

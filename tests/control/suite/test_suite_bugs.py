@@ -12,13 +12,13 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.interruption import Interruption
 from labrys.control.run.attempt import Ended
 from labrys.control.suite._bugs import bugs_of
-from labrys.control.suite._causes import causes_of
 from labrys.control.suite._gitlab import tell_gitlab
 from labrys.control.suite._stories import _Answer, shrinker, with_stories
 from labrys.control.suite.annotations import annotations
 from labrys.control.suite.changes import with_changes
 from labrys.control.suite.index_page import index_page
 from labrys.control.suite.markdown import markdown
+from labrys.control.suite.record import _causes_of
 from labrys.control.suite.summary import Result, Summary, grid
 from labrys.control.suite.writing import write_summary
 
@@ -82,7 +82,7 @@ def test_each_system_has_its_own_bugs_and_a_deliberate_bug_is_one() -> None:
 def test_a_section_begins_with_the_cause_and_has_one_command() -> None:
     errors = [Ended(Verdict.UNKNOWN, f"n{number} answered nothing") for number in (1, 2)]
     made = summary(
-        *(result("vague", each.verdict, why=each.why, causes=causes_of(each)) for each in errors),
+        *(result("vague", each.verdict, why=each.why, causes=_causes_of(each)) for each in errors),
         invalid("counter", LOW),
         invalid("real", STALE, env="netns"),
         invalid("simulated", STALE),

@@ -1,27 +1,24 @@
-"""Which runs of a suite fail for the same reason.
+"""Which failures have the same cause.
 
-It begins with the names that a hunt gives to failures, and like a hunt it takes those that only
-came together for one. A suite adds that workloads have different words for the same thing: a stale
-read is `linearizable:stale` in a register, `set-full:stale` in a set, and a count that is too low
-in a counter. So names are compared without their checker, as symptoms, and a symptom that has
-several explanations joins the one that was seen under the same faults.
+Failures that only ever came together most likely have one. Workloads also have different words for
+the same thing: a stale read is `linearizable:stale` in a register, `set-full:stale` in a set, and a
+count that is too low in a counter. So a suite compares names without their checker, as symptoms,
+and a symptom that has several explanations joins the one that was seen under the same faults.
 """
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Final, Protocol
 
 from labrys.checkers import kinds
 from labrys.checkers.transactions.levels import PROCESS, REALTIME
-from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
-from labrys.control.judging._failures.names import Failure, failures_of, in_plain_words
-from labrys.control.report.labels import one_line
-from labrys.control.run.attempt import Ended
+from labrys.control.judging._failures.names import (
+    sentences_of,
+)
 from labrys.control.store.run_directory import RunDirectory
-from labrys.control.suite.summary import Result
 
 _CRASH: Final = "logs:"
 _TRANSACTIONS: Final = "transactions:"
@@ -48,23 +45,23 @@ _EXPLAINED_BY: Final[Mapping[str, tuple[str, ...]]] = {
 _NO_FAULTS: Final = "none"
 
 
-def causes_of(ended: Ended) -> dict[str, str]:
-    """Return each way in which a run is not valid, by its name: the sentence about it."""
-    if ended.verdict is Verdict.VALID:
-        return {}
-    if ended.verdict is not Verdict.INVALID:
-        return {Failure(ended.verdict.value, in_plain_words(ended.why)).name: ended.why}
-    return {} if ended.path is None else stored_causes(Path(ended.path))
+class Failed(Protocol):
+    """A run that is not valid."""
+
+    @property
+    def causes(self) -> Mapping[str, str]:
+        """Its failures, by name."""
+
+    @property
+    def faults(self) -> str:
+        """Its faults, as they are written after `--faults`."""
 
 
 def stored_causes(run: Path) -> dict[str, str]:
-    """Return the same of an invalid run on disk; nothing if its results cannot be read."""
+    """Return `sentences_of` a run on disk; nothing if its results cannot be read."""
     with suppress(UsageError):
         if results := RunDirectory(run).read_results():
-            return {
-                failure.name: one_line(finding.message.partition("\n")[0])
-                for failure, finding in failures_of(results).items()
-            }
+            return sentences_of(results)
     return {}
 
 
@@ -73,6 +70,25 @@ def symptom_of(name: str) -> str:
     if name.startswith(_TRANSACTIONS) and name.endswith((PROCESS, REALTIME)):
         return kinds.MISSING  # a transaction did not see one that was over before it
     return name if name.startswith(_CRASH) else name.partition(":")[2] or name
+
+
+def lasting_symptom(name: str) -> str:
+    """Return the symptom without the line of a crash, which every edit above it moves."""
+    return re.sub(r"(:\d+)+$", "", symptom_of(name))
+
+
+def are_alike(kind: str, other: str | None) -> bool:
+    """Whether one bug can have both kinds of finding, depending on what a run could tell."""
+    exact = _EXPLAINED_BY[kinds.MISSING]
+    return kind == other or any({kind, other} == {kinds.MISSING, each} for each in exact)
+
+
+def always_together(runs_of: Mapping[str, frozenset[int]]) -> list[list[str]]:
+    """Group the names of failures that occurred in exactly the same runs."""
+    together: dict[frozenset[int], list[str]] = {}
+    for name, runs in runs_of.items():
+        together.setdefault(runs, []).append(name)
+    return list(together.values())
 
 
 class Cause:
@@ -90,8 +106,8 @@ class Cause:
             self.names.setdefault(place, []).extend(of_run)
 
 
-def by_cause(runs: Sequence[Result]) -> list[Cause]:
-    """Group runs of one system with one verdict, all of which have `causes`."""
+def by_cause(runs: Sequence[Failed], *, has_one_bug: bool) -> list[Cause]:
+    """Group runs of one system with one verdict; `has_one_bug` if they show a deliberate bug."""
     symptoms: dict[str, Cause] = {}
     for place, run in enumerate(runs):
         has_forked = _TRANSACTIONS + _FORKED in run.causes
@@ -101,8 +117,8 @@ def by_cause(runs: Sequence[Result]) -> list[Cause]:
     causes: list[Cause] = []
     for new in sorted(symptoms.values(), key=_most_telling_first):
         known = next((cause for cause in causes if _comes_with(new, cause)), None)
-        if runs[0].bug and runs[0].verdict is Verdict.INVALID and causes:
-            causes[0].take(new.names)  # the deliberate bug
+        if has_one_bug and causes:
+            causes[0].take(new.names)
         elif known is not None:
             known.take(new.names)
         elif explained := _explanations(new, causes, runs):
@@ -131,7 +147,7 @@ def _comes_with(new: Cause, known: Cause) -> bool:
     )
 
 
-def _explanations(new: Cause, causes: Sequence[Cause], runs: Sequence[Result]) -> dict[int, Cause]:
+def _explanations(new: Cause, causes: Sequence[Cause], runs: Sequence[Failed]) -> dict[int, Cause]:
     """Return the likeliest explanation in each run with a symptom; none unless each has one."""
     possible = [c for c in causes if c.symptom.startswith(_EXPLAINED_BY.get(new.symptom, ()))]
     seen_under = {cause: {_fault_kinds(runs[p]) for p in cause.names} for cause in possible}
@@ -150,7 +166,7 @@ def _explanations(new: Cause, causes: Sequence[Cause], runs: Sequence[Result]) -
     return found if len(found) == len(new.names) else {}
 
 
-def _fault_kinds(run: Result) -> frozenset[str]:
+def _fault_kinds(run: Failed) -> frozenset[str]:
     """Return the kinds in `partition,kill:leader` or `{kill: {targets: [one]}}`."""
     faults = run.faults.removeprefix("{").removesuffix("}")
     while (bare := re.sub(r"\{[^{}]*\}", "", faults)) != faults:
