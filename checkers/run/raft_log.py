@@ -19,6 +19,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.kinds import STATES_DIFFER, TWO_LEADERS, VIOLATION
 from labrys.checkers.proof import Fact, logged
+from labrys.checkers.run._logs.raftkv_lines import raftkv_says
 from labrys.checkers.run.logs import STARTED, without_time
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
@@ -27,10 +28,7 @@ Events = Callable[[str], Mapping[str, str | int] | None]
 """Returns what a line says: `role` (leader, ...), `term`, `commit`; None: nothing."""
 
 _WORD: Final = re.compile(r'(\w+)=("(?:[^"\\]|\\.)*"|\S+)')
-_LINE: Final = re.compile(
-    r"^(?:\S+ ){1,2}mono_ms=\d+ \S+ (?:event=(?:boot|start|stop|commit|state|violation)|role=)"
-)
-"""It begins with the node's time; the simulation of a program puts its own before that."""
+_OF_RAFT: Final = re.compile(r"event=(?:boot|start|stop|commit|state|violation)|role=")
 _TOLD_MAX: Final = 20
 
 
@@ -134,7 +132,7 @@ class _Seen:
 def _facts(lines: Sequence[str]) -> Iterator[tuple[int, Mapping[str, str]]]:
     """Yield line number and facts of the lines about terms, commits and states."""
     for number, line in enumerate(lines, 1):
-        if not _LINE.match(line) or line.count(" mono_ms=") > 1:
+        if not _OF_RAFT.match(raftkv_says(line)) or line.count(" mono_ms=") > 1:
             continue  # on a full disk lines are torn, and the next one goes on where they end
         facts = dict(_WORD.findall(line))
         last = next(reversed(facts))

@@ -11,15 +11,14 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers.run._logs.raftkv_lines import raftkv_says
 from labrys.control.report.data.roles import role_spans
 from labrys.control.report.schema import Clash, Mark, Reign, RoleData, Track
 from labrys.control.store.run_files import NodeLog
 
 _COMMIT: Final = re.compile(r" event=commit commit=(\d+) applied=(\d+) ")
 _STATE: Final = re.compile(r" event=state index=(\d+) ")
-_MARK: Final = re.compile(
-    r"^(?:\S+ ){1,2}mono_ms=\d+ \S+ event=(boot|stop|fatal|snapshot|installed) (.*)"
-)
+_MARK: Final = re.compile(r"event=(boot|stop|fatal|snapshot|installed) (.*)")
 _ENDS: Final = ("boot", "stop", "fatal")
 UNTOLD: Final = -1
 """An index or term that is not known: the node does not run, or has not said it."""
@@ -85,7 +84,7 @@ def _track(log: NodeLog, end_us: int) -> Track:
         elif found := _STATE.search(text):
             index = int(found[1])
             reach(moment, max(index, commits[-1] if commits else index), index)
-        elif found := _MARK.match(text):
+        elif found := _MARK.match(raftkv_says(text)):
             marks.append(Mark(at=moment, kind=found[1], text=found[2]))
             if found[1] in _ENDS:
                 # What was committed is found out anew: a node that has just begun knows nothing.
