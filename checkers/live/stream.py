@@ -53,9 +53,6 @@ class Stream:
         self._forgotten = array("q")
         """The hashes of keys that nobody is expected to use again, in order."""
         self._open: dict[int, Op] = {}
-        self._time = -1
-        self._heeds_time = True
-        """Not in a normal form: there the order is settled, though clocks may differ."""
         self._until_tidy = _TIDY_EVERY
         self.events = 0
         """How many were seen."""
@@ -83,9 +80,6 @@ class Stream:
         self.events += 1
         if not op.is_client:
             return
-        if 0 <= op.time < self._time and self._heeds_time:
-            raise Unfit("its events are not in the order of their times")
-        self._time = op.time
         assert isinstance(op.process, int), "only clients have numbers"
         if op.type is OpType.INVOKE:
             self._invoke(op, op.process, at)

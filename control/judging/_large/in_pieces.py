@@ -49,7 +49,6 @@ class _InPieces(msgspec.Struct, frozen=True):
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
         stream = stream_of(self.checker)
         budget = Budget(msgspec.structs.replace(evidence.limits, memory_used_mib=None))
-        stream._heeds_time = events.recorded_bytes is not None
         for batch in events._plain_batches():
             if (violation := _first_violation(stream, batch)) is not None:
                 if events.recorded_bytes is None and _wants_more(self.checker, stream):
