@@ -70,9 +70,9 @@ class Sort(NamedTuple):
 
 
 def _pairs(unsynced: str, *pairs: tuple[str, str]) -> list[_Faults]:
-    """Return faults for pivots: the kind that keeps a minority away, and the one that crashes."""
+    """Return faults for pivots; `pivots.AWAY` decides which of a pair keeps a minority away."""
     power = {"unsynced": [unsynced]}
-    return [{away: {}, crash: power if crash == "power" else {}} for away, crash in pairs]
+    return [{kind: power if kind == "power" else {} for kind in pair} for pair in pairs]
 
 
 _CUT: Final = (("partition", "power"), ("partition", "kill"))
