@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from labrys.control.errors import ClusterError
+from labrys.control.nemesis._timing.polling import poll
 from labrys.control.nemesis.cluster.members import whole_nodes
 from labrys.control.nemesis.package import FaultPackage, Options, Outcome, Planned
 from labrys.control.systems.base import HandingSystem, HandsOver
@@ -54,10 +55,7 @@ class Leadership(FaultPackage):
 
     def _leader(self) -> str | None:
         """Wait for a leader and return it; None if there is none for too long."""
-        deadline = self.system.monotonic_s() + _SETTLE_TIMEOUT_S
-        while not (leading := self.leaders()) and self.system.monotonic_s() < deadline:
-            self.system.sleep(_POLL_S)
-        return next(iter(leading), None)
+        return next(iter(poll(self.system, self.leaders, _SETTLE_TIMEOUT_S, _POLL_S)), None)
 
     def apply(self, planned: Planned) -> Outcome:
         """Transfer the leadership. During other faults the cluster may refuse: then no effect."""

@@ -22,6 +22,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis import targets
+from labrys.control.nemesis._timing.polling import poll
 from labrys.control.nemesis.cluster.members import CHANGE_TIMEOUT_S, removable, whole_nodes
 from labrys.control.nemesis.network.grudge import majority
 from labrys.control.nemesis.package import FaultPackage, Options, Outcome, Planned, deal, each
@@ -133,9 +134,8 @@ class Membership(FaultPackage):
 
     def _members(self) -> tuple[str, ...]:
         """Return the voters; empty if no leader can name them in time."""
-        deadline = self.system.monotonic_s() + _SETTLE_TIMEOUT_S
-        while (members := self.system.members()) is None and self.system.monotonic_s() < deadline:
-            self.system.sleep(_POLL_S)
+        system = self.system
+        members = poll(system, system.members, _SETTLE_TIMEOUT_S, _POLL_S, lambda m: m is not None)
         return members or ()
 
     # ---- applying -----------------------------------------------------------------------------
@@ -149,9 +149,10 @@ class Membership(FaultPackage):
             return Outcome(done={"cluster": "no node can be removed now"}, bit=False)
         match planned.plan.get("mode", REMOVE):
             case "shrink":
-                return self._remove_by_steps(planned.targets)
+                return self._remove_by_steps((node,) for node in planned.targets)
             case "leader":
-                return self._remove_leaders(planned.plan["times"])
+                times = range(planned.plan["times"])
+                return self._remove_by_steps(self._removable_leader() for _ in times)
             case "replace":
                 return self._lose(planned.targets)
             case _:
@@ -173,29 +174,13 @@ class Membership(FaultPackage):
             bit=not {*nodes} & {*members},
         )
 
-    def _remove_by_steps(self, nodes: Iterable[str]) -> Outcome:
-        """Remove one after the other, until the cluster refuses."""
+    def _remove_by_steps(self, next_nodes: Iterable[Sequence[str]]) -> Outcome:
+        """Remove one after the other, until the cluster refuses or a step names no node."""
         self._grows_by_steps = True
         done: dict[str, str] = {}
         steps: list[tuple[str, ...]] = []
-        for node in nodes:
-            outcome = self._remove((node,))
-            done |= outcome.done
-            if not outcome.bit:
-                break
-            steps.append(outcome.observed["members"])
-        return Outcome(done=done, observed={"steps": steps}, bit=bool(steps))
-
-    def _remove_leaders(self, times: int) -> Outcome:
-        """Remove the current leader, `times` times."""
-        self._grows_by_steps = True
-        done: dict[str, str] = {}
-        steps: list[tuple[str, ...]] = []
-        for _ in range(times):
-            members = self._members()
-            whole = whole_nodes(self.system, self.env.nodes)
-            going = removable(members, whole, self.leaders()[:1])
-            if not going or len(members) <= self._least:
+        for going in next_nodes:
+            if not going:
                 done["cluster"] = "no more leaders can be removed now"
                 break
             outcome = self._remove(going)
@@ -204,6 +189,12 @@ class Membership(FaultPackage):
                 break
             steps.append(outcome.observed["members"])
         return Outcome(done=done, observed={"steps": steps}, bit=bool(steps))
+
+    def _removable_leader(self) -> Sequence[str]:
+        """Return the current leader, unless the cluster cannot do without it."""
+        members = self._members()
+        going = removable(members, whole_nodes(self.system, self.env.nodes), self.leaders()[:1])
+        return going if len(members) > self._least else ()
 
     def _lose(self, nodes: Sequence[str]) -> Outcome:
         """Kill nodes, remove them, and only then delete their data."""

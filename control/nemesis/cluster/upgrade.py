@@ -6,11 +6,13 @@ in a rolling upgrade. The undo brings all nodes back in the same way.
 
 import random
 from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import Any, Final
 
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import Environment
 from labrys.control.errors import ClusterError, UsageError
+from labrys.control.nemesis._timing.polling import poll
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned
 from labrys.control.systems.process_system import ProcessSystem
@@ -124,12 +126,9 @@ class Upgrade(AimedFault):
 
     def _problem(self, node: str) -> str | None:
         """Wait until a node is healthy; return why it is not."""
-        deadline = self.system.monotonic_s() + HEALTHY_TIMEOUT_S
-        while (problem := self.system.health(node)) is not None:
-            if self.system.monotonic_s() >= deadline:
-                return f"not healthy after {HEALTHY_TIMEOUT_S:g} s: {problem}"
-            self.system.sleep(_POLL_S)
-        return None
+        health = partial(self.system.health, node)
+        problem = poll(self.system, health, HEALTHY_TIMEOUT_S, _POLL_S, lambda found: found is None)
+        return None if problem is None else f"not healthy after {HEALTHY_TIMEOUT_S:g} s: {problem}"
 
     def set_up(self) -> None:
         """Nothing to prepare: all versions were downloaded before the run."""

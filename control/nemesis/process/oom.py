@@ -19,6 +19,7 @@ from labrys.control.environments.base import Environment, MemoryLimited, on_node
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import _note_fault
 from labrys.control.errors import MachineError, UsageError
+from labrys.control.nemesis._timing.polling import poll_state
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.helper import Helper
 from labrys.control.nemesis.package import Outcome, Planned, each
@@ -122,12 +123,7 @@ class Oom(AimedFault):
             mib_max = str(round(room_mib) + _HOG_MORE_MIB)
             self._hog.start(node, process.pid_file(self.env, node, name), mib_max)
         self._killed[node] = self._limit(node, round(room_mib * (1 << 20)))
-        deadline = self.system.monotonic_s() + DIES_WITHIN_S
-        while (
-            state := self.system.state(node)
-        ) is not State.DEAD and self.system.monotonic_s() < deadline:
-            self.system.sleep(_POLL_S)
-        return state
+        return poll_state(self.system, node, State.DEAD, DIES_WITHIN_S, _POLL_S)
 
     def _let_go(self, node: str) -> Mapping[str, Any]:
         """Remove the limit of one node; return how many processes were killed, if it had one."""

@@ -9,6 +9,7 @@ from typing import ClassVar, Final
 
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError
+from labrys.control.nemesis._timing.polling import poll_state
 from labrys.control.nemesis.aimed import AimedFault
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, each
 
@@ -74,14 +75,9 @@ class ProcessFault(AimedFault):
 
     def _settled(self, node: str, before: State) -> State:
         """Wait until the signal took effect; return the last state."""
-        state = self.system.state(node)
         if before is State.DEAD:
-            return state  # there was no process to signal
-        deadline = self.system.monotonic_s() + SETTLE_TIMEOUT_S
-        while state is not self.hurt_state and self.system.monotonic_s() < deadline:
-            self.system.sleep(_POLL_S)
-            state = self.system.state(node)
-        return state
+            return self.system.state(node)  # there was no process to signal
+        return poll_state(self.system, node, self.hurt_state, SETTLE_TIMEOUT_S, _POLL_S)
 
     def _left(self, node: str) -> State:
         """Wait until the process has left the faulty state; ClusterError if it does not.

@@ -28,6 +28,7 @@ from labrys.control.environments.base import Environment, check, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import _next_life
 from labrys.control.errors import ClusterError, LabrysError
+from labrys.control.nemesis._timing.polling import poll
 from labrys.control.nemesis.cluster.members import (
     CHANGE_TIMEOUT_S,
     admit,
@@ -132,12 +133,7 @@ class Corrupt(Corruption):
         return Planned(chosen, settled)
 
     def _tolerated(self) -> int:
-        deadline = self.system.monotonic_s() + _SETTLE_TIMEOUT_S
-        while (
-            not (count := self.system.tolerated_losses()) and self.system.monotonic_s() < deadline
-        ):
-            self.system.sleep(_POLL_S)
-        return count
+        return poll(self.system, self.system.tolerated_losses, _SETTLE_TIMEOUT_S, _POLL_S)
 
     def _damaged_nodes(self) -> list[str]:
         """Return the nodes that may lack acknowledged data, including those that do not answer."""

@@ -18,6 +18,7 @@ from typing import Any, Final
 from labrys.control.environments.base import check, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import _next_life
+from labrys.control.nemesis._timing.polling import poll_state
 from labrys.control.nemesis.network.grudge import majority
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, each
 from labrys.control.nemesis.storage.corrupt_plan import FILES, Corruption
@@ -94,12 +95,8 @@ class CorruptMinority(Corruption):
                 return f"is {state}"
             if not self.start(node):
                 return KEPT_DOWN
-            deadline = self.system.monotonic_s() + _START_S
-            while (state := self.system.state(node)) is not State.DEAD:
-                if self.system.monotonic_s() >= deadline:
-                    return f"is {state}"
-                self.system.sleep(_POLL_S)
-            return "refuses to start"
+            state = poll_state(self.system, node, State.DEAD, _START_S, _POLL_S)
+            return "refuses to start" if state is State.DEAD else f"is {state}"
 
         done, errors = each(sorted(self.system.damaged), start)
         return Outcome(done=done, errors=errors)

@@ -16,6 +16,7 @@ from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import supervisor_of
 from labrys.control.errors import UsageError
+from labrys.control.nemesis._timing.polling import poll_state
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, deal, each
 from labrys.control.systems._roles.stack import without_data
@@ -153,14 +154,9 @@ class Disk(AimedFault):
             facts["lives"] = [self._first_lives.get(node, 1), life.number]
             if life.age_ms is not None:
                 facts["age_ms"] = life.age_ms
-        deadline = self.system.monotonic_s() + _STOPS_WITHIN_S
-        state = self.system.state(node)
         # It may be about to stop, and a start would do nothing until it has.
-        while (
-            facts.get("failed") and state is not State.DEAD and self.system.monotonic_s() < deadline
-        ):
-            self.system.sleep(_POLL_S)
-            state = self.system.state(node)
+        within_s = _STOPS_WITHIN_S if facts.get("failed") else 0
+        state = poll_state(self.system, node, State.DEAD, within_s, _POLL_S)
         if not self.start(node):
             return f"disk works; database {KEPT_DOWN}", facts
         return "database had stopped, restarted" if state is State.DEAD else "disk works", facts
