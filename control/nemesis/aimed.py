@@ -82,6 +82,8 @@ class AimedFault(TargetedFault):
 
     options_type = AimedOptions
     leader_choices: ClassVar = {"targets": targets.OF_LEADER}
+    _drawn_option: ClassVar[str | None] = None
+    """The option of which each fault draws one value. Its plan has that value by the same name."""
 
     @classmethod
     def _out_of_reach(cls, system: type) -> Mapping[str, str]:
@@ -101,6 +103,7 @@ class AimedFault(TargetedFault):
 
     def __init__(self, env: Environment, system: System, options: AimedOptions) -> None:
         super().__init__(env, system, options)
+        self._drawn_from = getattr(options, self._drawn_option) if self._drawn_option else ()
         wanted = [
             target
             for target in options.targets
@@ -121,3 +124,10 @@ class AimedFault(TargetedFault):
             raise UsageError(
                 f"{self.kind}: {most} node(s) have no minority to target; use 3 nodes or more"
             )
+
+    def plan(self, turn: int, seed: str) -> dict[str, Any]:
+        """Return the target nodes, and the value that this fault draws."""
+        plan = super().plan(turn, seed)
+        if (name := self._drawn_option) is not None:
+            plan[name] = random.Random(f"{seed}/{name}/{turn}").choice(self._drawn_from)
+        return plan

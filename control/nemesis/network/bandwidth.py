@@ -4,16 +4,13 @@ The link sends one packet after the other. Packets that would wait for more than
 dropped, and TCP slows down. Clients are not affected.
 """
 
-import random
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
-from labrys.control.systems.base import System
 
 
 class BandwidthOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -40,17 +37,9 @@ class Bandwidth(AimedRuleFault):
     evidence = "packets that had to wait"
     cure_word = "emptying the chain, ending the process"
     options_type = BandwidthOptions
+    _drawn_option = "kbit_s"
     healed_word = "receives at full speed"
     _net_kind = net.Limit.kind
-
-    def __init__(self, env: Environment, system: System, options: BandwidthOptions) -> None:
-        super().__init__(env, system, options)
-        self._rates = options.kbit_s
-
-    def plan(self, turn: int, seed: str) -> dict[str, Any]:
-        """Return the target and the rate."""
-        kbit_s = random.Random(f"{seed}/kbit_s/{turn}").choice(self._rates)
-        return {**super().plan(turn, seed), "kbit_s": kbit_s}
 
     def hurt_word(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""

@@ -4,16 +4,13 @@ Each target has its own random times, so a link between two targets is up only w
 packets through.
 """
 
-import random
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
-from labrys.control.systems.base import System
 
 
 class FlapOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -40,17 +37,13 @@ class Flap(AimedRuleFault):
     evidence = "packets dropped"
     cure_word = "ending the process, emptying the chain"
     options_type = FlapOptions
+    _drawn_option = "flap_ms"
     healed_word = "receives from all peers"
     _net_kind = net.Flap.kind
 
-    def __init__(self, env: Environment, system: System, options: FlapOptions) -> None:
-        super().__init__(env, system, options)
-        self._means_ms = options.flap_ms
-
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target and how fast links flap."""
-        flap_ms = random.Random(f"{seed}/flap_ms/{turn}").choice(self._means_ms)
-        return {**super().plan(turn, seed), "flap_ms": flap_ms, "seed": f"{seed}/{turn}"}
+        return {**super().plan(turn, seed), "seed": f"{seed}/{turn}"}
 
     def hurt_word(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""

@@ -1,15 +1,12 @@
 """Loss: some nodes lose a part of the packets that their peers send them."""
 
-import random
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
-from labrys.control.systems.base import System
 
 
 class LossOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -40,17 +37,9 @@ class Loss(AimedRuleFault):
     evidence = "packets dropped"
     cure_word = "emptying the chain"
     options_type = LossOptions
+    _drawn_option = "percent"
     healed_word = "loses no packets"
     _net_kind = net.Lose.kind
-
-    def __init__(self, env: Environment, system: System, options: LossOptions) -> None:
-        super().__init__(env, system, options)
-        self._percent = options.percent
-
-    def plan(self, turn: int, seed: str) -> dict[str, Any]:
-        """Return the target and the percentage."""
-        percent = random.Random(f"{seed}/percent/{turn}").choice(self._percent)
-        return {**super().plan(turn, seed), "percent": percent}
 
     def hurt_word(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""

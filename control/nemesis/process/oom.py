@@ -9,7 +9,6 @@ machine would have to run out of memory. A limit on the address space of the pro
 has hardly any effect: few allocations need new address space.
 """
 
-import random
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -60,20 +59,15 @@ class Oom(AimedFault):
     cure_word = "removing the limit, starting the database"
     needs_process = True
     options_type = OomOptions
+    _drawn_option = "room_mib"
     capability = MemoryLimited
     without = "it cannot limit the memory of a node; use --env docker, or --faults kill"
 
     def __init__(self, env: Environment, system: System, options: OomOptions) -> None:
         super().__init__(env, system, options)
-        self._rooms_mib = options.room_mib
         self._hog = Helper(env, "hog", hog.__file__)
         self._killed: dict[str, int] = {}
         """By limited node: how many processes had been killed before the fault."""
-
-    def plan(self, turn: int, seed: str) -> dict[str, Any]:
-        """Return the target and how much memory to leave."""
-        room_mib = random.Random(f"{seed}/room_mib/{turn}").choice(self._rooms_mib)
-        return {**super().plan(turn, seed), "room_mib": room_mib}
 
     def apply(self, planned: Planned) -> Outcome:
         """Limit the memory of the targets and use it up, in parallel."""

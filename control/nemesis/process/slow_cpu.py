@@ -4,7 +4,6 @@ If the environment can limit the CPU of a node (`CpuLimited`), it does so. Other
 process on the node, stops and continues the database ten times a second.
 """
 
-import random
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -50,19 +49,14 @@ class SlowCpu(AimedFault):
     cure_word = "lifting the quota, ending the process"
     needs_process = True
     options_type = SlowCpuOptions
+    _drawn_option = "share"
 
     def __init__(self, env: Environment, system: System, options: SlowCpuOptions) -> None:
         super().__init__(env, system, options)
-        self._shares = options.share
         self._limited: CpuLimited | None = env if isinstance(env, CpuLimited) else None
         self._slower = Helper(env, "slower", slower.__file__)
         self._waits: dict[str, int] = {}
         """By limited node: how often it had been throttled before the fault."""
-
-    def plan(self, turn: int, seed: str) -> dict[str, Any]:
-        """Return the target and its share of a core."""
-        share = random.Random(f"{seed}/share/{turn}").choice(self._shares)
-        return {**super().plan(turn, seed), "share": share}
 
     def apply(self, planned: Planned) -> Outcome:
         """Slow the targets down, in parallel."""

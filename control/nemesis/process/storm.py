@@ -49,16 +49,15 @@ class RestartStorm(AimedFault):
     evidence = "kills of a running process"
     cure_word = "starting the database"
     options_type = StormOptions
+    _drawn_option = "up_ms"
 
     def __init__(self, env: Environment, system: System, options: StormOptions) -> None:
         super().__init__(env, system, options)
-        self._means_ms = options.up_ms
         self._storms: dict[str, Storm] = {}
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target, and how often it is killed."""
-        up_ms = random.Random(f"{seed}/up_ms/{turn}").choice(self._means_ms)
-        return {**super().plan(turn, seed), "up_ms": up_ms, "seed": f"{seed}/{turn}"}
+        return {**super().plan(turn, seed), "seed": f"{seed}/{turn}"}
 
     def apply(self, planned: Planned) -> Outcome:
         """Start the storm, without waiting for its end."""
