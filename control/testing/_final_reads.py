@@ -1,6 +1,7 @@
 """Adds the final reads of a run to the history of a test that chose its own operations."""
 
 import threading
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -8,7 +9,7 @@ from labrys.checkers.op import Op
 from labrys.checkers.run._facts.after_heal import AfterHeal
 from labrys.control.clients.router import Router
 from labrys.control.run import lifecycle
-from labrys.control.run._deployment.clients import Clients
+from labrys.control.run._deployment.clients import Clients, interpreter_for
 from labrys.control.run._deployment.final_reads import FinalReads
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
@@ -28,7 +29,9 @@ def read_at_last(
         process = op.process + first_process if isinstance(op.process, int) else op.process
         return replace(history.record(replace(op, process=process)), process=op.process)
 
-    interpreter = clients.interpreter(
+    interpreter = interpreter_for(
+        scenario,
+        partial(clients.at, margin_s=lifecycle.CLIENT_MARGIN_S),
         lifecycle.CLIENT_MARGIN_S,
         clock_ns=nodes.clock_ns,
         sleep=nodes.sleep,

@@ -53,30 +53,32 @@ class Clients:
 
         return GuardedClient(make, self._report, lambda: self._address(node), access.begin)
 
-    def interpreter(
-        self,
-        margin_s: float,
-        *,
-        clock_ns: Callable[[], int],
-        sleep: Callable[[float], None],
-        crew: Callable[[], Crew],
-        record: Callable[[Op], Op],
-        nemesis: Callable[[Op], Op],
-        stop: threading.Event,
-    ) -> Interpreter:
-        """Return an interpreter that gives up on an operation `margin_s` after its limit."""
-        spec = self._scenario.spec
-        return Interpreter(
-            clients=lambda node: self.at(node, margin_s),
-            nodes=self._scenario.client_nodes,
-            concurrency=spec.concurrency,
-            nemesis=nemesis,
-            record=record,
-            clock=clock_ns,
-            rng=stream(spec.seed or 0, "interpreter"),
-            op_timeout_s=spec.op_timeout + margin_s,
-            is_read=self._scenario.workload.has_no_effect,
-            stop=stop,
-            crew=crew,
-            sleep=sleep,
-        )
+
+def interpreter_for(
+    scenario: Scenario,
+    clients: Callable[[str], Client],
+    margin_s: float,
+    *,
+    clock_ns: Callable[[], int],
+    sleep: Callable[[float], None],
+    crew: Callable[[], Crew],
+    record: Callable[[Op], Op],
+    nemesis: Callable[[Op], Op],
+    stop: threading.Event,
+) -> Interpreter:
+    """Return an interpreter that gives up on an operation `margin_s` after its limit."""
+    spec = scenario.spec
+    return Interpreter(
+        clients=clients,
+        nodes=scenario.client_nodes,
+        concurrency=spec.concurrency,
+        nemesis=nemesis,
+        record=record,
+        clock=clock_ns,
+        rng=stream(spec.seed or 0, "interpreter"),
+        op_timeout_s=spec.op_timeout + margin_s,
+        is_read=scenario.workload.has_no_effect,
+        stop=stop,
+        crew=crew,
+        sleep=sleep,
+    )
