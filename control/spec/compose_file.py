@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from labrys.control.choices import check_choice
+from labrys.control.environments.docker._containers.isolation import isolated
 from labrys.control.environments.docker._containers.project import borrowed_from
 from labrys.control.environments.docker.compose import Model, _entries, _service_of
 from labrys.control.environments.docker.discovery import Cluster, obstacle
@@ -32,6 +33,10 @@ def cluster_of(spec: Spec) -> Cluster | None:
         if (reason := _obstacle(model, name, entries)) is not None:
             hint = "" if is_node else f", or do not start it: --without {name}"
             raise UsageError(f"{files[0]}: service {name} {reason}{hint}")
+    try:
+        isolated(model, files[0].parent)
+    except UsageError as error:
+        raise UsageError(f"{files[0]}: {error}") from error
     return Cluster(entries, files[0].parent, model, ports)
 
 

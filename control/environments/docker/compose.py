@@ -101,7 +101,7 @@ def start(model: Model, folder: Path, labels: Mapping[str, str]) -> None:
 def labelled(model: Model, folder: Path, labels: Mapping[str, str]) -> dict[str, Any]:
     """Return the model of a project that belongs to labrys, with networks and volumes of its own.
 
-    What the file calls external is shared, as always.
+    What the model still calls external is shared; a run decides about that first, in `isolation`.
     """
     own = {key: value for key, value in model.items() if key != "name"}
     labels = {name: value.replace("$", "$$") for name, value in labels.items()}

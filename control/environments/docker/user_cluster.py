@@ -28,8 +28,8 @@ from docker.types import Mount
 from labrys.control.environments import process
 from labrys.control.environments.base import Output, check, on_nodes
 from labrys.control.environments.docker import compose, discovery, engine
+from labrys.control.environments.docker._containers import isolation, networks, project
 from labrys.control.environments.docker._containers import jobs as _jobs
-from labrys.control.environments.docker._containers import networks, project
 from labrys.control.environments.docker._containers import others as _others
 from labrys.control.environments.docker._supervisor import (
     LOG_VOLUME,
@@ -255,10 +255,16 @@ class ContainersEnvironment(Programs, ContainerNodes):
             )
             return discovery.attachable(client, cluster)
         self._say(f"compose: starting the cluster in {cluster.folder}")
-        model = self._prepared(project.one_each(cluster.model, cluster.folder), image)
+        plan, labels = (
+            isolation.isolated(cluster.model, cluster.folder),
+            engine.labels(self._run_dir),
+        )
+        isolation.announce(plan)
+        model = isolation.with_copies(client, plan, image, labels, self._say)
+        model = self._prepared(project.one_each(model, cluster.folder), image)
         model = project.on_free_ports(model, networks.published_ports(client), self._say)
         try:
-            compose.start(model, cluster.folder, engine.labels(self._run_dir))
+            compose.start(model, cluster.folder, labels)
         except UsageError as error:
             _others.assert_none_failed([*self._of_project().values()])
             if len(model["services"]) == len(self._nodes):
@@ -451,7 +457,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
 def assert_usable(cluster: Cluster) -> None:
     """Raise UsageError if a run cannot use this cluster, before anything is changed."""
     with closing(engine.connect()) as client:
-        if cluster.model is None:
+        if cluster.model is None or cluster.folder is None:
             discovery.attachable(client, cluster)
             return
         there = discovery.running(client, cluster.folder)
@@ -462,7 +468,10 @@ def assert_usable(cluster: Cluster) -> None:
                 f"the cluster in {cluster.folder} is running ({', '.join(names)}); a second one "
                 "could use the same ports and files; stop it, or test it with --attach"
             )
-        networks.assert_subnets_free(client, cluster.model)
+        plan = isolation.isolated(cluster.model, cluster.folder)
+        networks.assert_subnets_free(client, plan.model)
+        isolation.assert_originals_exist(client, plan)
+        isolation.announce(plan)
 
 
 def restore(sidecar: Container) -> None:

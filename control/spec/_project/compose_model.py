@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from labrys.control.environments.docker import compose
+from labrys.control.environments.docker._containers.isolation import SETTING
 from labrys.control.environments.docker.compose import Model
 from labrys.control.errors import UsageError
 from labrys.control.spec.yaml_file import YamlFile, yaml_value
@@ -42,6 +43,12 @@ def files_of(named: Named) -> list[Path]:
     if len(files) == 1 and files == _first_in(files[0].parent, _USUAL):
         return files + _first_in(files[0].parent, _OVERRIDES)
     return files
+
+
+def exactly(named: str | list[str] | None) -> str | list[str] | None:
+    """Return the field for these files alone: naming a file twice keeps its override out."""
+    files = each_of(named)
+    return files * 2 if len(files_of(named)) > len(files) else named
 
 
 def _first_in(folder: Path, names: Sequence[str]) -> list[Path]:
@@ -78,7 +85,8 @@ def read(files: Sequence[Path], needed: Collection[str] = ()) -> Model:
     if missing or words is None:  # a missing one gets the error of every other YAML file
         return _checked(YamlFile((missing or files)[0], "compose file").content, files)
     if compose._is_old(words):
-        return _checked(yaml_value(_config(files), str(files[0])), files)
+        model = _checked(yaml_value(_config(files), str(files[0])), files)
+        return {**model, SETTING: setting} if (setting := _setting_in(files)) else model
     try:
         said = _config(files, "--format", "json", profile="*")
     except UsageError:
@@ -95,6 +103,16 @@ def switched_on(files: Sequence[Path], model: Model) -> set[str]:
     if len(plain) == len(model["services"]) or words is None or compose._is_old(words):
         return plain
     return {*_config(files, "--services").split()}  # COMPOSE_PROFILES may be in `.env`
+
+
+def _setting_in(files: Sequence[Path]) -> object:
+    """Return labrys' extension field from the last file that has it, since Compose 1 omits it."""
+    for file in reversed(files):
+        if SETTING.encode() in (_content(file) or b""):
+            content = YamlFile(file, "compose file").content
+            if isinstance(content, Mapping) and SETTING in content:
+                return content[SETTING]
+    return None
 
 
 def _config(files: Sequence[Path], *more: str, profile: str | None = None) -> str:

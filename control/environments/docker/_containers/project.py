@@ -15,7 +15,7 @@ from typing import Any, Final
 from labrys.control.environments.docker.compose import Model, _entries, _project_name
 from labrys.control.environments.docker.discovery import _ENTRY
 
-_SHARED: Final = ("network_mode", "pid", "ipc")
+NAMESPACES: Final = ("network_mode", "pid", "ipc")
 """What a service can have of another: `service:NAME` or `container:NAME`."""
 
 
@@ -28,21 +28,15 @@ def one_each(model: Model, folder: Path) -> Model:
     """Return the model with one service for each container, and with logs that can be read."""
     project, given = _project_name(model, folder), model["services"]
     entries = {name: _entries(name, service) for name, service in given.items()}
-    names = {
-        entry: _container_names(project, name, number, given[name])
-        for name in given
-        for number, entry in enumerate(entries[name], start=1)
-    }
-    renamed = {
-        f"container:{each}": f"service:{service_for(entry)}"
-        for entry in names
-        for each in names[entry]
-    }
+    names, own = _names_by_entry(model, project), services_by_container(model, folder)
+    renamed = {f"container:{container}": f"service:{own[container]}" for container in own}
     services = {}
     for name, service in given.items():
         for entry in entries[name]:
             one = services[service_for(entry)] = _alone(service, entry, f"{project}-{name}")
-            one |= {key: renamed[one[key]] for key in _SHARED if one.get(key) in renamed}
+            one |= {key: renamed[one[key]] for key in NAMESPACES if one.get(key) in renamed}
+            if "volumes_from" in one:
+                one["volumes_from"] = [_of_service(each, own) for each in one["volumes_from"]]
             one["depends_on"] = {
                 service_for(each): how
                 for needed, how in (service.get("depends_on") or {}).items()
@@ -51,6 +45,27 @@ def one_each(model: Model, folder: Path) -> Model:
             if not service.get("network_mode"):
                 one["networks"] = _with_aliases(model, project, service, name, names[entry])
     return {**model, "services": services}
+
+
+def services_by_container(model: Model, folder: Path) -> dict[str, str]:
+    """Return the service in `one_each` for each container name of the user's own project."""
+    names = _names_by_entry(model, _project_name(model, folder))
+    return {container: service_for(entry) for entry in names for container in names[entry]}
+
+
+def _names_by_entry(model: Model, project: str) -> dict[str, list[str]]:
+    return {
+        entry: _container_names(project, name, number, service)
+        for name, service in model["services"].items()
+        for number, entry in enumerate(_entries(name, service), start=1)
+    }
+
+
+def _of_service(source: str, own: Mapping[str, str]) -> str:
+    """Return an entry of `volumes_from` that names the test's service, not the user's container."""
+    kind, _, rest = source.partition(":")
+    container, colon, mode = rest.partition(":")
+    return f"{own[container]}{colon}{mode}" if kind == "container" and container in own else source
 
 
 def _container_names(project: str, name: str, number: int, service: Model) -> list[str]:
@@ -145,7 +160,7 @@ def _holds(held: ExitStack, port: Mapping[str, Any], number: int) -> bool:
 
 def borrowed_from(service: Model) -> Iterator[tuple[str, str]]:
     """Yield each key by which a service has something of another, with that service."""
-    for key in _SHARED:
+    for key in NAMESPACES:
         kind, _, name = str(service.get(key)).partition(":")
         if kind == "service":
             yield key, name

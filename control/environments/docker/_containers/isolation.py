@@ -1,0 +1,272 @@
+"""Keeps a test of a compose file away from the user's real volumes, networks and containers.
+
+`compose.labelled` gives a project new volumes and networks by dropping their names. That is not
+enough for those that exist outside the project: external ones, and those whose driver options name
+a folder or a device. The test gets a copy or a replacement of each, or is refused, unless the file
+lists it under `x-labrys`.
+"""
+
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from functools import cache
+from pathlib import Path
+from secrets import token_hex
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import msgspec
+
+from labrys.control.environments.docker._containers import project
+from labrys.control.environments.docker.compose import Model, _project_name
+from labrys.control.errors import MachineError, UsageError
+
+if TYPE_CHECKING:
+    import docker
+
+SETTING: Final = "x-labrys"
+_HOST_NETWORK_OPTIONS: Final = ("parent", "com.docker.network.bridge.name")
+"""Driver options that connect a new network to an interface of this machine."""
+_OWN_MODES: Final = ("", "none", "bridge", "default", "service")
+
+
+class _Shared(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The setting: what a test may use as it is, by the names in the compose file."""
+
+    shared_volumes: tuple[str, ...] = ()
+    shared_networks: tuple[str, ...] = ()
+    shared_containers: tuple[str, ...] = ()
+
+
+class Original(NamedTuple):
+    """Real data that a test gets a copy of."""
+
+    name: str
+    """The name of the volume, or its folder or device."""
+    driver_opts: Mapping[str, str] | None = None
+    """How to mount a folder or device; None for a volume that exists."""
+
+
+class Isolated(NamedTuple):
+    """A compose project as a test may start it."""
+
+    model: Model
+    originals: dict[str, Original]
+    """By the key of the volume that `with_copies` replaces."""
+    notes: list[str]
+    """What the user has to know, one line each."""
+
+
+def isolated(model: Model, folder: Path) -> Isolated:
+    """Decide what a test gets instead of each real resource. Raises UsageError if nothing fits."""
+    try:
+        shared = msgspec.convert(model.get(SETTING) or {}, _Shared)
+    except msgspec.ValidationError as error:
+        raise UsageError(
+            f"{SETTING}: {error}; it takes the lists {', '.join(_Shared.__struct_fields__)}"
+        ) from error
+    prefix, notes = _project_name(model, folder), list[str]()
+    volumes, originals = _volumes(model, prefix, shared, notes)
+    networks = _networks(model, prefix, shared, notes)
+    own_containers = project.services_by_container(model, folder)
+    for name, service in model["services"].items():
+        for key, kind, other in _outside(service, own_containers):
+            if other not in getattr(shared, f"shared_{kind}s"):
+                raise UsageError(
+                    f"service {name}: its `{key}` uses the {kind} {other}, which is not part of "
+                    f"the test; remove that, or to allow it, {_how_to_share(kind, other)}"
+                )
+            notes.append(f"{name} uses the real {kind} {other} for its `{key}`")
+        notes += [
+            f"{name} mounts {source} writable, so the test can change it; `:ro` prevents that"
+            for source, is_bind, is_read_only in _mounts(service)
+            if is_bind and not is_read_only
+        ]
+    rest = {key: value for key, value in model.items() if key != SETTING}
+    return Isolated({**rest, "volumes": volumes, "networks": networks}, originals, notes)
+
+
+def announce(plan: Isolated) -> None:
+    """Print the notes of a project."""
+    for note in plan.notes:
+        print_once(note)
+
+
+@cache
+def print_once(note: str) -> None:
+    """Print a note on standard error, which hunts, suites and the fixture do not silence."""
+    print(f"compose: {note}", file=sys.stderr, flush=True)
+
+
+def assert_originals_exist(client: "docker.DockerClient", plan: Isolated) -> None:
+    """Raise UsageError for a missing external volume, which mounting it would create."""
+    existing = {volume.name for volume in client.volumes.list()} if plan.originals else ()
+    for key, original in plan.originals.items():
+        if original.driver_opts is None and original.name not in existing:
+            raise UsageError(
+                f"volume {key}: the external volume {original.name} does not exist; create it "
+                f"with `docker volume create {original.name}`"
+            )
+
+
+def with_copies(
+    client: "docker.DockerClient",
+    plan: Isolated,
+    image: str,
+    labels: Mapping[str, str],
+    say: Callable[[str], None],
+) -> Model:
+    """Copy each original into a volume with the labels of the run; return the model with these.
+
+    `image` has `cp`. The containers that did the copying stay until the run is removed, so that
+    `labrys heal` finds the copies of a run that dies before compose has created anything.
+    """
+    from docker.errors import APIError
+    from docker.types import Mount
+
+    def new_volume(**more: Any) -> str:
+        return str(client.volumes.create(f"labrys-{token_hex(8)}", labels={**labels}, **more).name)
+
+    assert_originals_exist(client, plan)
+    volumes = dict(plan.model["volumes"])
+    for key, (name, driver_opts) in plan.originals.items():
+        if driver_opts is None and (users := client.containers.list(filters={"volume": name})):
+            print_once(f"{users[0].name} is using {name}, so the copy may be inconsistent")
+        say(f"compose: copying {name}")
+        try:
+            source = name if driver_opts is None else new_volume(driver_opts={**driver_opts})
+            copy = new_volume()
+            container = client.containers.create(
+                image,
+                ["-a", "/original/.", "/copy"],
+                entrypoint="cp",
+                mounts=[
+                    Mount("/original", source, read_only=True, no_copy=True),
+                    Mount("/copy", copy),
+                ],
+                network_mode="none",
+                labels={**labels},
+            )
+            container.start()
+        except APIError as error:
+            raise MachineError(f"volume {key}: cannot copy {name}: {error.explanation}") from error
+        if container.wait()["StatusCode"] != 0:
+            said = container.logs(tail=1).decode(errors="replace").strip()
+            raise MachineError(f"volume {key}: cannot copy {name}: {said}")
+        volumes[key] = {"external": True, "name": copy}
+    return {**plan.model, "volumes": volumes}
+
+
+def _volumes(
+    model: Model, prefix: str, shared: _Shared, notes: list[str]
+) -> tuple[dict[str, Any], dict[str, Original]]:
+    """Return the volumes that the services mount, and the originals among them."""
+    mounts = (mount for service in model["services"].values() for mount in _mounts(service))
+    used = {source for source, is_bind, _ in mounts if not is_bind}
+    volumes, originals = {}, {}
+    for key, name, part in _parts(model, "volumes", prefix):
+        if key not in used:
+            continue
+        volumes[key], options = part, part.get("driver_opts") or {}
+        if key in shared.shared_volumes:
+            volumes[key] = _as_it_is(part, name)
+            notes.append(f"the test writes into the real volume {options.get('device', name)}")
+            continue
+        if part.get("external"):
+            originals[key] = Original(name)
+        elif options and part.get("driver", "local") != "local":
+            raise UsageError(
+                f"volume {key}: the options of its driver {part['driver']} may lead to real data; "
+                f"remove them, or to use them in the test, {_how_to_share('volume', key)}"
+            )
+        elif "device" in options and options.get("type") != "tmpfs":
+            plain = {option: str(value).replace("$$", "$") for option, value in options.items()}
+            originals[key] = Original(plain["device"], plain)
+        else:
+            continue
+        notes.append(
+            f"the test gets a copy of the volume {originals[key].name}; to let it write into the "
+            f"real one, {_how_to_share('volume', key)}"
+        )
+    return volumes, originals
+
+
+def _networks(model: Model, prefix: str, shared: _Shared, notes: list[str]) -> dict[str, Any]:
+    """Return the networks that the services are connected to."""
+    places = [
+        (key, its[key] if isinstance(its, Mapping) else None)
+        for service in model["services"].values()
+        if not service.get("network_mode")
+        for its in [service.get("networks") or ["default"]]
+        for key in its
+    ]
+    networks = {}
+    for key, name, part in _parts(model, "networks", prefix):
+        members = [place or {} for network, place in places if network == key]
+        if not members:
+            continue
+        networks[key], how = part, _how_to_share("network", key)
+        if key in shared.shared_networks:
+            networks[key] = _as_it_is(part, name)
+            notes.append(f"the test joins the real network {name}")
+        elif part.get("external"):
+            if any(place.get("ipv4_address") for place in members):
+                raise UsageError(
+                    f"network {key}: is external, and a network of the test's own would lack the "
+                    f"fixed addresses in it; remove `ipv4_address`, or to join {name}, {how}"
+                )
+            networks[key] = {"name": name}  # only for aliases: `labelled` drops the name
+            notes.append(
+                f"the test gets a new network instead of {name}, without the containers in that; "
+                f"to join the real one, {how}"
+            )
+        elif not {*_HOST_NETWORK_OPTIONS}.isdisjoint(part.get("driver_opts") or ()):
+            raise UsageError(
+                f"network {key}: its `driver_opts` connect it to a real interface of this machine; "
+                f"remove them, or to use them in the test, {how}"
+            )
+    return networks
+
+
+def _parts(model: Model, kind: str, prefix: str) -> Iterator[tuple[str, str, Model]]:
+    """Yield the key, the real name and the definition of each volume or network."""
+    for key, given in (model.get(kind) or {}).items():
+        part = given or {}
+        external = part.get("external")
+        name = external.get("name") if isinstance(external, Mapping) else None
+        yield key, name or part.get("name") or (key if external else f"{prefix}_{key}"), part
+
+
+def _as_it_is(part: Model, name: str) -> Model:
+    """Return a definition that leads to the real resource, which labrys must never remove."""
+    return part if part.get("driver_opts") else {"external": True, "name": name}
+
+
+def _mounts(service: Model) -> Iterator[tuple[str, bool, bool]]:
+    """Yield the source of each mount, whether it is a bind mount, and whether it is read-only."""
+    for mount in service.get("volumes") or ():
+        if isinstance(mount, Mapping):
+            yield (
+                str(mount.get("source")),
+                mount.get("type") == "bind",
+                bool(mount.get("read_only")),
+            )
+        elif ":" in mount:  # as Compose 1 prints it
+            source, _, mode = (*mount.split(":"), "")[:3]
+            yield source, source.startswith(("/", ".", "~")), "ro" in mode.split(",")
+
+
+def _outside(service: Model, own: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
+    """Yield each key by which a service could change something outside the project, with the kind
+    and the name of that."""
+    references = [(key, service.get(key) or "") for key in project.NAMESPACES]
+    references += [("volumes_from", source) for source in service.get("volumes_from") or ()]
+    for key, reference in references:
+        kind, name, mode = (*reference.split(":"), "", "")[:3]
+        if kind == "container":
+            if name not in own and mode != "ro":
+                yield key, kind, name
+        elif key == "network_mode" and kind not in _OWN_MODES:
+            yield key, "network", kind
+
+
+def _how_to_share(kind: str, name: str) -> str:
+    return f"add `{SETTING}: {{shared_{kind}s: [{name}]}}` to the compose file"
