@@ -1,9 +1,11 @@
-"""Reads files of a run, which other programs may have changed."""
+"""Reads and prepares the files of a run, which other programs or people may have changed."""
 
 import errno
 import fcntl
 import os
 from pathlib import Path
+
+from labrys.control.errors import UsageError
 
 
 def versions(made_by: str | None) -> str:
@@ -32,6 +34,44 @@ def assert_file(path: Path) -> None:
     """
     if path.exists() and not path.is_file():
         raise OSError(errno.EINVAL, f"{path.name} is not a regular file", str(path))
+
+
+def is_stored_run(folder: Path) -> bool:
+    """Whether a folder is a run, and not merely a project that has a `test.yaml`."""
+    specs, records = ("test.yaml", "cluster.yaml"), ("tested.json", "results.json", "faults.jsonl")
+    return all(any(os.path.exists(folder / name) for name in names) for names in (specs, records))
+
+
+def detach(path: Path) -> None:
+    """Make it safe to write to a file or folder of a run, and below it. Raises OSError.
+
+    Symbolic links are removed, and a file with hard links is replaced by a copy.
+    """
+    import shutil
+
+    waiting = [path]
+    while waiting:
+        each = waiting.pop()
+        if each.is_symlink():
+            each.unlink()
+        elif each.is_dir():
+            waiting += each.iterdir()
+        elif each.is_file() and each.stat().st_nlink > 1:
+            copy = each.with_name(f".{each.name}-{os.getpid()}")
+            copy.unlink(missing_ok=True)
+            shutil.copy(each, copy)
+            copy.replace(each)
+
+
+def assert_no_link_in_run(folder: Path, flag: str) -> None:
+    """Raise UsageError if the path of a folder, given by `flag`, has a link that is in a run."""
+    for link in filter(os.path.islink, (folder, *folder.parents)):
+        place = link.parent.resolve()
+        if any(map(is_stored_run, (place, *place.parents))):
+            raise UsageError(
+                f"{link}: labrys does not write through a link in a run directory; choose another "
+                f"place with {flag}"
+            )
 
 
 def is_locked(path: Path) -> bool:

@@ -32,6 +32,7 @@ from labrys.control.spec.spec import Spec
 from labrys.control.store._files.inspection import Inspection
 from labrys.control.store._files.trace import Trace
 from labrys.control.store.run_directory import RunDirectory, find_run, write_atomically
+from labrys.control.stored_file import detach
 from labrys.control.systems.registry import find_system
 
 _BEFORE_NS: Final = 3 * SECOND_NS
@@ -297,8 +298,10 @@ class _Halt:
     def _keep(self, env: BaseEnvironment[Any], folder: Path) -> None:
         """Write the files and the log of each node, and the stacks; all or nothing."""
         fresh = folder.with_name(f".{folder.name}")
-        shutil.rmtree(fresh, ignore_errors=True)
         try:
+            detach(fresh)
+            detach(folder)
+            shutil.rmtree(fresh, ignore_errors=True)
             for name, machine in env.machines.items():
                 (fresh / name).mkdir(parents=True)
                 machine._copy_files(fresh / name / "home")

@@ -265,7 +265,18 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
             f"with another one: labrys check {run.history} --model {reading.model}"
         )
     _assert_read_as_recorded(run, reading)
-    spec = run.spec_as_it_was()
+    from labrys.control.systems._programs.run_code import stand_ins
+
+    spec = run._spec_to_judge()
+    checked = _check_as(run, spec, reading)
+    is_doubtful = spec.system in stand_ins and checked.verdict is Verdict.VALID
+    if is_doubtful and reading.level is None and run.stored_results().verdict is not Verdict.VALID:
+        # The text of the system's file cannot show everything, such as what its imports do.
+        return _check_as(run, run.spec_as_it_was(), reading)
+    return checked
+
+
+def _check_as(run: "RunDirectory", spec: "Spec", reading: Reading) -> Checked:
     if reading.level is not None:
         spec = _at_level(spec, reading.level)
     results = run.stored_results()

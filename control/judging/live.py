@@ -28,6 +28,7 @@ from labrys.checkers.wording import key_name
 from labrys.control.environments.namespaces import end_with_parent
 from labrys.control.judging.judge import main_checker
 from labrys.control.store.run_directory import RunDirectory
+from labrys.control.systems._programs.run_code import VARIABLE
 from labrys.workloads.workload import Workload
 
 _PAUSE_S: Final = 0.5
@@ -206,4 +207,5 @@ def _wait() -> bool:
 if __name__ == "__main__":
     end_with_parent(signal.SIGKILL)
     os.nice(_NICENESS)
+    os.environ.pop(VARIABLE, None)  # the parent is making this run, with the user's own code
     print_first_violation(RunDirectory(Path(sys.argv[1])))

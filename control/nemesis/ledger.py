@@ -20,7 +20,7 @@ import msgspec
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.run._facts.losses import PowerLoss
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.stored_file import read_stored, versions
+from labrys.control.stored_file import detach, read_stored, versions
 from labrys.node.storage.version import RELEASE
 
 FORMAT: Final = 1
@@ -51,7 +51,13 @@ class Ledger:
         events, whole_bytes = _parse(path)
         self._last_id = max((event.id for event in events), default=0)
         self._is_new = not events
+        if path.is_symlink():
+            raise MachineError(
+                f"{path}: labrys does not write through a link in a run directory; replace it by "
+                "a copy of its file"
+            )
         try:
+            detach(path)
             if self._is_new:  # a run may begin again in the same directory
                 path.with_name(_LOSSES).unlink(missing_ok=True)
             self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)

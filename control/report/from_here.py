@@ -33,7 +33,8 @@ def _rerun(command: str, run: RunFiles) -> str:
     is_by_spec = words[:2] == ["labrys", "test"] and "".join(words[2:3]).endswith(f"/{SPEC}")
     has_copy = any((run.path / f"{field}.py").exists() for field in places.missing(fields))
     has_moved_option = any(fields.get(field) != run.spec.get(field) for field in places.OPTIONS)
-    if spec.exists() and (is_by_spec or has_copy or has_moved_option):
+    is_without_override = type(fields.get("compose")) is not type(run.spec.get("compose"))
+    if spec.exists() and (is_by_spec or has_copy or has_moved_option or is_without_override):
         return shlex.join(["labrys", "test", str(spec), *{"--to-the-end"} & {*words}])
     for place, word in enumerate(words[:-1]):
         file = fields.get(_FILES.get(word, ""))

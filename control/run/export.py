@@ -15,6 +15,7 @@ from labrys.control.report.page import report_page
 from labrys.control.report.trace import trace
 from labrys.control.store.run_directory import RunDirectory, find_run, is_stream, write_atomically
 from labrys.control.store.run_files import read_run
+from labrys.control.stored_file import assert_no_link_in_run
 
 FORMATS: Final = ("edn", "trace", "html")
 
@@ -40,6 +41,7 @@ def export_run(
         return
     if not output.parent.is_dir():
         raise MachineError(f"cannot write {output}: there is no folder {output.parent}")
+    assert_no_link_in_run(output.parent, "--output")
     write_atomically(output, content)
     say = partial(click.echo, err=is_stream(output))  # which may be standard output
     recheck = _recheck(run, output, key) if form == "edn" else None
@@ -83,7 +85,7 @@ def _recheck(run: RunDirectory, output: Path, key: str | None) -> str:
     """
     words = ["labrys", "check", str(output), "--format", "jepsen-edn", "--nil-read", "absent"]
     if run.has_spec:
-        words += ["--workload", run.spec().workload]
+        words += ["--workload", run._spec_unchecked().workload]
     if key is None and None not in run.read_history().operations_by_key():
         words.append("--keyed")
     return shlex.join(words)

@@ -29,6 +29,7 @@ from labrys.checkers.transactions.levels import STRONGEST
 from labrys.control.choices import check_choice
 from labrys.control.errors import LabrysError, UsageError
 from labrys.control.systems import base
+from labrys.control.systems._programs import run_code
 from labrys.control.systems._reading import files_read
 from labrys.control.systems._roles import checks
 from labrys.control.systems._roles.stack import classes_of
@@ -186,6 +187,7 @@ def _load(whole: str) -> OwnFile:
         raise UsageError(f"{_shown(path)}:{wrong.line}: {wrong}") from error
     except OSError as error:
         raise UsageError(f"{_shown(path)}: cannot read it: {error}") from error
+    run_code.before_loading(path)
     _loaded[whole] = source
     module = _empty_module(path)
     sys.modules[module.__name__] = module  # pickle and dataclasses look it up there

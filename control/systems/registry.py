@@ -9,6 +9,7 @@ from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import RAFTKV
 from labrys.control.errors import UsageError
 from labrys.control.systems import own_file
+from labrys.control.systems._programs.run_code import stand_ins
 from labrys.control.systems._roles.stack import stacked
 from labrys.control.systems.file_names import is_file, short_name, split
 from labrys.control.systems.own_fault import Fault
@@ -71,6 +72,8 @@ def find_system(name: str) -> type[ProcessSystem]:
         path, inside = split(name)
         own: type = own_file.load(path).system(inside)
         return stacked(own, _built_in)
+    if name in stand_ins:
+        return stand_ins[name]
     if "/" in name:
         raise UsageError(f"--system {name}: your own system has to be a Python file: PATH.py")
     check_choice("system", name, SYSTEMS, where="--system", list_all=True)

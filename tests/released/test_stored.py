@@ -98,7 +98,8 @@ def test_a_run_is_shown_and_judged_as_it_was(labrys, run):
     code, said = labrys(*recheck, "--json")
     assert code == EXIT_CODES[results["verdict"]], said
     if Path(run, "test.yaml").is_file():
-        assert lost(shape(results["checkers"]), shape(json.loads(said)["checkers"])) == []
+        checked = json.loads(said.splitlines()[0])  # standard error follows
+        assert lost(shape(results["checkers"]), shape(checked["checkers"])) == []
 
 
 @pytest.mark.parametrize(("release", "run"), RUNS)

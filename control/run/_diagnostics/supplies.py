@@ -12,7 +12,8 @@ from labrys.control.spec._project.compose_model import each_of
 from labrys.control.spec._project.tested import some
 from labrys.control.spec.spec import _as_written
 from labrys.control.store.run_directory import SPEC, RunDirectory
-from labrys.control.systems.file_names import as_typed
+from labrys.control.systems._programs import run_code
+from labrys.control.systems.file_names import as_typed, is_file
 
 
 def assert_can_repeat(run: RunDirectory, say: Callable[[str], None]) -> None:
@@ -27,8 +28,14 @@ def assert_can_repeat(run: RunDirectory, say: Callable[[str], None]) -> None:
         raise UsageError(
             f"{run.path}: needs {gone}, which is not here; {remedy}, or name it: {again}"
         )
+    options = spec.system_options
+    programs = [] if is_file(spec.system) else [options.get("bin"), options.get("binary")]
+    for code in dict.fromkeys([*programs, *([] if spec.attach else each_of(spec.compose))]):
+        if code is not None:
+            run_code.announce(str(code), run.path)
     named = places.named_files(fields)
-    moved = [file for field, file, _ in named if fields[field] != written.get(field)]
+    were = {file for _, file, _ in places.named_files(written)}
+    moved = [*dict.fromkeys(file for _, file, _ in named if file not in were)]
     lacking = some([name for name, file in run._files_now().items() if not os.path.exists(file)])
     if any(file.parent == run.path or sources.unpacked_around(file) for file in moved):
         if lacking:

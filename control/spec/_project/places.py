@@ -7,13 +7,17 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
-from labrys.control.spec._project import sources
+from labrys.control.spec._project import compose_model, sources
 from labrys.control.spec._project.tested import Tested, checkout_around, read_tested
+from labrys.control.stored_file import is_stored_run
 from labrys.control.systems import file_names
+from labrys.control.systems._programs import run_code
 
 FILES: Final = ("system", "workload", "compose")
 """The fields that may name a file."""
 OPTIONS: Final = ("system_options", "workload_options")
+_RECORDED: Final = ("test.yaml", "cluster.yaml", "shrunk.yaml")
+"""The specs in a run. They name every compose file that it used, so none brings an override."""
 
 
 def in_project(fields: Mapping[str, Any], spec: Path) -> dict[str, Any]:
@@ -32,6 +36,8 @@ def in_project(fields: Mapping[str, Any], spec: Path) -> dict[str, Any]:
     for field in OPTIONS:
         if tested is not None and isinstance(options := fields.get(field), dict):
             found[field] = {name: _option(each, folder, tested) for name, each in options.items()}
+    if spec.name in _RECORDED and isinstance(found.get("compose"), str) and is_stored_run(folder):
+        found["compose"] = compose_model.exactly(found["compose"])
     return found
 
 
@@ -46,6 +52,11 @@ def in_sources(fields: Mapping[str, Any], run_dir: Path) -> dict[str, str]:
         for field, file, inside in named_files(fields)
         if tested and (name := sources.name_of(Path(tested.started_in, file), names))
     }
+
+
+def note_code(fields: Mapping[str, Any], run_dir: Path) -> None:
+    """Have the files that a stored run names announced before they are executed."""
+    run_code.note_files((file for _, file, _ in named_files(fields)), run_dir)
 
 
 def missing(fields: Mapping[str, Any]) -> dict[str, Any]:

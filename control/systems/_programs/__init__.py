@@ -1,1 +1,1 @@
-"""Inspects the programs that a system starts."""
+"""Inspects and announces the programs and files that a system runs."""

@@ -1,5 +1,6 @@
 """Compose files are read through compose itself, or as they are."""
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -9,9 +10,14 @@ import yaml
 from labrys.control.environments.docker import compose
 from labrys.control.environments.docker.compose import Model
 from labrys.control.errors import UsageError
+from labrys.control.report.from_here import from_here
+from labrys.control.run.replay import recorded_for
+from labrys.control.spec._project import compose_model
 from labrys.control.spec._project.compose_model import containers_by_service
 from labrys.control.spec.compose_file import cluster_of, read_compose
 from labrys.control.spec.spec import Spec, read_spec, rerun_command, resolve, to_yaml
+from labrys.control.store.run_directory import create_run
+from labrys.control.store.run_files import read_run
 
 FILE = """\
 x-db: &db {image: "mydb:1"}
@@ -132,6 +138,7 @@ def test_a_service_is_left_out_with_all_references_to_it(file: Path) -> None:
         ("a: {}", {"without": ["x"], "attach": True}, "--without: only with --compose"),
         ("a: {volumes_from: [m]}, m: {}", {"without": ["m"]}, "a needs m for its `volumes_from`"),
         ("a: {network_mode: 'service:m'}, m: {network_mode: none}", {}, "a has no network of"),
+        ("a: {volumes_from: ['container:x']}", {}, "yaml: service a: its `volumes_from` uses"),
         ("a: {scale: 2}", {"nodes": 1}, "a: the service a has 2 containers; name a:1,a:2"),
         ("a: {scale: 2}", {"nodes": 3}, "2 containers for 3 nodes"),
         ("a: {scale: 0}", {}, "has 0 containers"),
@@ -167,6 +174,52 @@ def test_only_the_usual_file_alone_brings_its_override(file: Path) -> None:
     assert resolve(fields(other)).compose == str(other)
     assert resolve(fields(file, other)).compose == [str(file), str(other)]
     assert resolve(fields(file, file)).compose == [str(file)] * 2
+
+
+@pytest.mark.usefixtures("no_compose")
+def test_an_override_that_makes_the_test_impossible_is_left_out_unless_it_is_named(
+    file: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    override = file.with_name("compose.override.yaml")
+    override.write_text("services: {db1: {}, debugger: {privileged: true}}")
+
+    def merged(files: list[Path], needed: object = ()) -> Model:
+        models = [yaml.safe_load(each.read_text())["services"] for each in files]
+        return {"services": {name: its for model in models for name, its in model.items()}}
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(compose_model, "read", merged)
+        assert [*cluster_of(resolve(fields(file))).model["services"]] == ["db1", "agent"]
+        assert re.match(
+            "compose: compose.override.yaml is left out.*debugger", capsys.readouterr().err
+        )
+        assert resolve(fields(file, without=["debugger"])).compose == [str(file), str(override)]
+        with pytest.raises(UsageError, match="debugger is privileged"):
+            cluster_of(resolve(fields(file, override)))
+
+
+@pytest.mark.usefixtures("no_compose")
+def test_a_stored_run_gets_no_override_that_it_did_not_use(file: Path) -> None:
+    run = create_run(file.parent / "runs", resolve(fields(file)))
+    run.history.touch()
+    (run.path / "tested.json").unlink()  # like a run of ff7de3a
+    run.write_results({"verdict": "valid", "rerun": f"labrys test --compose {file}"})
+    file.with_name("compose.override.yaml").write_text(file.read_text())
+    said: list[str] = []
+    for spec in (recorded_for(run, None, said.append), resolve(read_spec(run.path / "test.yaml"))):
+        assert {*compose_model.files_of(spec.compose)} == {file}
+    assert said == []
+    assert from_here(read_run(run.path)).results.rerun == f"labrys test {run.path}/test.yaml"
+
+
+def test_the_setting_is_read_from_the_files_for_compose_1(
+    file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(compose, "command", lambda: ("docker-compose",))
+    monkeypatch.setattr(compose, "_is_old", lambda words: True)
+    monkeypatch.setattr(compose, "call", lambda *words: "services: {db1: {}}")
+    file.write_text(file.read_text() + "x-labrys: {shared_volumes: [rows]}")
+    assert read_compose(file)["x-labrys"] == {"shared_volumes": ["rows"]}
 
 
 def test_each_file_of_a_spec_is_found_beside_it(file: Path) -> None:
