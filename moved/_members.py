@@ -17,6 +17,7 @@ from labrys.moved._renamed import (
     warn,
     with_subclasses,
 )
+from labrys.moved.own_names import gained_since
 
 
 def adapt(path: str, module: ModuleType) -> None:
@@ -118,13 +119,35 @@ def _unpacked_without_kind(named: Any) -> Any:
     return named
 
 
+# The names that the classes which users extend had in the first release.
+_OF_MODEL: Final = """action assert_fit asserts_failures blind blurred by_process distinct functions
+    initial is_register leaves needs observers observes parts pure shown states step unseen"""
+_OF_FAULT: Final = """apply bars_undo capability choices cure_word env environ evidence hold_s holds
+    interval_s is_offered kind knows_leaders leader_choices leaders mechanism needs nodes_min
+    obstacle options_type plan refusal set_up settle shade start_f stop_f strike_order system
+    system_capability tear_down undo undo_for_good undo_order weight without"""
+_OF_JSON_CLIENT: Final = "_timeout_s _url ask close open"
+_OF_PACKAGED: Final = "_fetched installed more_files packages program program_dir words"
+_OF_SYSTEM: Final = """_told_logs address await_healthy bug bugs check_options checkers client
+    command end_states endpoint env environ fetch health health_path home install install_all kill
+    log_end log_since log_tail monotonic_s needs_odd nodes offers only_nodes option_defaults
+    option_names options parse_options pause port process_name python resume run seed session sleep
+    start start_all state statuses stop_all upload url"""
+_OF_WORKLOAD: Final = """checker client client_by_options client_of consistency description
+    final_generator generator has_no_effect initial is_read_only level model name needs options
+    reads sessions validate writes"""
+
 ADAPTERS: Final[dict[str, list[tuple[str, Adapter]]]] = {
     "labrys.checkers.linearizability.distinct.outcome": [("Violation", _unpacked_without_kind)],
     "labrys.checkers.linearizability.headline": [("Headline", _unpacked_without_kind)],
     "labrys.checkers.linearizability.object_history": [("Subject", _with_compile)],
+    "labrys.checkers.models.model": [("Model", gained_since(_OF_MODEL))],
+    "labrys.checkers.run.availability": [("Availability", gained_since("check name"))],
+    "labrys.checkers.run.logs": [("LogPatterns", gained_since("check name"))],
     "labrys.control.disks.layer": [("Layer", method("tell", "command"))],
     "labrys.control.nemesis.network.bandwidth": [("Bandwidth", _as_queued)],
     "labrys.control.nemesis.network.delay": [("Delay", _as_queued)],
+    "labrys.control.nemesis.package": [("FaultPackage", gained_since(_OF_FAULT))],
     "labrys.control.nemesis.process.storm": [
         ("Storm", method("rage", "run", is_told="wait_for_stop")),
         ("Storm", method("tell", "stop")),
@@ -146,6 +169,12 @@ ADAPTERS: Final[dict[str, list[tuple[str, Adapter]]]] = {
     "labrys.control.sim.raftkv.machine": [("Machine", method("break_promise", "report_violation"))],
     "labrys.control.sim.raftkv.network": [("Network", _simulated.with_messages)],
     "labrys.control.sim.watch": [("Watch", _with_must_know)],
+    # A workload that calls `send` on a client means an operation of the user's class.
+    "labrys.control.systems.json_client": [
+        ("JsonClient", gained_since(_OF_JSON_CLIENT, read_by="labrys.control.systems."))
+    ],
+    "labrys.control.systems.packaged": [("PackagedSystem", gained_since(_OF_PACKAGED))],
+    "labrys.control.systems.process_system": [("ProcessSystem", gained_since(_OF_SYSTEM))],
     "labrys.node.audit": [
         ("Audit", method("hear", "compare")),
         ("Audit", argument("check", "told", "verdict")),
@@ -161,6 +190,7 @@ ADAPTERS: Final[dict[str, list[tuple[str, Adapter]]]] = {
         ("Snapshots", attribute("unsound", "corrupt")),
         ("Snapshots", argument("receive", "piece", "chunk")),
     ],
+    "labrys.workloads.workload": [("Workload", gained_since(_OF_WORKLOAD))],
 }
 """By the path whose import applies them. One that wraps a hot method is listed under the old path,
 which labrys never imports."""

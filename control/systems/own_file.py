@@ -11,7 +11,8 @@ import re
 import sys
 import traceback
 import zlib
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cache
 from importlib.machinery import SourceFileLoader
 from importlib.util import module_from_spec, spec_from_loader
@@ -33,10 +34,12 @@ from labrys.control.systems._programs import run_code
 from labrys.control.systems._reading import files_read
 from labrys.control.systems._roles import checks
 from labrys.control.systems._roles.stack import classes_of
+from labrys.control.systems.aim import Aim
 from labrys.control.systems.own_fault import Fault, name_of
 from labrys.control.systems.own_results import check_results, is_words
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.role import _marks, _roles_of, _serving
+from labrys.moved import own_names
 from labrys.workloads._lines.asked_store import OFFERS
 from labrys.workloads.made import functions_made
 from labrys.workloads.workload import Workload
@@ -160,7 +163,14 @@ def assert_has_command(system: type[ProcessSystem]) -> None:
 
 
 def _unused_command(system: type[ProcessSystem]) -> str | None:
-    """Say so if a class names a program as its client, but a base class has a `client`."""
+    """Say so if a class has a member that looks as if labrys used it, and labrys does not."""
+    for its in classes_of(system).values() or (system,):
+        for each, name in own_names.unused(its):
+            return (
+                f"{place_of(each)}: labrys ignores {each.__name__}.{name}, which differs in type "
+                f"or arguments from its own `{name}`; if it is meant for labrys, see "
+                "`labrys docs own-system`"
+            )
     system = next(iter(classes_of(system).values()), system)
     for each in system.__mro__:
         if "client" in vars(each):
@@ -363,7 +373,11 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     try:
         _level_named(system.transaction_level(system.option_defaults) or STRONGEST)
     except Exception as error:
-        raise wrong("transaction_level", f"transaction_level: {error}") from error
+        if not own_names.is_used(system, "transaction_level"):
+            raise wrong("transaction_level", f"transaction_level: {error}") from error
+        own_names.set_apart(system, "transaction_level")
+    for name in _not_for_hunts(system):
+        own_names.set_apart(system, name)
     if not isinstance(system.offers, frozenset):  # else it would hide those of a role's system
         system.offers = frozenset(system.offers)
     if has_command and (unknown := ", ".join(sorted(system.offers - OFFERS))):
@@ -372,6 +386,23 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     check_results(
         system, lambda name: f"{_shown(path)}:{lines.of(system.__name__, name)}: {system.__name__}"
     )
+
+
+def _not_for_hunts(system: type[ProcessSystem]) -> Iterator[str]:
+    """Yield the class methods that are called like the hooks of a hunt, but return other things."""
+
+    def maps_to(kind: Any, found: object) -> bool:
+        return isinstance(found, Mapping) and all(isinstance(v, kind) for v in found.values())
+
+    fits: Mapping[str, Callable[[], bool]] = {
+        "probes": lambda: is_words(system.probes()),
+        "aims": lambda: maps_to(Aim, system.aims()),
+        "swarm_options": lambda: maps_to(Sequence, system.swarm_options(with_limits=True)),
+    }
+    for name, is_hook in fits.items():
+        with suppress(Exception):  # A hunt will report it; other commands do not call the method.
+            if not is_hook():
+                yield name
 
 
 def _is_patterns(value: object) -> bool:

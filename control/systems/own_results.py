@@ -66,7 +66,7 @@ def check_results(system: type[ProcessSystem], place: Callable[[str], str]) -> N
         who = f"{place(name)}: {name}"
         if isinstance(method, classmethod):
             setattr(system, name, classmethod(_checked(method.__func__, wanted, who)))
-        elif method is not None:
+        elif callable(method):
             setattr(system, name, _checked(method, wanted, who))
     judges = system.checkers()
     if not isinstance(judges, Collection) or not all(hasattr(judge, "check") for judge in judges):

@@ -36,7 +36,8 @@ def class_for(package: type[FaultPackage], system: type[ProcessSystem]) -> type[
 def upgraded_option(system: type[ProcessSystem]) -> str:
     """Return the option of the whole system that an upgrade changes: `version` or `db.version`."""
     role = role_for(Upgrade, system)
-    return OPTION if role == getattr(system, "serving", None) else f"{role}.{OPTION}"
+    serving = system.serving if issubclass(system, Stack) else None
+    return OPTION if role == serving else f"{role}.{OPTION}"
 
 
 def cluster_for(

@@ -272,10 +272,11 @@ def stacked(owner: type, find: Callable[[str], type[ProcessSystem]]) -> type[Pro
     facts: dict[str, Any] = {"roles": roles, "serving": serving, "classes": classes}
     facts |= {name: getattr(classes[serving], name) for name in _OF_SERVING}
     facts |= {name: _of_node(name) for name in _part.OF_NODE}
-    facts |= {"__module__": owner.__module__, **_where(owner, classes), **_capabilities(classes)}
+    facts |= {**_where(owner, classes), **_capabilities(classes)}
     facts["healthy_within_s"] = max(each.healthy_within_s for each in classes.values())
     facts["_has_native_clients"] = any(each._has_native_clients for each in classes.values())
     stack: type[Stack] = type(owner.__name__, (Stack,), facts)
+    stack.__module__ = owner.__module__  # only now, or its private facts would count as the user's
     defaults = {
         role: {**its.option_defaults, **roles[role].options} for role, its in classes.items()
     }
