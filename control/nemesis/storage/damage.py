@@ -70,7 +70,8 @@ def damage(
         if name in plan:
             order[name] = plan[name]
     words = shlex.join([env.python(node), "-c", _PROGRAM, json.dumps(order)])
-    said = check(node, "damaging a file", env.run(node, words))
+    run = getattr(env, "_run_in_own_files", env.run)  # a simulated node shares this machine's files
+    said = check(node, "damaging a file", run(node, words))
     found: dict[str, Any] | None = json.loads(said)
     return found
 
@@ -94,6 +95,7 @@ def is_new(path):
 restores = "at" not in order and "cut_percent" not in order
 paths = sorted({path for each in order["patterns"] for path in glob.glob(each, recursive=True)})
 paths = [path for path in paths if os.path.isfile(path) and os.path.getsize(path)]
+paths = [path for path in paths if not os.statvfs(path).f_flag & os.ST_RDONLY]
 if order.get("old"):
     changed = [path for path in paths if is_new(path)]
     paths = changed or paths

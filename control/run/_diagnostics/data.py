@@ -122,8 +122,10 @@ def _simulated(
             for path, inode in machine.disk.names_now.items()
         )
     real: Path | None = machine._data()
-    if real is None or real.is_symlink():
+    if real is None:
         return None
+    if (real := machine._followed(real)) is None:
+        raise ClusterError(f"{folder}: a link leads out of the node's files")
     if not real.exists():
         raise ClusterError(f"{folder}: No such file or directory")
     return files_in(real, until_s)

@@ -97,7 +97,8 @@ class NativeProcess(GuestProcess):
     def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
         wish = wish | {"announces_programs": self._world._on_first_line is not None}
         self._first = first_frame(wish, wish["argv"], str(MEMORY), self._schedule)
-        within = self._machine.zygote.within()
+        within = self._machine.zygote.within(is_read_only=True)
+        self._errors.unlink(missing_ok=True)  # an earlier life may have left a link
         ours, theirs = socket.socketpair()
         with ours, theirs, self._errors.open("wb") as errors:
             self._real = subprocess.Popen(

@@ -99,7 +99,9 @@ class Names:
         """Return the names of now. If the folder itself is a new one, they are durable."""
         try:
             root = os.stat(f"{self._folder}/").st_ino  # with the slash only of a folder
-        except (FileNotFoundError, NotADirectoryError):
+        except OSError:
+            root = _NO_FOLDER
+        if root == _NO_FOLDER or (root != self._root and self._leads_out()):
             self._root, self._paths = _NO_FOLDER, {}
             self._keep({})
             return {}
@@ -118,6 +120,10 @@ class Names:
             self._root = root
             self._keep(tree)
         return tree
+
+    def _leads_out(self) -> bool:
+        """Whether a link makes it a folder of this machine, which no power failure may touch."""
+        return not self._folder.resolve().is_relative_to(self._kept.parent.resolve())
 
     def _tied(self, folder: int, now: _Tree) -> set[int]:
         """Return a folder, and those with which it shares a rename: that is atomic."""

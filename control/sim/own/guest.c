@@ -11,6 +11,7 @@
 #include <libgen.h>
 #include <limits.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -165,6 +166,17 @@ int labrys_fork(int door) {
     }
 }
 
+/* Enter the mount namespace of a process, unless its pid is 0; return the error number, or 0. */
+int labrys_enter_mounts(const char *pid) {
+    char path[64];
+    if (!atoi(pid)) return 0;
+    snprintf(path, sizeof path, "/proc/%d/ns/mnt", atoi(pid));
+    int file = syscall(SYS_openat, AT_FDCWD, path, O_RDONLY);
+    int error = file < 0 || setns(file, CLONE_NEWNS) ? errno : 0;
+    close(file);
+    return error;
+}
+
 /* ---- the data ------------------------------------------------------------------------------- */
 
 static int is_data(const char *path) {
@@ -250,6 +262,20 @@ static void date_at(int file, const char *path) {
 
 static void date(int file) { date_at(file, NULL); }
 
+/* Only on the native kernel does a node have a /tmp of its own. Ask for that if a call could not
+ * write there, unless the path is in a folder of this machine; return the result of the call. */
+static int or_own_tmp(const char *path, int result) {
+    char first[PATH_MAX] = "";
+    struct stat facts;
+    if (result >= 0 || errno != EROFS) return result;
+    size_t start = !strncmp(path, "/tmp/", 5) ? 5 : !strncmp(path, "/var/tmp/", 9) ? 9 : 0;
+    if (!start) return result;
+    snprintf(first, sizeof first, "%.*s", (int)(start + strcspn(path + start, "/")), path);
+    if (stat(first, &facts) || !S_ISDIR(facts.st_mode)) ask('T', -1, 0);
+    errno = EROFS;
+    return result;
+}
+
 /* Date the folder in which a call has changed a name, unless it has failed; return its result. */
 static int named(int folder, const char *path, int result) {
     char copy[PATH_MAX] = "";
@@ -280,7 +306,8 @@ int unlinkat(int folder, const char *path, int flags) {
 }
 
 int mkdirat(int folder, const char *path, mode_t mode) {
-    if (!may_name(folder, path) || syscall(SYS_mkdirat, folder, path, mode)) return -1;
+    if (!may_name(folder, path)) return -1;
+    if (or_own_tmp(path, syscall(SYS_mkdirat, folder, path, mode))) return -1;
     date_at(folder, path);
     return named(folder, path, 0);
 }
@@ -414,7 +441,7 @@ static int open_at(int folder, const char *path, int flags, va_list more) {
     if (is_new && !may_name(folder, path)) return -1;
     int may_fail = !is_new && flags & O_ACCMODE && labrys_sim.asks && is_data_at(folder, path);
     if (may_fail && ask('O', -1, 0) < 0) return -1;
-    int file = syscall(SYS_openat, folder, path, flags, mode);
+    int file = or_own_tmp(path, syscall(SYS_openat, folder, path, flags, mode));
     if (file >= 0 && (is_new || flags & O_TRUNC)) date(file);
     return is_new ? named(folder, path, file) : file;
 }

@@ -62,6 +62,9 @@ class _LetsOthersRun:
 
 def _operate(letter: bytes, file: int, more: int, at: int) -> int:
     """Return the answer of labrys; see `OwnProcess._on_disk`."""
+    if letter == b"T":
+        escapes.prefer_native("writes to /tmp instead of its TMPDIR")
+        return 0
     if letter == b"C":
         kernel.requests.append(("wrote", _fstat(file).st_ino, _path(file)))
         if not _State.has_failed:

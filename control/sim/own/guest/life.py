@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Any, Final, NoReturn
 
 from labrys.control.sim.own.guest import _debugger, _disk, escapes, kernel, output, threads
-from labrys.control.sim.own.guest.clock import facts
+from labrys.control.sim.own.guest.clock import facts, library
 from labrys.control.sim.own.guest.sockets import Host
 
 _FLAGS: Final = frozenset({"-u", "-B", "-E", "-I", "-O", "-s"})
@@ -22,6 +22,8 @@ def live(wish: dict[str, Any]) -> NoReturn:
     kernel.requests.clear()  # what modules did when they were imported
     facts.random, facts.mono_ns, facts.wall_ns = wish["random"], wish["mono_ns"], wish["wall_ns"]
     _disk.begin(wish)
+    if error := library.labrys_enter_mounts(wish["mounts_of"].encode()):
+        kernel.end("escape", f"cannot be kept from this machine's files: {os.strerror(error)}", [])
     os.environ.clear()
     os.environ.update(wish["environ"])
     os.chdir(wish["home"])
