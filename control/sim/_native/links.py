@@ -14,7 +14,7 @@ from labrys.control.systems.packages import cache
 from labrys.control.temporary import MEMORY
 
 _LINKS: Final = "host"
-"""The folder of the links, in that of the run. `places.c` lets nothing be changed through it."""
+"""The folder of the links, within the run's folder. Nothing can be changed through it."""
 _OF_EACH_NODE: Final = frozenset(map(Path, ("/", "/dev", "/dev/shm", "/tmp", "/var", "/var/tmp")))
 """Folders of which a program sees only a part."""
 _PYTHON: Final = "bin/python3"

@@ -77,7 +77,7 @@ static inline long host_call(long number, long a, long b, long c, long d, long e
 /* Make a real call; missing arguments are 0. As everywhere here, an error is a negative errno. */
 #define HOST(name, ...) HOST_CALL(SYS_##name, __VA_ARGS__, 0, 0, 0, 0, 0, 0)
 
-/* ---- text.c ---- */
+/* ---- string.c ---- */
 
 void *memcpy(void *to, const void *from, size_t size);
 void *memset(void *to, int byte, size_t size);
@@ -98,7 +98,7 @@ void release(void *block);
 void *copy_of(const void *bytes, long size);
 #define NEW(type) ((type *)memset(allocate(sizeof(type)), 0, sizeof(type)))
 
-/* ---- chance.c ---- */
+/* ---- random.c ---- */
 
 /* Separate streams, so that a draw for one purpose does not shift those for another. */
 typedef enum { FOR_PROGRAM, FOR_SCHEDULE, FOR_NETWORK, PURPOSE_COUNT } Purpose;

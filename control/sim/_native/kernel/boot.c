@@ -7,12 +7,15 @@
  * Where to read on:
  *   a call          traps.c, calls.c, and the table at the end of each file
  *   labrys          turns.c, frames.c
- *   threads         threads.c, futex.c, signals.c, timers.c, spins.c
- *   processes       processes.c, exits.c, exec.c, memory.c
- *   open files      files.h, descriptors.c, transfers.c, poll.c, epoll.c, fifos.c, copies.c
- *   the network     sockets.c, connections.c, messages.c, streams.c, datagrams.c, links.c
- *   the disk        disk.c, mappings.c, paths.c, places.c, inodes.c, notices.c, aio.c
- *   the machine     machine.c, priorities.c, invented.c, proc.c
+ *   threads         threads.c, futex.c, signals.c, posix_timers.c, spins.c
+ *   processes       processes.c, exit_wait.c, exec.c, memory.c, shm.c
+ *   open files      files.h, descriptors.c, read_write.c, poll.c, epoll.c, fifos.c, sendfile.c,
+ *                   eventfd_timerfd_signalfd.c
+ *   the network     sockets.c, sockaddr.c, connections.c, sendmsg_recvmsg.c, streams.c,
+ *                   datagrams.c, scm_rights.c, remote_sockets.c, netlink.c
+ *   the disk        disk.c, shared_mmap.c, open_rename.c, path_resolution.c, stat.c, inodes.c,
+ *                   flock.c, inotify.c, aio.c
+ *   the machine     machine.c, sched.c, random.c, machine_files.c, proc.c
  *   the host's CPU  instructions.c, entry.S */
 #include "calls.h"
 #include "clocks.h"

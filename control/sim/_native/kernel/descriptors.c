@@ -1,6 +1,6 @@
 /* The life of open files, and each process's table of descriptors. */
 #include "calls.h"
-#include "places.h"
+#include "path_resolution.h"
 #include "signals.h"
 #include "sockets.h"
 #include <linux/sockios.h>

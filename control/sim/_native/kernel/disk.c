@@ -10,7 +10,7 @@
 #include "disk.h"
 #include "calls.h"
 #include "memory.h"
-#include "places.h"
+#include "path_resolution.h"
 #include "watch.h"
 
 #define ZEROS_BYTES (64 * KIB)

@@ -31,14 +31,14 @@ void tell_write(File *file, long offset, long size);
 long truncate_file(File *file, long size);
 long flush_file(File *file);
 
-/* ---- places.c and paths.c ---- */
+/* ---- path_resolution.c and open_rename.c ---- */
 
 /* The real file for the `at` of a call such as openat. */
 int host_folder(int at);
 void path_of(int real, char path[PATH_BYTES]);
 long open_path(int at, const char *path, int flags, int mode);
 
-/* ---- inodes.c, status.c, locks.c and invented.c ---- */
+/* ---- inodes.c, stat.c, flock.c and machine_files.c ---- */
 
 void find_place(void);
 bool is_in_place(const Inode *inode);

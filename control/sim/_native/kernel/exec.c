@@ -5,7 +5,7 @@
  * programs are thus alike, and nothing on that stack comes from the host. */
 #include "calls.h"
 #include "memory.h"
-#include "places.h"
+#include "path_resolution.h"
 #include "signals.h"
 #include "traps.h"
 #include <elf.h>

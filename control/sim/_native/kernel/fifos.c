@@ -2,7 +2,7 @@
  *
  * The `count` of an end says whether an end of the other direction was open in its time. */
 #include "calls.h"
-#include "places.h"
+#include "path_resolution.h"
 #include "signals.h"
 #include "sockets.h"
 

@@ -134,7 +134,7 @@ void drop_held_file(Thread *thread);
 /* Something has happened that those who wait for the file may care about. */
 void note_event(File *file);
 
-/* ---- transfers.c ---- */
+/* ---- read_write.c ---- */
 
 /* Return how many bytes the parts have, or an error. */
 long size_of_parts(const struct iovec *parts, long count);
@@ -163,14 +163,14 @@ u32 readiness_of(File *file, Thread *thread);
 extern Thread *polling_thread;
 void forget_watches_of(File *file);
 
-/* ---- parcels.c; a parcel may be NULL ---- */
+/* ---- scm_rights.c; a parcel may be NULL ---- */
 
 /* Also after an error, the caller drops the parcel. */
 long pack_parcel(const File *file, const struct msghdr *message, struct Parcel **parcel);
 void unpack_parcel(const struct Parcel *parcel, struct msghdr *message, int flags);
 void drop_parcel(struct Parcel *parcel);
 
-/* ---- counters.c: files that are due at a time, and again after each interval ---- */
+/* ---- eventfd_timerfd_signalfd.c: files that are due at a time and at intervals ---- */
 
 long set_timer(File *file, bool is_absolute, struct itimerspec time, struct itimerspec *old);
 long read_timer(File *file, struct itimerspec *time);

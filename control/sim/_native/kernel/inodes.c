@@ -3,7 +3,7 @@
  * Those of the run's files outlast a kill: they lie in a file below the node's own root, which each
  * life maps. */
 #include "memory.h"
-#include "places.h"
+#include "path_resolution.h"
 
 #define BUCKET_COUNT 1024
 #define FIRST_LASTING_INODE 1000

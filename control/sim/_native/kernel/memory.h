@@ -14,7 +14,7 @@ long map_memory(u64 start, u64 size, int protection, int flags, int real, long o
 /* Unmap everything but the kernel. */
 void clear_address_space(void);
 
-/* ---- mappings.c: shared mappings of files whose changes labrys must know ---- */
+/* ---- shared_mmap.c: shared mappings of files whose changes labrys must know ---- */
 
 void track_mapping(struct File *file, u64 start, u64 size, int protection, long offset);
 struct Mapping *lowest_mapping(u64 start, u64 size); /* in this range, or NULL */

@@ -3,8 +3,8 @@
  * A file is written when it is opened. A folder is a real one below the node's own root, whose
  * numbered entries are brought up to date when it is opened. */
 #include "calls.h"
-#include "places.h"
-#include "priorities.h"
+#include "path_resolution.h"
+#include "sched.h"
 #include "signals.h"
 #include <dirent.h>
 

@@ -5,8 +5,8 @@
  */
 #include "calls.h"
 #include "memory.h"
-#include "places.h"
-#include "priorities.h"
+#include "path_resolution.h"
+#include "sched.h"
 #include "signals.h"
 #include "traps.h"
 #include <asm/prctl.h>

@@ -12,9 +12,9 @@ void post_signal(Process *process, Thread *thread, int signal, Cause cause);
 void queue_signal(Process *process, Thread *thread, const siginfo_t *info);
 /* What the waiting signal of a timer will tell, or NULL. */
 siginfo_t *signal_of_timer(const Process *process, int timer);
-/* timers.c: those of this process end with its program. */
+/* posix_timers.c: those of this process end with its program. */
 void delete_timers(void);
-/* Tell the files of counters.c that wait for it. */
+/* Tell the files of eventfd_timerfd_signalfd.c that wait for it. */
 void note_signal(int signal);
 u64 pending_signals(const Thread *thread);
 u64 deliverable_signals(const Thread *thread);

@@ -48,7 +48,7 @@ static inline long take_error(File *file) {
     return -error;
 }
 
-/* ---- endpoints.c ---- */
+/* ---- sockaddr.c ---- */
 
 long read_endpoint(const File *file, const void *address, u32 size, Endpoint *endpoint);
 /* Does nothing if `address` is NULL. */
@@ -69,7 +69,7 @@ void keep_port(const File *file);
 /* The node's own address, as that host sees it. */
 u32 source_host(const File *file, u32 target);
 
-/* ---- sockets.c, socket_options.c and interfaces.c ---- */
+/* ---- sockets.c, socket_options.c and netlink.c ---- */
 
 File *new_socket(int family, int type);
 void set_default_options(File *file);
@@ -109,7 +109,7 @@ void deliver_datagram(File *receiver, Chunk *chunk, const Endpoint *sender);
 long read_message(File *file, Transfer *transfer);
 long read_datagram(File *file, Transfer *transfer);
 
-/* ---- links.c ---- */
+/* ---- remote_sockets.c ---- */
 
 long new_link(File *file);
 void on_received(void);

@@ -134,7 +134,7 @@ long await(Condition *condition, void *argument, long until_ns);
 /* Wake those who wait for the end of a thread, or for a robust mutex that it holds. */
 void release_futexes(Thread *thread);
 
-/* ---- processes.c, exits.c and exec.c ---- */
+/* ---- processes.c, exit_wait.c and exec.c ---- */
 
 void create_first_process(void (*start)(void));
 Process *find_process(int pid); /* 0 is this one */

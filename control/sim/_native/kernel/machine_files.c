@@ -1,5 +1,5 @@
 /* The files that describe the machine. The real ones differ between machines, and between runs. */
-#include "places.h"
+#include "path_resolution.h"
 #include "sockets.h"
 #include <netinet/tcp.h>
 

@@ -8,13 +8,13 @@ typedef enum { TO_LOOK, TO_OPEN, TO_CHANGE } Intent;
 typedef struct {
     int folder; /* these two are for a real call such as openat */
     const char *path;
-    bool is_foreign; /* by its text it leads out of the run: against accidents, not attacks */
+    bool is_foreign; /* by its text it leads out of the run; read-only mounts refuse the rest */
     File *file;      /* that it names, as /dev/stdin does; or NULL */
     char whole[PATH_BYTES]; /* from the root, as the program has it */
     char moved[PATH_BYTES];
 } Place;
 
-/* ---- places.c ---- */
+/* ---- path_resolution.c ---- */
 
 bool is_below(const char *path, const char *folder);
 void locate(Place *place, int at, const char *path, Intent intent);
@@ -23,7 +23,7 @@ const char *move_to_own_root(Place *place, const char *path);
 /* The program's name for a path of the host. */
 const char *without_own_root(const char *path);
 
-/* ---- paths.c and inodes.c ---- */
+/* ---- open_rename.c and inodes.c ---- */
 
 /* Make the name of a socket, a pipe or an empty file. */
 long make_node(int at, const char *path, int mode);
@@ -32,7 +32,7 @@ Inode *inode_at(int folder, const char *path, struct stat *status);
 /* It is modified now; may be NULL. */
 void touch(Inode *inode);
 
-/* ---- proc.c and invented.c ---- */
+/* ---- proc.c and machine_files.c ---- */
 
 void locate_in_proc(Place *place, Intent intent);
 /* Return a real file with what /proc says of a process or thread; -ENOENT for other paths. */
@@ -47,7 +47,7 @@ bool is_invented(const char *path);
 /* Append to a real file. */
 void print_to(int real, const char *form, ...);
 
-/* ---- notices.c ---- */
+/* ---- inotify.c ---- */
 
 /* An event of inotify for a name in a folder, for an inode (may be NULL), or for both. A name that
  * comes or goes also touches its folder. */

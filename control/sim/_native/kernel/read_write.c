@@ -1,6 +1,6 @@
 /* Reading and writing files of any kind, and the queues of the simulated ones. */
 #include "calls.h"
-#include "places.h"
+#include "path_resolution.h"
 
 #define PARTS_MAX 1024
 
@@ -26,7 +26,7 @@ static bool copy_parts(const Transfer *transfer, long skipped, char *bytes, long
         long some = MIN((long)part->iov_len - skipped, size);
         if (some > 0) {
             char *at = (char *)part->iov_base + skipped;
-            /* The parts of copies.c lie in the kernel. */
+            /* The parts of sendfile.c lie in the kernel. */
             bool is_own = (u64)at >= ARENA && (u64)at < KERNEL_END;
             if (!is_own && !(into_parts ? can_write(at, some) : can_read(at, some))) {
                 return false;

@@ -1,7 +1,7 @@
 /* inotify. It tells of what the node's own calls do: not of scripts, faults or stores to a mapping.
  */
 #include "calls.h"
-#include "places.h"
+#include "path_resolution.h"
 
 #define NOTICES_MAX 16384
 #define NOTICE_NAME_BYTES 256

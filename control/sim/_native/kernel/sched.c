@@ -1,5 +1,5 @@
 /* Cores and priorities. Only the seed schedules, so they have no effect. */
-#include "priorities.h"
+#include "sched.h"
 #include "calls.h"
 #include <sched.h>
 

@@ -4,7 +4,7 @@
  * most of /dev are hidden, because they differ between runs. The folders that anybody may write are
  * the node's own, and lie below a root in the run's folder. Programs may be installed in the host's
  * /tmp, and the run's folder is /dev/shm, so what the host has there shows through by its name. */
-#include "places.h"
+#include "path_resolution.h"
 #include "calls.h"
 
 #define NO_SUCH_PATH "/proc/self/hidden"

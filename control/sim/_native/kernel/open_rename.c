@@ -1,6 +1,6 @@
 /* The calls that open files and change names. */
 #include "calls.h"
-#include "places.h"
+#include "path_resolution.h"
 #include "watch.h"
 #include <linux/fs.h>
 #include <sys/mman.h>

@@ -1,7 +1,7 @@
 /* Ending threads and processes, and waiting for that. The node ends with its first process. */
 #include "calls.h"
 #include "memory.h"
-#include "places.h"
+#include "path_resolution.h"
 #include "signals.h"
 #include <sys/wait.h>
 

@@ -2,7 +2,7 @@
  * so it sees made-up ones. */
 #include "calls.h"
 #include "clocks.h"
-#include "places.h"
+#include "path_resolution.h"
 #include <dirent.h>
 #include <linux/magic.h>
 #include <sys/statfs.h>

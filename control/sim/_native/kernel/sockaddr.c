@@ -1,6 +1,6 @@
 /* The addresses of sockets: how programs write them, and which socket has which. */
 #include "calls.h"
-#include "places.h"
+#include "path_resolution.h"
 #include "sockets.h"
 #include <linux/netlink.h>
 #include <sys/un.h>
