@@ -7,6 +7,8 @@ from collections.abc import Iterable, Iterator
 from importlib.metadata import Distribution, distribution, distributions, packages_distributions
 from pathlib import Path
 
+from labrys.control.systems._programs.imports import imports_in, parsed
+
 
 def drivers_of(files: Iterable[Path], listed: str) -> tuple[list[Distribution], list[str]]:
     """Return the installed packages that the files need, and the modules that are not installed.
@@ -39,9 +41,12 @@ def _imports(files: Iterable[Path]) -> set[str]:
     todo = [(file, file.parent) for file in files]
     modules = set()
     for file, root in todo:
-        nodes = list(_nodes(file))
-        others = [root / name for name in _named_files(nodes)]
-        for module in _modules(nodes):
+        try:
+            source = file.read_bytes()
+        except OSError:
+            continue  # only a name like that of a file
+        others = [root / name for name in _named_files(source)]
+        for module in (name.partition(".")[0] for level, name in imports_in(source) if not level):
             own = [*root.glob(f"{module}.py"), *root.glob(f"{module}/**/*.py")]
             others += own
             if not own:
@@ -50,22 +55,7 @@ def _imports(files: Iterable[Path]) -> set[str]:
     return modules
 
 
-def _nodes(file: Path) -> Iterable[ast.AST]:
-    try:
-        return ast.walk(ast.parse(file.read_bytes()))
-    except (OSError, SyntaxError, ValueError):
-        return ()  # only a name like that of a file, or nothing that Python could run
-
-
-def _modules(nodes: Iterable[ast.AST]) -> Iterator[str]:
-    for node in nodes:
-        if isinstance(node, ast.Import):
-            yield from (alias.name.partition(".")[0] for alias in node.names)
-        elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
-            yield node.module.partition(".")[0]
-
-
-def _named_files(nodes: Iterable[ast.AST]) -> Iterator[str]:
+def _named_files(source: bytes) -> Iterator[str]:
     """Yield names such as that of the program that a system file uploads."""
-    texts = (node.value for node in nodes if isinstance(node, ast.Constant))
+    texts = (node.value for node in ast.walk(parsed(source)) if isinstance(node, ast.Constant))
     return (text for text in texts if isinstance(text, str) and re.fullmatch(r"[\w/-]+\.py", text))

@@ -1,14 +1,16 @@
 """Finds the user's modules that Python files import."""
 
-import ast
 import os
 import sys
 import sysconfig
 from collections.abc import Iterable, Iterator
-from functools import cache, lru_cache
+from functools import cache
 from importlib import import_module
+from itertools import accumulate
 from pathlib import Path
 from typing import Final
+
+from labrys.control.systems._programs.imports import imports_in
 
 _INSTALLED: Final = frozenset({"site-packages", "dist-packages"})
 
@@ -39,10 +41,15 @@ def _not_the_users() -> tuple[str, ...]:
 def _modules_of(file: Path, folders: set[Path]) -> Iterator[Path]:
     """Yield the files of what one imports: in `folders`, or else where this process has them."""
     try:
-        names = _imported(file.read_bytes())
-    except (OSError, SyntaxError, ValueError):  # whoever runs it will report that
+        imports = imports_in(file.read_bytes())
+    except OSError:  # whoever runs it will report that
         return
-    for level, name in names:
+    with_packages = (
+        (level, package)
+        for level, name in imports
+        for package in accumulate(name.split("."), "{}.{}".format)
+    )
+    for level, name in dict.fromkeys(with_packages):
         if not level and name.partition(".")[0] in sys.stdlib_module_names:
             continue
         loaded = None if level else getattr(sys.modules.get(name), "__dict__", {}).get("__file__")
@@ -53,17 +60,3 @@ def _modules_of(file: Path, folders: set[Path]) -> Iterator[Path]:
         ]
         places += [Path(os.path.abspath(loaded))] if isinstance(loaded, str) else []
         yield from [place for place in places if os.path.isfile(place)][:1]
-
-
-@lru_cache(maxsize=1024)
-def _imported(source: bytes) -> tuple[tuple[int, str], ...]:
-    """Return all that may be a module, each with the number of dots before its name."""
-    names: list[tuple[int, list[str]]] = []
-    for node in ast.walk(ast.parse(source)):
-        if isinstance(node, ast.Import):
-            names += [(0, alias.name.split(".")) for alias in node.names]
-        elif isinstance(node, ast.ImportFrom):
-            package = node.module.split(".") if node.module else []
-            names += [(node.level, [*package, alias.name]) for alias in node.names]
-    parents = ((level, parts[: end + 1]) for level, parts in names for end in range(len(parts)))
-    return tuple(dict.fromkeys((level, ".".join(parts)) for level, parts in parents))
