@@ -11,7 +11,7 @@ from tests.control.sim.linux.compare import RUNS, C, Comparison, build, cases_of
 from tests.control.sim.linux.places import Outcome, on_host, outcomes, simulated
 
 from labrys.control.nemesis import shim
-from labrys.control.sim import native
+from labrys.control.sim import _native as native
 
 _WITHOUT_A_DIRECT_CALL = {
     "rt_sigreturn": "each handler ends with it",
