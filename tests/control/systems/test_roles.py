@@ -303,7 +303,7 @@ def test_after_the_heal_a_dead_role_is_started_when_the_one_before_is_healthy(fi
         return True
 
     asked = faked(system, is_healthy)
-    assert Recovery(system, is_real=False).await_healthy(list, 1, 1)
+    assert Recovery(SimpleNamespace(system=system, is_real=False), bool).await_healthy(list, 1, 1)
     assert asked[:4] == ["await db", "db", "await db", "app"]
 
 
