@@ -83,12 +83,6 @@ class OwnFault(AimedFault):
             raise ClusterError(f"evidence returned {problem}")
         return found
 
-    def set_up(self) -> None:
-        """Nothing to prepare: the database is not there yet, and `labrys heal` undoes the rest."""
-
-    def tear_down(self) -> None:
-        """Nothing to clean up."""
-
 
 def package_of(kind: str, fault: type[Fault]) -> type[FaultPackage]:
     """Return the kind of fault that calls a user's class."""

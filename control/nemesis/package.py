@@ -233,15 +233,13 @@ class FaultPackage(ABC):
         """Undo at the end of the test, when no other fault is active. May take longer."""
         return self.undo()
 
-    @abstractmethod
-    def set_up(self) -> None:
+    def set_up(self) -> None:  # noqa: B027 - some kinds have nothing to prepare
         """Prepare the nodes, and undo what an earlier run left. No database runs yet."""
 
     def begin(self) -> None:  # noqa: B027 - most kinds have nothing to do here
         """Get ready for faults: the cluster is healthy, and its clients are about to start."""
 
-    @abstractmethod
-    def tear_down(self) -> None:
+    def tear_down(self) -> None:  # noqa: B027 - some kinds leave nothing behind
         """Remove everything that `set_up` and faults left on the nodes; starts no process."""
 
     def kill(self, node: str) -> None:

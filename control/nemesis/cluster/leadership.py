@@ -74,9 +74,3 @@ class Leadership(FaultPackage):
     def undo(self) -> Outcome:
         """Nothing to undo: the new leader stays."""
         return Outcome()
-
-    def set_up(self) -> None:
-        """Nothing to prepare: the cluster elects its first leader itself."""
-
-    def tear_down(self) -> None:
-        """Nothing to clean up."""

@@ -242,9 +242,3 @@ class Membership(FaultPackage):
             return Outcome(errors=errors | {"cluster": str(error)})
         self._grows_by_steps = False
         return Outcome(done=dict.fromkeys(members or (), "is a member"), errors=errors)
-
-    def set_up(self) -> None:
-        """Nothing to prepare: every node begins as a member."""
-
-    def tear_down(self) -> None:
-        """Nothing to clean up."""

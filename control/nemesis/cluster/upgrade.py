@@ -129,9 +129,3 @@ class Upgrade(AimedFault):
         health = partial(self.system.health, node)
         problem = poll(self.system, health, HEALTHY_TIMEOUT_S, _POLL_S, lambda found: found is None)
         return None if problem is None else f"not healthy after {HEALTHY_TIMEOUT_S:g} s: {problem}"
-
-    def set_up(self) -> None:
-        """Nothing to prepare: all versions were downloaded before the run."""
-
-    def tear_down(self) -> None:
-        """Nothing to clean up."""

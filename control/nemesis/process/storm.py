@@ -90,9 +90,6 @@ class RestartStorm(AimedFault):
             errors=errors,
         )
 
-    def set_up(self) -> None:
-        """Nothing to prepare."""
-
     def tear_down(self) -> None:
         """Stop killing."""
         for storm in self._storms.values():

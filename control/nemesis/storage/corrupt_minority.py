@@ -101,9 +101,6 @@ class CorruptMinority(Corruption):
         done, errors = each(sorted(self.system.damaged), start)
         return Outcome(done=done, errors=errors)
 
-    def set_up(self) -> None:
-        """Nothing to prepare: there is no data yet."""
-
     def begin(self) -> None:
         """Copy the data of each node, while its process is paused."""
 
