@@ -103,7 +103,6 @@ class AimedFault(TargetedFault):
 
     def __init__(self, env: Environment, system: System, options: AimedOptions) -> None:
         super().__init__(env, system, options)
-        self._drawn_from = getattr(options, self._drawn_option) if self._drawn_option else ()
         wanted = [
             target
             for target in options.targets
@@ -129,5 +128,5 @@ class AimedFault(TargetedFault):
         """Return the target nodes, and the value that this fault draws."""
         plan = super().plan(turn, seed)
         if (name := self._drawn_option) is not None:
-            plan[name] = random.Random(f"{seed}/{name}/{turn}").choice(self._drawn_from)
+            plan[name] = random.Random(f"{seed}/{name}/{turn}").choice(getattr(self._options, name))
         return plan

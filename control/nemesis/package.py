@@ -135,6 +135,7 @@ class FaultPackage(ABC):
             )
         self.env = env
         self.system = system
+        self._options = options
         self.weight = options.weight
         self.interval_s = options.interval_s
         self.hold_s = options.hold_s

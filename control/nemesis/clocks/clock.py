@@ -18,13 +18,12 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from labrys.control.environments.base import Environment, check, on_nodes
+from labrys.control.environments.base import check, on_nodes
 from labrys.control.errors import ClusterError, MachineError, UsageError
 from labrys.control.nemesis import shim
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.clocks import clock_page, clock_vdso
 from labrys.control.nemesis.package import Outcome, Planned, deal, each
-from labrys.control.systems.base import System
 
 _TRY_NS: Final = -1_000_000_000
 """The offset that `set_up` tries on each node."""
@@ -141,10 +140,7 @@ class Clock(AimedFault):
     needs: ClassVar[frozenset[str]] = frozenset({"ptrace"})
     """PostgreSQL and others refuse to run as root."""
     options_type = ClockOptions
-
-    def __init__(self, env: Environment, system: System, options: ClockOptions) -> None:
-        super().__init__(env, system, options)
-        self._options = options
+    _options: ClockOptions
 
     @classmethod
     def obstacle(cls, environment: str) -> str | None:

@@ -88,10 +88,10 @@ class Membership(FaultPackage):
     choices = "modes"
     system_capability = ChangesMembers
     system: MemberSystem
+    _options: MembershipOptions
 
     def __init__(self, env: Environment, system: MemberSystem, options: MembershipOptions) -> None:
         super().__init__(env, system, options)
-        self._options = options
         self._least = majority(len(env.nodes))
         """The fewest members that `shrink` and `leader` leave."""
         self._grows_by_steps = False

@@ -10,7 +10,6 @@ from functools import partial
 from typing import Any, Final
 
 from labrys.control.environments._backends.table import backend_of
-from labrys.control.environments.base import Environment
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis._timing.polling import poll
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
@@ -53,6 +52,7 @@ class Upgrade(AimedFault):
     needs_process = True
     without = "the versions are programs; use --env netns or docker"
     system: ProcessSystem
+    _options: UpgradeOptions
 
     @classmethod
     def is_offered(cls, environment: str) -> bool:
@@ -76,10 +76,6 @@ class Upgrade(AimedFault):
         except UsageError as error:
             return str(error)
         return None
-
-    def __init__(self, env: Environment, system: ProcessSystem, options: UpgradeOptions) -> None:
-        super().__init__(env, system, options)
-        self._options = options
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the targets and the version."""

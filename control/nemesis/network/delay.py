@@ -4,13 +4,11 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis import targets
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
-from labrys.control.systems.base import System
 
 _EFFECTIVE_FROM: Final = 0.5
 """The fault took effect if packets waited for at least this part of the requested delay."""
@@ -50,17 +48,15 @@ class Delay(AimedRuleFault):
     options_type = DelayOptions
     healed_word = "receives without delay"
     _net_kind = net.Delay.kind
-
-    def __init__(self, env: Environment, system: System, options: DelayOptions) -> None:
-        super().__init__(env, system, options)
-        self._delays_ms, self._jitter = options.delay_ms, options.jitter
-        self._order = "reorder" if options.reorder else "keep"
+    _options: DelayOptions
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target and the delay."""
-        delay_ms = random.Random(f"{seed}/delay/{turn}").choice(self._delays_ms)
-        more = {"delay_ms": delay_ms, "jitter_ms": round(delay_ms * self._jitter, 3)}
-        return {**super().plan(turn, seed), **more, "order": self._order, "seed": f"{seed}/{turn}"}
+        options = self._options
+        order = "reorder" if options.reorder else "keep"
+        delay_ms = random.Random(f"{seed}/delay/{turn}").choice(options.delay_ms)
+        more = {"delay_ms": delay_ms, "jitter_ms": round(delay_ms * options.jitter, 3)}
+        return {**super().plan(turn, seed), **more, "order": order, "seed": f"{seed}/{turn}"}
 
     def _with_leader(self, plan: Mapping[str, Any]) -> dict[str, Any]:
         """The `order` of this plan is that of packets, so the one of nodes is drawn again."""

@@ -4,12 +4,10 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
-from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
-from labrys.control.systems.base import System
 
 
 class MessageOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -37,10 +35,7 @@ class _MessageFault(AimedRuleFault):
     healed_word = "receives as sent"
     _rule_type: ClassVar[type[net._Double | net._Shuffle]]
     _how: ClassVar[str]
-
-    def __init__(self, env: Environment, system: System, options: MessageOptions) -> None:
-        super().__init__(env, system, options)
-        self._options = options
+    _options: MessageOptions
 
     @classmethod
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:

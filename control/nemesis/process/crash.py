@@ -25,6 +25,7 @@ class CrashFault(ProcessFault):
     options_type: ClassVar[type[EventOptions]] = EventOptions
     _mix: ClassVar[Sequence[str]] = (TIME,)
     """The events to draw from by default, if all of them can be seen."""
+    _options: EventOptions
 
     def __init__(self, env: Environment, system: System, options: AimedOptions) -> None:
         super().__init__(env, system, options)

@@ -95,12 +95,12 @@ class Corruption(AimedFault):
     options_type = CorruptOptions
     choices = "damages"
     system_capability = KeepsData
+    _options: CorruptOptions
     damages: ClassVar[Sequence[str]]
     """The damages that this form supports."""
 
     def __init__(self, env: Environment, system: DataSystem, options: CorruptOptions) -> None:
         super().__init__(env, system, options)
-        self._options = options
         self._damages = [word for word in options.damages if word in self.damages]
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:

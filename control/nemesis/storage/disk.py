@@ -83,11 +83,10 @@ class Disk(AimedFault):
     needs: ClassVar[frozenset[str]] = frozenset({layer.NEED})
     system_capability = KeepsData
     system: DataSystem
+    _options: DiskOptions
 
     def __init__(self, env: Environment, system: DataSystem, options: DiskOptions) -> None:
         super().__init__(env, system, options)
-        self._modes = [(mode,) for mode in options.modes]
-        self._operations, self._slow_ms = options.operations, options.slow_ms
         self._layer = Layer(env, system)
         self._first_lives: dict[str, int] = {}
         """By node: the first process that can meet the fault."""
@@ -104,12 +103,12 @@ class Disk(AimedFault):
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target and the disk fault."""
         rng = random.Random(f"{seed}/disk/{turn}")
-        mode = deal(self._modes, turn, f"{seed}/mode")
+        mode = deal([(mode,) for mode in self._options.modes], turn, f"{seed}/mode")
         more: dict[str, Any] = {"mode": mode}
         if mode == fuse.ERROR:
-            more["operation"] = rng.choice(self._operations)
+            more["operation"] = rng.choice(self._options.operations)
         elif mode == fuse.SLOW:
-            more["slow_ms"] = rng.choice(self._slow_ms)
+            more["slow_ms"] = rng.choice(self._options.slow_ms)
         elif mode == fuse.FULL:
             more["room_bytes"] = rng.randrange(_ROOM_BYTES)
         return {**super().plan(turn, seed), **more}
