@@ -16,6 +16,7 @@ from typing import Any, ClassVar, Final, TypeVar
 import msgspec
 
 from labrys.checkers.run._facts.losses import PowerLoss
+from labrys.control.choices import check_choice
 from labrys.control.environments import registry as environments
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import Environment, on_nodes
@@ -56,6 +57,13 @@ class Options(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
             raise UsageError(f"hold_s: must be more than 0 seconds, not {self.hold_s:g}")
         if not 1 <= self.weight <= WEIGHT_MAX:
             raise UsageError(f"weight: must be from 1 to {WEIGHT_MAX}, not {self.weight}")
+
+    def _check_words(self, name: str, known: Sequence[str]) -> None:
+        """Raise UsageError unless the option `name` has at least one word, and only known ones."""
+        if not (words := getattr(self, name)):
+            raise UsageError(f"{name}: give at least one of {', '.join(known)}")
+        for word in words:
+            check_choice(name.removesuffix("s"), word, known)
 
 
 class Planned(msgspec.Struct, frozen=True):

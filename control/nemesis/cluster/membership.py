@@ -17,7 +17,6 @@ import random
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from labrys.control.choices import check_choice
 from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, UsageError
@@ -57,14 +56,8 @@ class MembershipOptions(Options, frozen=True, forbid_unknown_fields=True, kw_onl
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for unknown words, and if no node can be removed."""
         super().check(nodes)
-        for name, given, names in (
-            ("modes", self.modes, MODES),
-            ("targets", self.targets, TARGETS),
-        ):
-            if not given:
-                raise UsageError(f"{name}: give at least one of {', '.join(names)}")
-            for word in given:
-                check_choice(name[:-1], word, names)
+        self._check_words("modes", MODES)
+        self._check_words("targets", TARGETS)
         if not 1 <= self.times <= TIMES_MAX:
             raise UsageError(f"times: must be from 1 to {TIMES_MAX}, not {self.times}")
         if nodes is not None and len(nodes) < 3:

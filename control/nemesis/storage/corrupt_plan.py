@@ -53,15 +53,12 @@ class CorruptOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_o
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for unknown words and invalid values."""
         super().check(nodes)
-        for name, given, names in (
-            ("damages", self.damages, ALL_DAMAGES),
-            ("files", self.files, tuple(FILES)),
-        ):
-            if not given:
-                raise UsageError(f"{name}: give at least one of {', '.join(names)}")
-            for word in given:
-                if name == "damages" or not _WILD & {*word}:
-                    check_choice(name[:-1], word, names)
+        self._check_words("damages", ALL_DAMAGES)
+        if not self.files:
+            raise UsageError(f"files: give at least one of {', '.join(FILES)}")
+        for word in self.files:
+            if not _WILD & {*word}:
+                check_choice("file", word, FILES)
         if not self.bits or not all(1 <= count <= 10_000 for count in self.bits):
             raise UsageError(f"bits: numbers from 1 to 10000, not {_shown(self.bits)}")
         if not self.cut_percent or not all(0 < part <= 100 for part in self.cut_percent):

@@ -9,7 +9,6 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from labrys.control.choices import check_choice
 from labrys.control.disks import fuse, layer
 from labrys.control.disks.layer import Layer
 from labrys.control.environments.base import Environment, on_nodes
@@ -52,14 +51,8 @@ class DiskOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for an invalid mode, operation or time."""
         super().check(nodes)
-        for name, given, there_are in (
-            ("modes", self.modes, fuse.MODES),
-            ("operations", self.operations, OPERATIONS),
-        ):
-            if not given:
-                raise UsageError(f"{name}: give at least one of {', '.join(there_are)}")
-            for one in given:
-                check_choice(name.removesuffix("s"), one, there_are)
+        self._check_words("modes", fuse.MODES)
+        self._check_words("operations", OPERATIONS)
         if not self.slow_ms or not all(0 < one <= 60_000 for one in self.slow_ms):
             raise UsageError("slow_ms: give at least one value, each above 0 and at most 60000")
 

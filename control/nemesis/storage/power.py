@@ -50,10 +50,7 @@ class PowerOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for invalid values."""
         super().check(nodes)
-        if not self.unsynced:
-            raise UsageError(f"unsynced: give at least one of {', '.join(volume.UNSYNCED)}")
-        for one in self.unsynced:
-            check_choice("unsynced", one, volume.UNSYNCED)
+        self._check_words("unsynced", volume.UNSYNCED)
         if self.names is not None:
             check_choice("names", self.names, volume.NAMES)
         if self.expire_s is not None and not 0 < self.expire_s <= 3_600:
