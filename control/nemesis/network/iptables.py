@@ -10,12 +10,14 @@ also after the run that made them was killed.
 - Without connection tracking: established connections are cut too.
 """
 
+import re
+import shlex
 from typing import Final, NamedTuple
 
-from labrys.control.environments.base import Environment, on_nodes
+from labrys.control.environments.base import Environment, check, on_nodes, rule_addresses
 from labrys.control.errors import ClusterError, InternalError, MachineError
 from labrys.control.nemesis.helper import Helper
-from labrys.control.nemesis.network import _ss, delayer, flapper
+from labrys.control.nemesis.network import delayer, flapper
 from labrys.control.nemesis.network.chain import Chain
 from labrys.control.nemesis.network.net import Counters, Delay, Drop, Flap, Limit, Lose, Mute, Rule
 
@@ -63,7 +65,7 @@ class IptablesNet:
     def prepare(self, kind: str) -> dict[str, str]:
         """See `Net`."""
         if kind == "reset":
-            on_nodes(self._env.nodes, lambda node: _ss.assert_works(self._env, node))
+            on_nodes(self._env.nodes, lambda node: _assert_can_abort(self._env, node))
             return dict.fromkeys(self._env.nodes, "ss")
         return self._by_kind[kind].prepare()
 
@@ -93,8 +95,19 @@ class IptablesNet:
         return self._by_kind[kind].clear(node)
 
     def reset(self, node: str) -> dict[str, int]:
-        """See `Net`."""
-        return _ss.abort_connections(self._env, node)
+        """See `Net`. `ss -K` breaks the connections at both ends."""
+        peers = {
+            address: peer for address, peer in rule_addresses(self._env).items() if peer != node
+        }
+        anyone = " or ".join(f"dst {address}" for address in peers)
+        script = f"ss -H -n -K -t state established '( {anyone} )'"
+        died: dict[str, int] = {}
+        for line in check(node, "aborting connections", self._env.run(node, script)).splitlines():
+            addresses = re.findall(r"([0-9.]+):\d+", line)
+            if len(addresses) == 2 and addresses[1] in peers:
+                peer = peers[addresses[1]]
+                died[peer] = died.get(peer, 0) + 1
+        return died
 
     def close(self, kind: str) -> None:
         """See `Net`."""
@@ -193,3 +206,37 @@ class _Switch:
         finally:
             by_peer = self.chain.set(node, {})
         return {**facts, "packets": sum(by_peer.values())} if facts.get("cuts") else {}
+
+
+# Tries `ss -K` on a connection of the node to itself.
+_TRY_ABORT: Final = """\
+import socket, subprocess
+server = socket.create_server(("127.0.0.1", 0))
+client = socket.create_connection(server.getsockname())
+port = client.getsockname()[1]
+abort = ["ss", "-K", "-t", "src", f"127.0.0.1:{port}"]
+done = subprocess.run(abort, capture_output=True, text=True)
+if done.returncode != 0:
+    raise SystemExit(done.stderr)
+client.settimeout(1)
+try:
+    client.recv(1)
+    raise SystemExit("the connection was closed cleanly, not reset")
+except ConnectionError:
+    pass
+except TimeoutError:
+    raise SystemExit("ss -K had no effect: the kernel lacks CONFIG_INET_DIAG_DESTROY")
+"""
+
+
+def _assert_can_abort(env: Environment, node: str) -> None:
+    """Raise MachineError if connections cannot be aborted in `node`."""
+    script = f"{env.python(node)} -c {shlex.quote(_TRY_ABORT)}"
+    output = env.run(node, script)
+    if output.code != 0:
+        said = (output.err.strip() or output.out.strip()).splitlines()[-1:]
+        raise MachineError(
+            f"{node}: cannot abort connections: {''.join(said)}. This fault needs `ss` "
+            "(iproute2), the capability NET_ADMIN and a kernel with "
+            "CONFIG_INET_DIAG_DESTROY"
+        )
