@@ -9,23 +9,19 @@ from typing import Any, Final
 from labrys.control.nemesis.clocks import clock as real
 from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.clock import Clock
+from labrys.control.sim.faults._shared import AlwaysAvailable
 from labrys.control.sim.simulator import SECOND_NS, World
 
 _WATCH_NS: Final = SECOND_NS // 20
 """How long to measure rates."""
 
 
-class SimClock(real.Clock):
+class SimClock(AlwaysAvailable, real.Clock):
     """Changes the clocks of the targets."""
 
     mechanism = "the machine has its own clock"
     evidence = "the clocks as the process reads them"
     cure_word = "correcting the clocks"
-
-    @classmethod
-    def obstacle(cls, environment: str) -> str | None:
-        """The simulation always supports this fault."""
-        return None
 
     def environ(self, node: str) -> Mapping[str, str]:
         """Nothing to preload."""

@@ -11,7 +11,7 @@ from labrys.control.nemesis._timing.watches import Watch
 from labrys.control.nemesis.storage.disk import Disk, DiskOptions
 from labrys.control.nemesis.storage.power import Power, PowerOptions
 from labrys.control.sim.base_environment import simulated
-from labrys.control.sim.faults._events import watches
+from labrys.control.sim.faults._shared import AlwaysAvailable, watches
 from labrys.control.systems.base import DataSystem
 
 
@@ -66,7 +66,7 @@ class SimLayer(Layer):
         return self._env.home(node)
 
 
-class SimDiskFault(Disk):
+class SimDiskFault(AlwaysAvailable, Disk):
     """Injects errors into the disks of the targets."""
 
     mechanism = "file operations that fail or wait"
@@ -75,13 +75,8 @@ class SimDiskFault(Disk):
         super().__init__(env, system, options)
         self._layer = SimLayer(env, system)
 
-    @classmethod
-    def obstacle(cls, environment: str) -> str | None:
-        """The simulation always supports this fault."""
-        return None
 
-
-class SimPower(Power):
+class SimPower(AlwaysAvailable, Power):
     """Cuts the power of machines, which lose their unflushed writes."""
 
     mechanism = "the process and its unflushed writes are lost"
@@ -100,11 +95,6 @@ class SimPower(Power):
         self._as_real = [machine for machine in machines if isinstance(machine, _HasRealFiles)]
         if self._as_real:  # as on real nodes: correct programs rely on a journal
             self._names = options.names or volume.JOURNAL
-
-    @classmethod
-    def obstacle(cls, environment: str) -> str | None:
-        """The simulation always supports this fault."""
-        return None
 
     def begin(self) -> None:
         """Flush no data: a node must survive the loss of unflushed writes at any time.

@@ -15,7 +15,7 @@ from labrys.control.nemesis.process.pause import Pause
 from labrys.control.nemesis.process.slow_cpu import SlowCpu
 from labrys.control.nemesis.process.storm import RestartStorm, Storm
 from labrys.control.sim.base_environment import simulated
-from labrys.control.sim.faults._events import watches
+from labrys.control.sim.faults._shared import AlwaysAvailable, watches
 from labrys.control.sim.simulator import SECOND_NS, Signal, World
 from labrys.control.systems.base import System
 
@@ -42,16 +42,11 @@ class SimPause(Pause):
     cure_word = "continuing it"
 
 
-class SimFreeze(Freeze):
+class SimFreeze(AlwaysAvailable, Freeze):
     """Stops the machine: nothing runs, and no command works on it."""
 
     mechanism = "the machine does not run"
     cure_word = "continuing it"
-
-    @classmethod
-    def obstacle(cls, environment: str) -> str | None:
-        """The simulation always supports this fault."""
-        return None
 
 
 class SimSlowCpu(SlowCpu):
@@ -110,7 +105,7 @@ class _SimHog(Helper):
         return {} if taken_mib is None else {"hog_mib": taken_mib}
 
 
-class SimOom(Oom):
+class SimOom(AlwaysAvailable, Oom):
     """Kills the process when the machine is out of memory."""
 
     mechanism = "a process that uses up the memory"
@@ -118,8 +113,3 @@ class SimOom(Oom):
     def __init__(self, env: Environment, system: System, options: OomOptions) -> None:
         super().__init__(env, system, options)
         self._hog = _SimHog(env, "hog", "")
-
-    @classmethod
-    def obstacle(cls, environment: str) -> str | None:
-        """The simulation always supports this fault."""
-        return None

@@ -1,4 +1,4 @@
-"""The events at which faults can fall in the simulation."""
+"""What the faults of the simulation share: they need nothing of this machine, and see events."""
 
 from typing import Protocol, runtime_checkable
 
@@ -21,3 +21,12 @@ def watches(env: Environment, system: System) -> dict[str, Watch]:
     if isinstance(env, _RunsPrograms):
         return env._watches(has_data=isinstance(system, KeepsData))
     return {ACK: AckWatch(system), LOG: LogWatch(env, system)}
+
+
+class AlwaysAvailable:
+    """The first base of a simulated fault whose real form needs something of this machine."""
+
+    @classmethod
+    def obstacle(cls, environment: str) -> str | None:
+        """The simulation always supports this fault."""
+        return None
