@@ -18,7 +18,7 @@ from labrys.control.judging.live import Onlooker
 from labrys.control.spec.spec import Spec, resolve
 from labrys.workloads import generator as gen
 from labrys.workloads._maelstrom.registry import MAELSTROM
-from labrys.workloads._maelstrom.topology import Topology, neighbours
+from labrys.workloads._maelstrom.sets import Topology, neighbours
 from labrys.workloads.client import DefiniteError, IndefiniteError, completion_of_error
 from labrys.workloads.generator.operation_plan import PlannedOperation, check_operations
 from labrys.workloads.generator.simulate import simulate

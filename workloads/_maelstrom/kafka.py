@@ -1,12 +1,13 @@
 """The kafka workload: messages are sent to logs and polled, and the polled offsets committed.
 
-The operations are those of `checkers.guarantees._kafka_steps`. A client keeps its place in each
+The operations are those of `checkers.guarantees._kafka.steps`. A client keeps its place in each
 log, and a poll without offsets goes on from there. So a list of operations never asks beyond what
 a node has told, whichever sends are left out of it.
 """
 
-from collections.abc import Mapping
-from typing import Any, Final
+from collections.abc import Iterable, Mapping
+from itertools import islice
+from typing import Any, Final, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -17,11 +18,19 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.text import json_text
 from labrys.workloads._lines.envelope import Messenger
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of, is_list, is_whole
-from labrys.workloads._maelstrom.final_polls import final_polls, poll_of
 from labrys.workloads._maelstrom.workload import assert_at_least_one, assert_no_key, form_of_answers
 from labrys.workloads.client import Client
-from labrys.workloads.generator import PENDING, Generator, Source, Step, template
-from labrys.workloads.generator.context import Context
+from labrys.workloads.generator import (
+    NEVER,
+    PENDING,
+    Generator,
+    Pending,
+    Source,
+    Step,
+    assign,
+    template,
+)
+from labrys.workloads.generator.context import Context, mask_of
 from labrys.workloads.transactions import _newer_more_often
 from labrys.workloads.workload import Workload
 
@@ -30,6 +39,10 @@ _LIST_SHARE: Final = 0.1
 """Of the ops that are no commit; the rest are polls."""
 _POLLED_MAX: Final = 3
 """How many logs one poll asks for."""
+_FINAL_BATCH: Final = 8
+_PAUSE_NS: Final = 50_000_000
+_PATIENCE_NS: Final = 10_000_000_000
+"""The final polls end when no log was polled further for so long."""
 
 
 class KafkaOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -75,7 +88,7 @@ class _Ops(Generator, frozen=True):
         places = sorted({_newer_more_often(ctx, len(self.keys)) for _ in range(count)})
         keys = [str(self.keys[place][0]) for place in places]
         is_listing = draw < _SEND_SHARE + _LIST_SHARE
-        return template(LIST, keys) if is_listing else poll_of(dict.fromkeys(keys)), self
+        return template(LIST, keys) if is_listing else _poll_of(dict.fromkeys(keys)), self
 
     def _send(self, place: int) -> tuple[Op, "_Ops"]:
         keys = list(self.keys)
@@ -86,6 +99,85 @@ class _Ops(Generator, frozen=True):
             del keys[place]
         send = template("send", [["send", str(number), self.sent + 1]])
         return send, replace(self, keys=tuple(keys), sent=self.sent + 1)
+
+
+def _poll_of(offsets: Mapping[str, int | None]) -> Op:
+    """Return a poll of these logs; None stands for the client's own place in one."""
+    return template("poll", [["poll", None, dict(offsets)]])
+
+
+class _Worker(NamedTuple):
+    """What one thread still has to poll."""
+
+    offsets: Mapping[str, int]
+    """By log, in the order of asking."""
+    failed: Op | None = None
+    """The poll to repeat."""
+    due: int = 0
+
+
+class _FinalPolls(Generator, frozen=True):
+    """Polls every log once more, from its start to its end.
+
+    The workers begin with different logs. A node need not have new messages at once, so a worker
+    puts a log aside when it gets nothing, and also takes those that others did not finish.
+    """
+
+    ends: Mapping[str, int]
+    """The last acknowledged offset of each log that nobody has polled that far."""
+    workers: tuple[_Worker, ...]
+    gives_up: int = NEVER
+
+    def op(self, ctx: Context) -> Step | None:
+        state = self if self.gives_up != NEVER else replace(self, gives_up=ctx.time + _PATIENCE_NS)
+        left = [n for n, worker in enumerate(self.workers) if self.ends or worker.failed]
+        if not left or ctx.time > state.gives_up:
+            return None
+        free = [thread for thread in left if ctx.free & mask_of([thread])]
+        if not free:
+            return PENDING, state
+        thread = min(free, key=lambda thread: self.workers[thread].due)
+        offsets, failed, due = self.workers[thread]
+        if due > ctx.time:
+            return Pending(due), state
+        wanted = ((key, offset) for key, offset in offsets.items() if key in self.ends)
+        poll = failed or _poll_of(dict(islice(wanted, _FINAL_BATCH)))
+        return assign(ctx.only(mask_of([thread])), poll), state
+
+    def update(self, ctx: Context, event: Op) -> Generator:
+        thread = ctx.thread_of(event.process)
+        if event.type is OpType.INVOKE or not isinstance(thread, int):
+            return self
+        ((_, polled, asked),) = event.value
+        before = self.workers[thread].offsets
+        if event.type is not OpType.OK:
+            return self._with(thread, _Worker(before, _poll_of(asked), event.time + _PAUSE_NS))
+        reached = {key: max(offset for offset, _ in pairs) for key, pairs in polled.items()}
+        further = {key: last + 1 for key, last in reached.items() if last >= asked[key]}
+        others = {key: at for key, at in before.items() if key not in asked and key in self.ends}
+        aside = {key: at for key, at in asked.items() if key not in further}
+        now = further | others | aside
+        ends = {key: end for key, end in self.ends.items() if key not in asked or now[key] <= end}
+        state = replace(self, ends=ends)
+        if not further:
+            return state._with(thread, _Worker(now, due=event.time + _PAUSE_NS))
+        return replace(state, gives_up=event.time + _PATIENCE_NS)._with(thread, _Worker(now))
+
+    def _with(self, thread: int, worker: _Worker) -> "_FinalPolls":
+        return replace(self, workers=(*self.workers[:thread], worker, *self.workers[thread + 1 :]))
+
+
+def _final_polls(options: KafkaOptions, concurrency: int, recorded: Iterable[Op]) -> Generator:
+    """Return the polls of all logs that have an acknowledged message in `recorded`."""
+    ends: dict[str, int] = {}
+    for op in recorded:
+        if op.f == "send" and op.type is OpType.OK:
+            ((_, key, (offset, _)),) = op.value
+            ends[key] = max(offset, ends.get(key, offset))
+    keys = list(ends)
+    starts = (len(keys) * thread // concurrency for thread in range(concurrency))
+    workers = (_Worker(dict.fromkeys(keys[start:] + keys[:start], 0)) for start in starts)
+    return _FinalPolls(ends, tuple(workers))
 
 
 class _Consumer:
@@ -188,7 +280,7 @@ KAFKA: Workload[KafkaOptions] = Workload(
     options=KafkaOptions,
     validate=lambda options, concurrency: assert_at_least_one(options, "keys", "updates_per_key"),
     generator=_main_ops,
-    final_generator=lambda options, concurrency, recorded: final_polls(recorded, concurrency),
+    final_generator=_final_polls,
     client=_client,
     needs=NEEDS,
     level=lambda options: PER_CLIENT,

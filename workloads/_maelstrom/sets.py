@@ -5,6 +5,7 @@ They differ in their words, and in that a broadcast begins with a topology.
 
 import math
 from collections.abc import Sequence
+from enum import StrEnum
 from functools import partial
 from typing import Any, Final
 
@@ -18,13 +19,27 @@ from labrys.workloads._eventual.owed import OwedElements
 from labrys.workloads._lines.envelope import Body, Messenger
 from labrys.workloads._maelstrom import eventual
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of, is_list
-from labrys.workloads._maelstrom.topology import Topology, neighbours
 from labrys.workloads._maelstrom.workload import assert_no_key, form_of_answers
 from labrys.workloads.set import DistinctOps
 from labrys.workloads.workload import Workload
 
 _READ_SHARE: Final = 0.5
 """Limits for the messages per operation count on this."""
+
+
+class Topology(StrEnum):
+    """How the nodes are linked. A link leads both ways, and every node can be reached."""
+
+    GRID = "grid"
+    """A square, filled row by row."""
+    LINE = "line"
+    TOTAL = "total"
+    TREE = "tree"
+    """The same as tree2."""
+    TREE2 = "tree2"
+    TREE3 = "tree3"
+    TREE4 = "tree4"
+    """Filled level by level, with up to four children for each node."""
 
 
 class GSetOptions(eventual.EventualOptions, frozen=True, forbid_unknown_fields=True):
@@ -70,6 +85,33 @@ def _also_checked(options: GSetOptions) -> Sequence[Checker]:
 
 def _topology(options: BroadcastOptions, nodes: Sequence[str]) -> list[Body]:
     return [{"type": "topology", "topology": neighbours(options.topology, nodes)}]
+
+
+def neighbours(topology: Topology, nodes: Sequence[str]) -> dict[str, list[str]]:
+    """Return the neighbours of each node."""
+    return {
+        node: [
+            other
+            for there, other in enumerate(nodes)
+            if there != here and _are_linked(topology, here, there, len(nodes))
+        ]
+        for here, node in enumerate(nodes)
+    }
+
+
+def _are_linked(topology: Topology, one: int, other: int, count: int) -> bool:
+    earlier, later = sorted((one, other))
+    match topology:
+        case Topology.TOTAL:
+            return True
+        case Topology.LINE:
+            return later == earlier + 1
+        case Topology.GRID:
+            side = math.isqrt(count - 1) + 1
+            return later == earlier + side or (later == earlier + 1 and later % side > 0)
+        case _:
+            children = int(topology.removeprefix("tree") or 2)
+            return earlier == (later - 1) // children
 
 
 G_SET: Workload[Any] = Workload(
