@@ -325,3 +325,8 @@ class Tally:
         kinds = set(kinds)
         chosen = tuple(one for one in self._findings if one.data["anomaly"] in kinds)
         return chosen or tuple(self._findings)
+
+    def result(self, summary: str, data: dict[str, Any]) -> CheckResult:
+        """Return the result of a check in which every finding is a violation."""
+        verdict = Verdict.INVALID if self.counts else Verdict.VALID
+        return CheckResult(verdict, summary, findings=tuple(self._findings), data=data)

@@ -7,7 +7,7 @@ from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.history import Operation
 from labrys.checkers.proof import began, ended
 from labrys.checkers.text import as_key
-from labrys.checkers.verdict import NOTHING_SUCCEEDED, CheckResult, Verdict
+from labrys.checkers.verdict import NOTHING_SUCCEEDED, CheckResult
 from labrys.checkers.wording import answered, shown
 
 
@@ -29,10 +29,8 @@ class Echo(ByKey):
                 facts = [began(echo, f"sent {sent}"), ended(echo, f"got {got}")]
                 tally.tell("wrong-echo", message, [echo.call], facts, moment=echo.ret)
         wrong = tally.counts["wrong-echo"]
-        return CheckResult(
-            Verdict.INVALID if wrong else Verdict.VALID,
+        return tally.result(
             f"{wrong or 'none'} of {len(echoes)} echoes wrong",
-            findings=tally.findings(tally.counts),
             data={"echoes": len(echoes), "wrong": wrong},
         )
 

@@ -13,7 +13,7 @@ from labrys.checkers.history import Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact, began, ended
 from labrys.checkers.text import json_text
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import CheckResult
 from labrys.checkers.wording import answered, ended_at, shown
 
 COVERED: Final = "covered"
@@ -106,10 +106,8 @@ class Bank(ByKey):
         bad = sum(tally.counts.values())
         reads = totals.total()
         what = ", ".join(f"{tally.counts[kind]} {kind}" for kind in _KINDS if tally.counts[kind])
-        return CheckResult(
-            Verdict.INVALID if bad else Verdict.VALID,
+        return tally.result(
             f"{what} in {reads} reads" if bad else f"{reads} reads, all of them with {total}",
-            findings=tally.findings(_KINDS),
             data={
                 "total": total,
                 "reads": reads,

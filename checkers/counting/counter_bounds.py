@@ -15,7 +15,7 @@ from labrys.checkers.models.collections import Counter as CounterModel
 from labrys.checkers.models.model import Action
 from labrys.checkers.proof import Fact, began, ended
 from labrys.checkers.text import json_text
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import CheckResult
 from labrys.checkers.wording import answered
 
 _UNDER_WAY_MAX: Final = 5
@@ -64,10 +64,8 @@ class CounterBounds(ByKey):
             lowest.add(index, -low)
             highest.add(index, high)
         wrong = tally.counts["out-of-bounds"]
-        return CheckResult(
-            Verdict.INVALID if wrong else Verdict.VALID,
+        return tally.result(
             f"{wrong} of {count} reads out of bounds" if wrong else f"{count} reads within bounds",
-            findings=tally.findings(["out-of-bounds"]),
             data={"reads": count, "wrong": wrong, "end": [json_text(low), json_text(high)]},
         )
 

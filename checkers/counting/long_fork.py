@@ -14,7 +14,7 @@ from labrys.checkers.history import History, HistoryError, Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact, began, ended
 from labrys.checkers.text import as_key, told
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import CheckResult
 from labrys.checkers.wording import answered, before_it_began, shortened
 
 _READS: Final = ("r", "read")
@@ -89,10 +89,8 @@ class LongFork(ByKey):
                     orders.setdefault((before, after), operation)
         bad = sum(tally.counts.values())
         what = ", ".join(f"{tally.counts[kind]} {kind}" for kind in _KINDS if tally.counts[kind])
-        return CheckResult(
-            Verdict.INVALID if bad else Verdict.VALID,
+        return tally.result(
             f"{what} in {reads} reads" if bad else f"{reads} reads agree about the order",
-            findings=tally.findings(_KINDS),
             data={"reads": reads, "writes": len(writes), **{k: tally.counts[k] for k in _KINDS}},
         )
 

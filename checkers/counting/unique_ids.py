@@ -10,7 +10,7 @@ from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import ended
 from labrys.checkers.text import as_key, json_text, told
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import CheckResult
 from labrys.checkers.wording import by, shortened
 
 _LISTED_MAX: Final = 100
@@ -46,12 +46,10 @@ class UniqueIds(ByKey):
                 calls = [op.call for op in ops[:_LISTED_MAX]]
                 tally.tell("duplicated", message, calls, facts, moment=ops[1].ret)
         twice = tally.counts["duplicated"]
-        return CheckResult(
-            Verdict.INVALID if twice else Verdict.VALID,
+        return tally.result(
             f"{twice} of {len(given)} ids were given out more than once"
             if twice
             else f"{len(given)} ids, all different",
-            findings=tally.findings(["duplicated"]),
             data={
                 "attempts": len(operations),
                 "acknowledged": sum(map(len, given.values())),

@@ -116,10 +116,8 @@ class Bookings(ByKey):
         latest = max((read.call for read in reads), default=-1)
         unread = sum(one.by is one.book and _ret(one.book) > latest for one in certain.values())
         counts = [f"{count} {kind}" for kind, count in tally.counts.items()]
-        return CheckResult(
-            Verdict.INVALID if counts else Verdict.VALID,
+        return tally.result(
             ", ".join([*counts, f"{len(certain)} bookings, {len(reads)} reads"]),
-            findings=tally.findings(tally.counts),
             data={
                 "bookings": len(certain),
                 **{kind: tally.counts[kind] for kind in _KINDS},

@@ -93,10 +93,8 @@ class Sql(ByKey):
                     answers = count
                     break  # later answers may be wrong for the same reason
         wrong = tally.counts["different"]
-        return CheckResult(
-            Verdict.INVALID if wrong else Verdict.VALID,
+        return tally.result(
             "another answer than SQLite's" if wrong else f"{counted(count, 'answer')} as SQLite's",
-            findings=tally.findings(["different"]),
             data={
                 "answers": count,
                 "changes": len(changes),

@@ -13,7 +13,7 @@ from labrys.checkers.history import History, Operation
 from labrys.checkers.models.collections import Counter
 from labrys.checkers.proof import ended
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import CheckResult
 from labrys.checkers.wording import answered, shown
 
 _SPAN_MAX: Final = 1 << 16
@@ -71,12 +71,10 @@ class EventualCounter(ByKey):
                     moment=read.ret,
                 )
         wrong = tally.counts["out-of-bounds"]
-        return CheckResult(
-            Verdict.INVALID if wrong else Verdict.VALID,
+        return tally.result(
             f"{wrong} of {len(reads)} reads out of bounds"
             if wrong
             else f"{counted(len(reads), 'read')} within bounds",
-            findings=tally.findings(tally.counts),
             data={"reads": len(reads), "wrong": wrong},
         )
 

@@ -18,7 +18,7 @@ from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.models.registers import Register
 from labrys.checkers.proof import began, ended
 from labrys.checkers.text import as_key, counted
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import CheckResult
 from labrys.checkers.wording import (
     answered,
     before_it_began,
@@ -83,12 +83,10 @@ class EventualRegister(ByKey):
             tally.tell("unexpected", message, ops, [fact], moment=read.ret, precisely=kind)
         wrong = tally.counts["unexpected"]
         is_repeated = bool(reads) and self._sources(as_key(reads[-1].value), writes) > 1
-        return CheckResult(
-            Verdict.INVALID if wrong else Verdict.VALID,
+        return tally.result(
             f"{wrong} of {len(reads)} reads of values that were not written"
             if wrong
             else f"{counted(len(reads), 'read')} of written values",
-            findings=tally.findings(tally.counts),
             data={"reads": len(reads), "wrong": wrong, UNJUDGED: {"repeated": [+is_repeated, 1]}},
         )
 
