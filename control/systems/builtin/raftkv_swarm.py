@@ -30,5 +30,4 @@ LIMITS: Final[Mapping[str, tuple[int | None, ...]]] = {
     "request-timeout-ms": (None, None, None, 200, 1000),
     "election-timeout-ms": (None, None, None, 150, 1000),
 }
-"""The same, instead of the above where they name the same, for hunts without a given workload: with
-one, a seed is the test that it was in earlier releases, also without aims."""
+"""Very small limits. They replace the entries of `SYSTEM_OPTIONS` that have the same name."""

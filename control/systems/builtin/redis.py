@@ -8,6 +8,7 @@ replicated are lost, and it continues to acknowledge writes until it learns of t
 import re
 import shlex
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 from typing import Any, ClassVar, Final
 
 import msgspec
@@ -176,11 +177,8 @@ class Redis(PackagedSystem):
 
 
 def _once(host: str, port: int, *words: str) -> Any:
-    connection = Resp(host, port, _ASKED_WITHIN_S)
-    try:
+    with closing(Resp(host, port, _ASKED_WITHIN_S)) as connection:
         return connection.call(*words)
-    finally:
-        connection.close()
 
 
 class RedisClient(LeaderClient[Resp]):
