@@ -15,6 +15,7 @@ from labrys.checkers.verdict import CheckResult, Verdict, combine
 from labrys.control._messaging.first_requests import send_first_requests
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.judging.live import Onlooker
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, resolve
 from labrys.workloads import generator as gen
 from labrys.workloads._maelstrom.registry import MAELSTROM
@@ -268,9 +269,9 @@ def test_a_topology_links_both_ways(topology: str, links: str) -> None:
 def test_the_nodes_of_another_system_get_the_topology_from_a_client() -> None:
     spec = Spec(workload="maelstrom-broadcast", workload_options={"topology": "line"}, nodes=2)
     nodes = {name: MemoryNode("broadcast") for name in spec.node_names}
-    send_first_requests(spec, nodes.__getitem__)
+    send_first_requests(Scenario.of(spec), nodes.__getitem__)
     told = {"type": "topology", "topology": {"n1": ["n2"], "n2": ["n1"]}}
     assert [node.requests for node in nodes.values()] == [[told], [told]]
     refusing = MemoryNode("broadcast", lambda *_: {"type": "error", "code": 10})
     with pytest.raises(ClusterError, match="n1 did not accept topology: not-supported"):
-        send_first_requests(spec, lambda node: refusing)
+        send_first_requests(Scenario.of(spec), lambda node: refusing)
