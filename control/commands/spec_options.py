@@ -35,8 +35,7 @@ _OPTIONS: Final = (
         shell_complete=completion.environment,
         help="Where the nodes run: docker, netns (network namespaces on this machine), ssh, sim "
         "(simulated), local (only for --system maelstrom) or auto (docker if available, otherwise "
-        "netns). labrys hunt always uses sim.  "
-        "[default: auto]",
+        "netns). For labrys hunt, auto means sim.  [default: auto]",
     ),
     click.option("--nodes", type=int, help="Number of nodes.  [default: 5]"),
     click.option(
