@@ -24,8 +24,9 @@ class Verdict(StrEnum):
         raise TypeError(f"a verdict is not a bool: compare with Verdict.VALID, not {self.value!r}")
 
 
-# Worst first: a proven violation is never masked by a check that could not run.
-_PRECEDENCE = (Verdict.INVALID, Verdict.ERROR, Verdict.UNKNOWN, Verdict.VALID)
+WORST_FIRST: Final = (Verdict.INVALID, Verdict.ERROR, Verdict.UNKNOWN, Verdict.VALID)
+"""A proven violation is never masked by a check that could not run."""
+EXIT_CODES: Final = {Verdict.VALID: 0, Verdict.INVALID: 1, Verdict.UNKNOWN: 3, Verdict.ERROR: 4}
 
 
 def combine(verdicts: Iterable[Verdict]) -> Verdict:
@@ -34,7 +35,7 @@ def combine(verdicts: Iterable[Verdict]) -> Verdict:
     Nothing to combine is `unknown`: a check that looked at nothing has shown nothing.
     """
     seen = set(verdicts)
-    return next((verdict for verdict in _PRECEDENCE if verdict in seen), Verdict.UNKNOWN)
+    return next((verdict for verdict in WORST_FIRST if verdict in seen), Verdict.UNKNOWN)
 
 
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 import click
 import msgspec
 
-from labrys.checkers.verdict import Verdict
+from labrys.checkers.verdict import EXIT_CODES, Verdict
 from labrys.control._debugging.moments import VIOLATION, Moments, Violation, seconds
 from labrys.control._debugging.watched_replay import Replayed, Stop, replayed
 from labrys.control._messaging.journal import read_trace
@@ -17,7 +17,6 @@ from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED, MachineError, UsageError
 from labrys.control.interruption import Interrupted
-from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.report._diagram.page import DIAGRAM, diagram_page
 from labrys.control.report._diagram.rows import Focus, diagram_of

@@ -11,10 +11,9 @@ from typing import Final
 
 import msgspec
 
-from labrys.checkers.verdict import Verdict
+from labrys.checkers.verdict import EXIT_CODES, Verdict
 from labrys.control.bisection import search
 from labrys.control.judging._failures.causes import are_alike
-from labrys.control.judging.judge import EXIT_CODES
 
 SHOWS_WITHIN: Final = search._CONFIRM
 """After this number of valid runs a revision is considered to be good."""

@@ -20,6 +20,7 @@ from labrys.checkers.checker import Checker, DataChecker, Evidence, Limits, run_
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import FINAL, History
 from labrys.checkers.kinds import LOST, MISSING
+from labrys.checkers.verdict import EXIT_CODES as EXIT_CODES
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.verdict import conclude_verdict as conclude_verdict
 from labrys.control.errors import UsageError
@@ -39,12 +40,6 @@ if TYPE_CHECKING:
 
 # What only runs need is imported where it is used: it would double the time for a small file.
 
-EXIT_CODES: Final = {
-    Verdict.VALID: 0,
-    Verdict.INVALID: 1,
-    Verdict.UNKNOWN: 3,
-    Verdict.ERROR: 4,
-}
 _PAUSE_MAX_S: Final = 2.5
 """If no operation begins for so much longer than one may take, the clients stood still."""
 

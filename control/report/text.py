@@ -16,7 +16,7 @@ from labrys.checkers.op import Op
 from labrys.checkers.run._facts.notes import Note, notes_of
 from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import EXIT_CODES, CheckResult, Finding, Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED
 from labrys.control.report._wording.failed_set_up import worth_showing
@@ -46,13 +46,6 @@ _COLOR: Final = {
     Verdict.INVALID: "red",
     Verdict.UNKNOWN: "yellow",
     Verdict.ERROR: "magenta",
-}
-_EXIT_CODE: Final = {
-    Verdict.VALID: 0,
-    Verdict.INVALID: 1,
-    Verdict.UNKNOWN: 3,
-    Verdict.ERROR: 4,
-    None: 4,
 }
 _OP_ROW: Final = "{:>8} {:>13} {:>8} {:<4} {:<6} {:<8} {:<6} {:<24} {}"
 OP_HEADER: Final = _OP_ROW.format(
@@ -123,7 +116,8 @@ def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> st
     if run.goes_on:
         seed = "?" if data.seed is None else data.seed
         return "\n".join([*lines, data.cause, f"labrys: seed {seed}  RUNNING"])
-    code = EXIT_INTERRUPTED if run.results.interrupted else _EXIT_CODE[run.results.verdict]
+    verdict = Verdict.ERROR if run.results.verdict is None else run.results.verdict
+    code = EXIT_INTERRUPTED if run.results.interrupted else EXIT_CODES[verdict]
     lines.append(verdict_block(run.path, results, exit_code=code, color=color))
     return "\n".join(lines)
 

@@ -9,11 +9,10 @@ from typing import Any, Final
 import click
 import msgspec
 
-from labrys.checkers.verdict import Verdict, combine
+from labrys.checkers.verdict import EXIT_CODES, Verdict, combine
 from labrys.control.environments import registry as environments
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.interruption import Interruption
-from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.run.attempt import Ended, run_forked
 from labrys.control.run.command import without_impossible
 from labrys.control.spec.faults_notation import in_one_line

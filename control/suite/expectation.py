@@ -12,11 +12,11 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers.verdict import WORST_FIRST as WORST_FIRST
 from labrys.checkers.verdict import Verdict, combine
 
 EXPECTED: Final = (Verdict.VALID, Verdict.INVALID)
 """The possible expectations."""
-WORST_FIRST: Final = (Verdict.INVALID, Verdict.ERROR, Verdict.UNKNOWN, Verdict.VALID)
 HEADS: Final = ("test", "system", "workload", "faults", "expected", "seen", "median s")
 
 

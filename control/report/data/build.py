@@ -14,7 +14,7 @@ import msgspec
 from labrys.checkers.history import Phases
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import WORST_FIRST, CheckResult, Finding, Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.report._wording import failed_set_up
 from labrys.control.report._wording.survived_errors import survived_lines
@@ -284,10 +284,9 @@ def _columns(operations: Sequence[Operation], concurrency: int) -> OpColumns:
 
 def _checkers(run: RunFiles, timeline: Timeline, told: Told) -> list[CheckerData]:
     """The checkers, worst verdict first, with the window of each finding."""
-    order = {Verdict.INVALID: 0, Verdict.ERROR: 1, Verdict.UNKNOWN: 2, Verdict.VALID: 3}
     checkers: list[CheckerData] = []
     for name, check in sorted(
-        run.results.checkers.items(), key=lambda item: order[item[1].verdict]
+        run.results.checkers.items(), key=lambda item: WORST_FIRST.index(item[1].verdict)
     ):
         findings: list[FindingData] = []
         for number, finding in enumerate(check.findings[:FINDINGS_MAX]):
