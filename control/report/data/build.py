@@ -6,7 +6,7 @@ is encoded as JSON and embedded into the page; so tests look at numbers, not at 
 
 import shlex
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 import msgspec
@@ -14,13 +14,14 @@ import msgspec
 from labrys.checkers.history import Phases
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
+from labrys.checkers.run._facts.notes import Note, notes_of
 from labrys.checkers.verdict import WORST_FIRST, CheckResult, Finding, Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.report._wording import failed_set_up
 from labrys.control.report._wording.survived_errors import survived_lines
-from labrys.control.report.data import _evidence, _recorded_roles, thinning
+from labrys.control.report.data import _recorded_roles, thinning
 from labrys.control.report.data.anomalies import Told, explained
-from labrys.control.report.data.cause import _details, _hint, cause
+from labrys.control.report.data.cause import _deciding, _details, cause
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.report.data.logs import line_named, log_data
 from labrys.control.report.data.operations import Operation, Pairing, Timeline
@@ -28,7 +29,7 @@ from labrys.control.report.data.totals import RATE_BUCKETS_MAX as RATE_BUCKETS_M
 from labrys.control.report.data.totals import RECOVERY_OPS_MAX as RECOVERY_OPS_MAX
 from labrys.control.report.data.totals import Totals
 from labrys.control.report.data.tracks import clashes, reigns, tracks
-from labrys.control.report.labels import error_text, planned_kinds, value_text
+from labrys.control.report.labels import error_text, one_line, planned_kinds, value_text
 from labrys.control.report.schema import (
     INFO,
     OK,
@@ -115,6 +116,8 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
                 f"{count} lines are in nodes/"
             )
     clearest = _clearest(run, told) if results.verdict is Verdict.INVALID else None
+    deciding = _deciding(results, clearest)
+    findings = () if deciding is None else deciding.findings
     phases = _phases(run.ops)
     return ReportData(
         version=VERSION,
@@ -153,8 +156,8 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
         notices=notices,
         survived=survived_lines(results.checkers.values()),
         cause_details=[line[:RIG_ERROR_CHARS_MAX] for line in _details(results, clearest)],
-        hint=_hint(results, clearest),
-        evidence=_evidence.of_cause(results, clearest),
+        hint=None if deciding is None else deciding.hint,
+        evidence=_evidence(clearest or findings[0]) if findings else [],
         replays=_replays(run, environment),
         start=_start(end, phases, drawn, faults, checkers),
     )
@@ -245,15 +248,9 @@ def _concurrency(run: RunFiles, operations: Sequence[Operation]) -> int:
 
 
 def _columns(operations: Sequence[Operation], concurrency: int) -> OpColumns:
-    f_names: dict[str, int] = {}
-    keys: dict[str, int] = {}
-    nodes: dict[str, int] = {}
-    for operation in operations:
-        f_names.setdefault(operation.invoke.f, len(f_names))
-        if operation.invoke.key is not None:
-            keys.setdefault(operation.invoke.key, len(keys))
-        if operation.invoke.node is not None:
-            nodes.setdefault(operation.invoke.node, len(nodes))
+    f_names = _numbered(operation.invoke.f for operation in operations)
+    keys = _numbered(operation.invoke.key for operation in operations)
+    nodes = _numbered(operation.invoke.node for operation in operations)
     calls = [operation.call_us for operation in operations]
     return OpColumns(
         index=[operation.invoke.index for operation in operations],
@@ -282,6 +279,12 @@ def _columns(operations: Sequence[Operation], concurrency: int) -> OpColumns:
     )
 
 
+def _numbered(names: Iterable[str | None]) -> dict[str, int]:
+    """Number the names in the order of their first use."""
+    distinct = dict.fromkeys(name for name in names if name is not None)
+    return {name: place for place, name in enumerate(distinct)}
+
+
 def _checkers(run: RunFiles, timeline: Timeline, told: Told) -> list[CheckerData]:
     """The checkers, worst verdict first, with the window of each finding."""
     checkers: list[CheckerData] = []
@@ -306,7 +309,7 @@ def _checkers(run: RunFiles, timeline: Timeline, told: Told) -> list[CheckerData
                     end=span[1] if span else None,
                     anomaly=place,
                     log_line=log_line,
-                    evidence=_evidence.of_finding(finding),
+                    evidence=_evidence(finding),
                 )
             )
         checkers.append(
@@ -321,6 +324,11 @@ def _checkers(run: RunFiles, timeline: Timeline, told: Told) -> list[CheckerData
             )
         )
     return checkers
+
+
+def _evidence(finding: Finding) -> list[Note]:
+    """Return the evidence of a finding, with control characters made visible."""
+    return [Note(one_line(each.title), (*map(one_line, each.lines),)) for each in notes_of(finding)]
 
 
 def _clearest(run: RunFiles, told: Told) -> Finding | None:

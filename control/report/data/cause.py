@@ -47,12 +47,6 @@ def _details(results: Results, clearest: Finding | None) -> list[str]:
     return [] if finding.ops and finding is clearest else finding.message.splitlines()[1:]
 
 
-def _hint(results: Results, clearest: Finding | None) -> str | None:
-    """Return the hint of the checker that the cause is from."""
-    check = _deciding(results, clearest)
-    return None if check is None else check.hint
-
-
 def _deciding(results: Results, clearest: Finding | None) -> CheckResult | None:
     """Return the result that the cause is from; None if it is from no checker."""
     verdict = results.verdict
