@@ -1,19 +1,25 @@
 """Gives each checker of a run a name of its own: results are kept by name."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from itertools import count
 
+from labrys.checkers._support.reads import is_of_run
 from labrys.checkers.checker import Checker, Evidence
 from labrys.checkers.history import History
 from labrys.checkers.verdict import CheckResult
 
 
-def uniquely_named(checkers: Sequence[Checker], ours: Collection[Checker]) -> list[Checker]:
-    """Return the checkers; one whose name is taken becomes NAME-2, unless it is `ours`."""
-    taken = {checker.name for checker in ours}
+def uniquely_named(checkers: Sequence[Checker]) -> list[Checker]:
+    """Return the checkers; one whose name is taken becomes NAME-2.
+
+    The first checker, and those of labrys, keep their names.
+    """
+    ours = {each.name: each for each in reversed(checkers) if is_of_run(each)}
+    ours[checkers[0].name] = checkers[0]
+    taken = set(ours)
     named = []
     for checker in checkers:
-        if all(checker is not one for one in ours):
+        if ours.get(checker.name) is not checker:
             names = (f"{checker.name}-{n}" if n > 1 else checker.name for n in count(1))
             name = next(name for name in names if name not in taken)
             taken.add(name)

@@ -162,6 +162,7 @@ def _judge_whole(
 ) -> dict[str, CheckResult]:
     """Run the checkers of a run or a scripted test, and apply the rules to their results."""
     from labrys.checkers.run.agreement import Agreement
+    from labrys.control.judging._names import uniquely_named
     from labrys.control.judging._rules.facts import Facts
     from labrys.control.judging._rules.order import amended
 
@@ -172,7 +173,7 @@ def _judge_whole(
     if not spec.no_invariants:
         checkers += _called_for(evidence, checkers)
     checkers += _of_whole_run(scenario, not_recovered, recorded, history, is_scripted=is_scripted)
-    checkers = _named(checkers)
+    checkers = uniquely_named(checkers)
     if isinstance(history, History):
         results = _judge(checkers, history, evidence)
     else:
@@ -241,14 +242,6 @@ def _of_whole_run(
         liveness,
         Collector(recorded or Recorded(), after_heal, nodes, _is_scripted=is_scripted),
     ]
-
-
-def _named(checkers: Sequence[Checker]) -> list[Checker]:
-    """Return the checkers with names of their own; the first, and those of labrys, keep theirs."""
-    from labrys.control.judging._names import uniquely_named
-
-    ours = {each.name: each for each in reversed(checkers) if is_of_run(each)}
-    return uniquely_named(checkers, {**ours, checkers[0].name: checkers[0]}.values())
 
 
 def _line_time(evidence: Evidence, started_at: datetime | None) -> "LineTime":

@@ -6,11 +6,9 @@ leaves the results as they are.
 
 from typing import Final
 
-from labrys.control.judging._rules import causes, regression, simulation
-from labrys.control.judging._rules.events import require_events
+from labrys.control.judging._rules import causes, coverage, regression, simulation
 from labrys.control.judging._rules.facts import Facts, Results, Rule
 from labrys.control.judging._rules.finding_evidence import with_evidence
-from labrys.control.judging._rules.silent_nodes import excuse_silent_nodes
 from labrys.control.judging.in_force import with_faults
 from labrys.control.judging.when_lost import with_time_of_loss
 
@@ -30,8 +28,8 @@ def _add_time_of_loss(results: Results, facts: Facts) -> Results:
 
 VERDICT_RULES: Final[tuple[Rule, ...]] = (
     simulation.excuse_unknown_calls,  # liveness: invalid to unknown
-    excuse_silent_nodes,  # coverage: unknown to valid
-    require_events,  # coverage: valid to unknown
+    coverage.excuse_silent_nodes,  # coverage: unknown to valid
+    coverage.require_events,  # coverage: valid to unknown
     regression.accept_regression,  # checkers that saw too little: unknown to valid
     causes.complete_evidence,  # evidence: valid to unknown, so it has to see the final verdicts
 )

@@ -11,8 +11,8 @@ from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.messages import Counts, Messages
+from labrys.control.judging._rules.coverage import excuse_silent_nodes
 from labrys.control.judging._rules.facts import Facts
-from labrys.control.judging._rules.silent_nodes import excuse_silent_nodes
 from labrys.control.spec.spec import Spec
 
 
