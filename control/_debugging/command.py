@@ -32,7 +32,6 @@ from labrys.control.store._files.inspection import Inspection
 from labrys.control.store._files.trace import Trace
 from labrys.control.store.run_directory import RunDirectory, find_run, write_atomically
 from labrys.control.stored_file import detach
-from labrys.control.systems.registry import find_system
 
 _BEFORE_NS: Final = 3 * SECOND_NS
 _AFTER_NS: Final = 200 * MS_NS
@@ -220,16 +219,17 @@ def _page(
     focus = Focus()
     if violation is not None:
         focus = Focus(violation.sentence, violation.at_ns, violation.ops, violation.log_line)
+    scenario = Scenario.of(spec)
     diagram = diagram_of(
         trace,
         traced.read_history(),
         read_ledger(traced.ledger),
         nodes=spec.node_names,
         focus=focus,
-        describe=find_system(spec.system).describe_message,
+        describe=scenario.system.describe_message,
     )
     diagram.notes[:0] = notes
-    is_exact = backend_of(spec.env).is_simulated
+    is_exact = scenario.backend.is_simulated
     command = shlex.join(["labrys", "replay", str(run.path)]) if is_exact else ""
     return diagram_page(diagram, title=f"{spec.name}, seed {spec.seed}", command=command)
 

@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from decimal import Decimal
 from typing import Any, Final, NamedTuple
 
-from labrys.checkers.history import HEAL, MAIN, PHASE, History
+from labrys.checkers.history import HEAL, MAIN, History
 from labrys.checkers.verdict import Finding
 from labrys.control.errors import UsageError
 from labrys.control.judging._failures.names import findings_of
@@ -41,6 +41,7 @@ class Moments:
         self._run = run
         self._results = results
         self._history: History = run.read_history()
+        self._began_ns = self._history.phases.began_ns
         self.end_ns = max(round(results.get("duration_s", 0) * 1e9) - _LAST_NS, 0)
         self.violation = next((self._violation(each) for _, each in findings_of(results)), None)
 
@@ -58,13 +59,10 @@ class Moments:
                 f"{flag} {text}: must be seconds since the run began (3.25), seconds since its "
                 f"main phase began (+0.5), or {VIOLATION}"
             )
-        at_ns = int(Decimal(found[2]) * 10**9) + (self._began_ns(MAIN) if found[1] else 0)
+        at_ns = int(Decimal(found[2]) * 10**9) + (self._began_ns.get(MAIN, 0) if found[1] else 0)
         if at_ns > self.end_ns:
             raise UsageError(f"{flag} {text}: the run ends at {seconds(self.end_ns)} s")
         return at_ns
-
-    def _began_ns(self, phase: str) -> int:
-        return next((op.time for op in self._history.ops if op.f == PHASE and op.value == phase), 0)
 
     def _violation(self, finding: Finding) -> Violation:
         sentence, ops = finding.message.partition("\n")[0], self._history.ops
@@ -79,7 +77,7 @@ class Moments:
         if not shown:
             at_ns, line = self._logged(finding)
             # What shows only at the end, as a cluster that stays down, has come from the faults.
-            first_ns = at_ns if line else min(self._began_ns(HEAL), at_ns)
+            first_ns = at_ns if line else min(self._began_ns.get(HEAL, 0), at_ns)
             return Violation(sentence, at_ns, span=(first_ns, at_ns), log_line=line)
         times = [op.time for op in shown]
         at_ns = next((op.time for op in ops if op.index == finding.moment), max(times))
