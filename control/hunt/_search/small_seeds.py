@@ -16,7 +16,6 @@ from labrys.control.nemesis._timing import pivots as _pivots
 from labrys.control.nemesis.package import deal
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, stream
-from labrys.control.systems.registry import find_system
 
 NODES: Final = 3
 _ONLY_SMALL: Final = 22
@@ -112,7 +111,7 @@ def is_small(spec: Spec, seed: int) -> bool:
     if spec.pivots is not None:
         return True
     growth = (_place(spec, seed) - _ONLY_SMALL) / (_LARGER_MAX_AFTER - _ONLY_SMALL)
-    if find_system(spec.system).aims():  # only larger seeds follow them
+    if Scenario.of(spec).system.aims():  # only larger seeds follow them
         growth = 1.0
     return suit(spec) and stream(seed, "swarm/small").random() >= _LARGER_MAX * min(1.0, growth)
 
@@ -126,12 +125,12 @@ def sort_of(spec: Spec, seed: int) -> Sort:
 
 def fixed_nodes(spec: Spec) -> int | None:
     """Return the number of nodes if the system or its roles leave no choice."""
-    return spec.nodes if spec.roles else find_system(spec.system).only_nodes
+    return spec.nodes if spec.roles else Scenario.of(spec).system.only_nodes
 
 
 def fitting(sort: Sort, spec: Spec, asked_for: Collection[str], kinds: Sequence[str]) -> Sort:
     """Return the sort with what was given; a mixed one if pivots would contradict that."""
-    system = find_system(spec.system)
+    system = Scenario.of(spec).system
     nodes = spec.nodes if "nodes" in asked_for else fixed_nodes(spec)
     has_options = isinstance(spec.faults, dict) and any(spec.faults.values())
     is_free = (
