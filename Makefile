@@ -1,4 +1,5 @@
-# `make demo` runs the main job, `make check` the quick checks, `make test` all of them.
+# `make demo` runs the main job. `make check`, `make test` and `make nightly` run the three tiers of
+# tests; see tests/README.md.
 
 PYTHON ?= python3
 VENV   := .venv
@@ -6,13 +7,19 @@ BIN    := $(VENV)/bin
 ENV    ?= auto-demo
 SEED   ?=
 
-# Two for each core, since many tests wait for processes and networks; see tests/conftest.py.
-PYTEST := $(BIN)/python -m pytest --numprocesses $(shell expr 2 \* $$(nproc)) --dist loadgroup --no-loadscope-reorder
-# Runs the tests with these words. Their files are removed if all pass.
+CORES  := $(shell nproc)
+KERNEL := control/sim/_native/kernel
+
+# Three workers per core, because many tests wait for processes and networks.
+WORKERS = $(shell expr 3 \* $(CORES))
+# RECORD=1 also merges the measured costs into tests/durations.json.
+PYTEST  = $(BIN)/python -m pytest --numprocesses $(WORKERS) --maxprocesses 24 --dist loadgroup \
+	--no-loadscope-reorder $(if $(RECORD),--record-durations)
+# Runs the tests with these arguments. Their files are removed if all pass.
 tests   = files=$$(mktemp -d) && $(PYTEST) --basetemp=$$files $(1) && \
 	{ chmod -R u+rwX $$files; rm -rf $$files || true; }
-KERNEL := control/sim/_native/kernel
-QUICK  := not (netns or docker or browser or slow or nightly)
+# Makes these targets side by side.
+together = $(MAKE) --assume-old $(VENV)/stamp --jobs $(CORES) --output-sync --no-print-directory $(1)
 
 # The tests start thousands of processes, and each would compile labrys anew.
 unexport PYTHONDONTWRITEBYTECODE
@@ -25,7 +32,7 @@ ANEW := --clear
 endif
 endif
 
-.PHONY: demo check test collected lint lint-kernel types layers quick thorough containers nightly chromium compose clean
+.PHONY: demo check test collected lint lint-kernel types layers quick nightly chromium compose clean
 
 # Remade whenever the dependencies or the extension change; an interrupted installation leaves no stamp.
 $(VENV)/stamp: pyproject.toml setup.py checkers/linearizability/_kernel.c
@@ -46,12 +53,21 @@ demo: $(VENV)/stamp
 	$(BIN)/labrys test --env $$env --nodes 5 --workload register --faults partition,kill \
 		--time-limit 30 $(if $(SEED),--seed $(SEED))
 
-check: lint types layers quick
+check: $(VENV)/stamp
+	+$(call together,quick types lint layers)
 
-# The tests of `quick`, `thorough` and `containers` at once, so that no process idles between them.
-test:
-	$(MAKE) --jobs $$(nproc) --output-sync --no-print-directory chromium compose types collected lint layers
-	$(call tests,-m "not nightly")
+test: $(VENV)/stamp
+	+$(call together,types chromium compose collected lint layers)
+	$(call tests,--tier test)
+
+nightly: $(VENV)/stamp
+	+$(call together,chromium compose collected)
+	$(call tests,--tier nightly)
+
+# The tests of `make check`. They hardly wait, so one worker per core is enough.
+quick: WORKERS = $(CORES)
+quick: $(VENV)/stamp
+	$(call tests,--tier check)
 
 # Compiles the tests once; otherwise each process of pytest would. They tell of errors.
 collected: $(VENV)/stamp
@@ -69,7 +85,7 @@ lint-kernel: $(VENV)/stamp
 	$(BIN)/clang-format --dry-run --Werror $(KERNEL)/*.[ch] \
 		tests/control/sim/native/probe.c $(wildcard tests/control/sim/linux/c/*.[ch])
 ifeq ($(shell uname -sm),Linux x86_64)
-	ls $(KERNEL)/*.c | xargs -n 1 -P $$(nproc) \
+	ls $(KERNEL)/*.c | xargs -n 1 -P $(CORES) \
 		$(CC) -Wall -Wextra -Werror -O1 -ffreestanding -fno-strict-aliasing -S -o /dev/null
 endif
 
@@ -97,18 +113,6 @@ chromium:
 # the cache of labrys, and a link to it into $(VENV); without it they skip, or fail where CI=true.
 compose: $(VENV)/stamp
 	@$(BIN)/python -m tests.containers.compose_command
-
-quick: $(VENV)/stamp
-	$(call tests,-m "$(QUICK)")
-
-thorough: $(VENV)/stamp chromium
-	$(call tests,-m "not ($(QUICK)) and not (docker or nightly)")
-
-containers: $(VENV)/stamp compose
-	$(call tests,-m "not nightly" tests/containers)
-
-nightly: $(VENV)/stamp compose
-	$(call tests,-m nightly)
 
 clean:
 	rm -rf $(VENV) build *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis

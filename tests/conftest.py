@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
+from tests import tiers
 from tests.containers import compose_command
 from tests.control.viewer.viewer_runs import Runs
 from tests.matrix.table import printed
@@ -21,7 +22,8 @@ compose_command.put_on_path()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add `--regenerate-transcripts`, `--schedules` and `--histories`."""
+    """Add the options of the tiers, `--regenerate-transcripts`, `--schedules` and `--histories`."""
+    tiers.add_options(parser)
     parser.addoption(
         "--regenerate-transcripts",
         action="store_true",
@@ -43,6 +45,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    """Select and order the tests by their recorded costs."""
+    config.pluginmanager.register(tiers.Tiers(config, Path(__file__).with_name("durations.json")))
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
     """Keep the collector of garbage away from the tests themselves, which stay to the end.
@@ -56,29 +63,6 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.freeze()
         gc.set_threshold(20_000)
         gc.enable()
-
-
-_SLOWEST_FIRST = ("netns", "docker", "browser", "slow")
-
-
-def _place(item: pytest.Item) -> int:
-    marks = [bool(item.get_closest_marker(name)) for name in _SLOWEST_FIRST]
-    return [*marks, True].index(True)
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Leave the tests of a module, which share fixtures, to one process; a mark may say others.
-
-    Begin with the slow ones, so that no process is left alone with them at the end. One process
-    makes the node image, for which the other tests with containers would only wait.
-    """
-    items.sort(key=_place)
-    for item in items:
-        if item.get_closest_marker("xdist_group") is None:
-            item.add_marker(pytest.mark.xdist_group(str(item.path)))
-    with_containers = {_group(item) for item in items if item.get_closest_marker("docker")}
-    makes_image = next((_group(item) for item in items if _group(item) in with_containers), None)
-    items.sort(key=lambda item: _group(item) != makes_image)
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
@@ -103,12 +87,6 @@ def _no_namespaces() -> str | None:
     return netns.probe()
 
 
-def _group(item: pytest.Item) -> str:
-    mark = item.get_closest_marker("xdist_group")
-    assert mark is not None, "every test is in one"
-    return str(mark.args[0] if mark.args else mark.kwargs["name"])
-
-
 _SHARES = {"first": (0, 10), "more": (10, 20), "first and more": (0, 20), "others": (20, 100)}
 """In percent."""
 
@@ -116,8 +94,8 @@ _SHARES = {"first": (0, 10), "more": (10, 20), "first and more": (0, 20), "other
 @pytest.fixture(
     params=[
         "first",
-        pytest.param("more", marks=pytest.mark.slow),
-        pytest.param("others", marks=[pytest.mark.slow, pytest.mark.nightly]),
+        "more",
+        pytest.param("others", marks=pytest.mark.nightly),
     ]
 )
 def share(request: pytest.FixtureRequest) -> Callable[[int], range]:

@@ -22,7 +22,6 @@ def test_a_second_run_of_the_same_second_has_the_same_shape() -> None:
     assert shape("runs/a/20261226T093008Z-1-2/x") == shape("runs/a/20261225T020026Z-1/x")
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.nightly
 def test_commands_print_what_stands_in_the_tutorial(tmp_path: Path) -> None:
@@ -34,7 +33,6 @@ def test_commands_print_what_stands_in_the_tutorial(tmp_path: Path) -> None:
     assert stands.count("\n$ labrys ") > 8
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "told"),
     [
@@ -62,7 +60,6 @@ def test_example_of_the_readme_finds_the_stale_read(
     assert told in done.stdout, done.stdout
 
 
-@pytest.mark.slow
 def test_own_system_shows_its_examples_whole_and_they_run(tmp_path: Path) -> None:
     page = (ROOT / "docs" / "own-system.md").read_text()
     system, _ = write("mydb", tmp_path)

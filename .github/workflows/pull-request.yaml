@@ -14,7 +14,7 @@ concurrency:
 
 jobs:
   test:
-    name: make check thorough
+    name: make test
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     steps:
@@ -26,7 +26,7 @@ jobs:
           sudo apt-get update
           sudo apt-get install --yes python3-venv make iptables iproute2 gcc libc6-dev
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: make check thorough
+      - run: make test
 
   pythons:
     name: make quick, Python ${{ matrix.python }}
@@ -60,16 +60,6 @@ jobs:
           --editable '.[dev]'
       - run: touch .venv/stamp
       - run: make quick
-
-  containers:
-    name: make containers
-    runs-on: ubuntu-24.04
-    timeout-minutes: 40
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - run: make containers
 
   suite:
     name: short suite, simulated

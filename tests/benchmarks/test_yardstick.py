@@ -21,7 +21,6 @@ def yardstick(*words):
     return done
 
 
-@pytest.mark.slow
 def test_a_hunt_prints_the_finding_and_what_it_cost():
     done = yardstick("hunt", *ONE_BUG, *ITS_SCRIPT)
     assert done.returncode == 0, done.stderr
@@ -29,7 +28,6 @@ def test_a_hunt_prints_the_finding_and_what_it_cost():
     assert re.search(r"now +tuned +1 of +1 found", done.stdout)
 
 
-@pytest.mark.slow
 def test_a_hunt_ends_when_its_budget_is_used_up():
     no_end = ("--", "--no-swarm", "--faults", "none", "--time-limit", "1h")
     done = yardstick("hunt", *ONE_BUG, "--budget", "1", *no_end)

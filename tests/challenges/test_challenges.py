@@ -16,7 +16,6 @@ SHORT = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("case", [case for case in CASES if str(case) in SHORT], ids=str)
 def test_a_short_run(case: Case, tmp_path: Path) -> None:
     ended = run(case, tmp_path, [*SIMULATED, *SHORT[str(case)].split()])
@@ -31,7 +30,6 @@ def test_the_real_command_line(case: Case, tmp_path: Path) -> None:
     assert ended.fits(case), ended
 
 
-@pytest.mark.slow
 def test_a_node_gets_the_topology_after_each_start(tmp_path: Path) -> None:
     test = (
         "maelstrom test -w broadcast --node-count 2 --topology line --time-limit 3 --log-net-recv"

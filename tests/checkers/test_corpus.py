@@ -94,7 +94,6 @@ def _transactional() -> list[Any]:
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("path", "level"), _transactional())
 def test_transactions_of_the_corpus_get_their_verdict(path: str, level: str) -> None:
     entry = json.loads(EXPECTED.read_text())[path]

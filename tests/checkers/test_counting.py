@@ -156,7 +156,6 @@ def test_queues(steps: Any, level: str | None, verdict: Verdict, words: str) -> 
     assert_told(judged(ran(*steps), "total-queue", level=level), verdict, words)
 
 
-@pytest.mark.slow
 def test_queue_excuses_nothing_that_a_bag_could_not_have_done() -> None:
     """What the search for an unordered queue accepts, this accepts too."""
     invalid = 0
@@ -209,7 +208,6 @@ def test_counter_bounds_move_while_a_read_is_under_way() -> None:
     assert judged(ran(("read", None, 7)), "counter-bounds", initial=7).verdict is VALID
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("count", [600, pytest.param(3_000, marks=pytest.mark.nightly)])
 def test_counter_bounds_convict_nothing_that_is_linearizable(count: int) -> None:
     convicted = 0
@@ -429,7 +427,6 @@ def _holds(history: History, place: dict[Any, int], guarantee: str) -> bool:
     )
 
 
-@pytest.mark.slow
 def test_sessions_agree_with_every_order_of_versions() -> None:
     seen: Counter[tuple[str, bool]] = Counter()
     for seed in range(2_500):

@@ -62,7 +62,6 @@ def broken(seed: int) -> tuple[list[Act], str]:
     return mutated(rng, acts, values), "register"
 
 
-@pytest.mark.slow
 def test_prefix_is_a_real_order_of_all_that_returned_before_the_failure() -> None:
     seen = 0
     for seed in range(1500):
@@ -152,7 +151,6 @@ def others_in_doubt(acts: list[Act], core: set[int]) -> list[Act]:
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("distinct", [True, False])
 @pytest.mark.parametrize("family", [*INITIAL])
 def test_core_of_any_model_is_wrong_alone(family: str, distinct: bool) -> None:
@@ -164,7 +162,6 @@ def test_core_of_any_model_is_wrong_alone(family: str, distinct: bool) -> None:
     assert seen > 100
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("family", "distinct"),
     [
@@ -244,7 +241,6 @@ def test_mistake_of_the_kernel_makes_no_other_core(monkeypatch: pytest.MonkeyPat
     assert max(sizes) > 3
 
 
-@pytest.mark.slow
 def test_every_way_replays_and_every_candidate_is_told_truly() -> None:
     seen = several = legal = 0
     for seed in range(800):
@@ -307,7 +303,6 @@ def as_pasted(history: History, calls: list[int]) -> str:
     return "".join(f"{encode_op(op).decode()}\n" for op in ops)
 
 
-@pytest.mark.slow
 def test_what_is_wrong_alone_is_invalid_when_pasted() -> None:
     seen = 0
     models = {"register": "cas-register", "kv": "kv", "mutex": "mutex"}

@@ -17,8 +17,6 @@ import labrys.checkers
 from labrys.checkers.models import MODELS
 from labrys.checkers.verdict import Verdict
 
-pytestmark = pytest.mark.slow
-
 TINY_MESSY = 300
 LONG = 40
 FAMILIES = tuple(family for family in MODELS if family not in ("versioned-register", "mixed"))

@@ -157,7 +157,6 @@ def test_random_keyed_histories_come_back_with_their_verdict(tmp_path: Path) -> 
     assert verdicts == {Verdict.VALID, Verdict.INVALID}
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not EXPECTED.exists(), reason=f"no corpus at {FOLDER} (LABRYS_SHARED)")
 def test_the_corpus_comes_back_unchanged(tmp_path: Path) -> None:
     for name, entry in json.loads(EXPECTED.read_text()).items():

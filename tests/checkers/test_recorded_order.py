@@ -69,7 +69,6 @@ def shuffled(rng: random.Random, events: Sequence[Op]) -> list[Op]:
     return numbered
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("recorder", "least"),
     [(when_done, 290), (by_client, 290), (a_little_late, 290), (shuffled, 290)],

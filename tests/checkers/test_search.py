@@ -116,7 +116,6 @@ def test_window_refutes_a_stale_read_by_itself(family: str) -> None:
     assert refuted >= 18
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [medium, crashed])
 @pytest.mark.parametrize("family", ["register", "values"])
 @pytest.mark.parametrize("count", [250, pytest.param(700, marks=pytest.mark.nightly)])

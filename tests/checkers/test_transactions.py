@@ -368,7 +368,6 @@ def judged(data: str, seeds: range) -> Counter[str]:
     return outcomes
 
 
-@pytest.mark.slow
 def test_long_history_of_blind_writes_is_judged() -> None:
     for clients in (5, 40):
         txns = long_txns(random.Random(clients), 1_000, clients)

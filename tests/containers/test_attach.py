@@ -12,7 +12,7 @@ from tests.containers import own_cluster
 from tests.containers.own_cluster import SERVICES, docker
 from tests.whole_runs import WholeRun
 
-pytestmark = [pytest.mark.xdist_group("heal"), pytest.mark.slow]
+pytestmark = pytest.mark.xdist_group("heal")
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from tests.whole_runs import WholeRun, labrys
 
 from labrys.control.nemesis import shim
 
-pytestmark = [pytest.mark.xdist_group("heal"), pytest.mark.slow]
+pytestmark = pytest.mark.xdist_group("heal")
 
 FAULTS = ("partition", "kill", "pause", *(["clock"] if shim.compiler() else []))
 MANY = ("--faults", ",".join(FAULTS), "--fault-interval", "1")

@@ -24,8 +24,6 @@ from labrys.control.spec.compose_file import cluster_of
 from labrys.control.spec.spec import Spec
 from labrys.control.systems import packages
 
-pytestmark = pytest.mark.slow
-
 SHAPES = Path(__file__).with_name("shapes")
 ALL = sorted(file.parent.name for file in SHAPES.glob("*/*compose.y*ml"))
 CONNECTS = "python3 -c 'import socket; socket.create_connection((\"{}\", 1), 1)' 2>&1"

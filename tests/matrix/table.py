@@ -121,6 +121,6 @@ def printed(outcomes):
 def marks_of(place):
     """Return the marks for a test in this place."""
     if place in (*SIMULATED, "netns", LOCAL):
-        return [pytest.mark.slow, *([pytest.mark.netns] if place == "netns" else [])]
+        return [pytest.mark.netns] if place == "netns" else []
     # It may have to make the base image, and a run in containers begins with healing.
     return [pytest.mark.docker, pytest.mark.timeout(1800), pytest.mark.xdist_group("heal")]

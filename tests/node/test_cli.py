@@ -203,7 +203,6 @@ def test_a_torn_tail_is_cut_and_told(tmp_path: Path) -> None:
         assert "event=recovered cut_bytes=3" in server.log.read_text()
 
 
-@pytest.mark.slow
 def test_a_log_that_cannot_be_written_stops_nothing(tmp_path: Path) -> None:
     with cluster(tmp_path, 1) as (server,):
         server.kill()

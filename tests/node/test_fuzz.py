@@ -9,7 +9,6 @@ import random
 from typing import Any
 
 import msgspec
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from tests.node.cores import restored
@@ -72,7 +71,6 @@ def led(core: Raft) -> int:
     return now_ms
 
 
-@pytest.mark.slow
 @settings(max_examples=400)
 @given(st.lists(steps, max_size=25), flags)
 def test_any_message_from_anybody_takes_no_promise_back(
@@ -234,7 +232,6 @@ paths = st.sampled_from(
 )  # fmt: skip
 
 
-@pytest.mark.slow
 @settings(max_examples=300)
 @given(st.sampled_from(["GET", "PUT", "POST", "DELETE", "BREW"]), paths, bodies, flags)
 def test_any_request_has_one_answer_that_says_what_is_wrong(

@@ -426,7 +426,6 @@ def test_nodes_agree_on_what_was_applied(three: list[Server]) -> None:
     assert sum(server.status()["role"] == "leader" for server in three) == 1
 
 
-@pytest.mark.slow
 def test_a_killed_leader_is_replaced_and_nothing_is_lost(tmp_path: Path) -> None:
     with cluster(tmp_path, 3) as servers:
         leader = leader_of(servers)
@@ -493,7 +492,6 @@ def test_without_a_majority_requests_fail_definitely(tmp_path: Path) -> None:
         assert error_of(survivor.call("GET", "/v1/kv/k?consistency=stale"))[1] == "not-found"
 
 
-@pytest.mark.slow
 def test_everything_survives_killing_all_nodes(tmp_path: Path) -> None:
     with cluster(tmp_path, 3) as servers:
         for number in range(10):
@@ -507,7 +505,6 @@ def test_everything_survives_killing_all_nodes(tmp_path: Path) -> None:
             assert server.ask("GET", "/v1/kv/k9")[1]["value"] == 9
 
 
-@pytest.mark.slow
 def test_a_failed_write_stops_the_node_before_it_answers(tmp_path: Path) -> None:
     with cluster(tmp_path, 1) as (server,):
         server.kill()

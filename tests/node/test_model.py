@@ -64,7 +64,6 @@ _LATE: Final = {"LeaseFromReply": 608, "lease-after-handing-over": 150, "ignore-
 """Mutants that break a promise in few schedules, and the seed to try first."""
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(MUTANTS.keys() - ONLY_DIRECTED))
 def test_a_wrong_core_is_convicted(name: str) -> None:
     for seed in (_LATE.get(name, 0), *range(2500)):

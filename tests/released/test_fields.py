@@ -12,16 +12,9 @@ RELEASED = [
     dict(map(json.loads, (release / "fields.jsonl").read_text().splitlines()))
     for release in RELEASES
 ]
-SLOW = ("hunt", "shrink", "suite")
 
 
-@pytest.mark.parametrize(
-    "command",
-    [
-        pytest.param(each, marks=pytest.mark.slow) if each.startswith(SLOW) else each
-        for each in COMMANDS
-    ],
-)
+@pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_a_command_prints_the_fields_of_each_release(command, tmp_path):
     now = printed(command, tmp_path)

@@ -38,7 +38,6 @@ def test_the_simulation_of_raftkv_is_called_as_in_the_first_release(monkeypatch)
         assert rig.system.state("n1") == "dead"
 
 
-@pytest.mark.slow
 def test_the_sockets_of_a_program_are_reached_by_its_machine(tmp_path):
     if reason := requirements.obstacle():
         pytest.skip(reason)

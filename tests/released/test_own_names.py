@@ -241,7 +241,6 @@ class Alone(Base):
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "shape", "command"),
     [("Alone", "class", "hunt"), ("WithRoles", "instance", "test")],

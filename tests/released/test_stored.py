@@ -138,7 +138,6 @@ def test_a_simulated_run_is_replayed(labrys):
 
 
 @only(SECOND)
-@pytest.mark.slow
 def test_a_simulated_system_of_ones_own_is_replayed(labrys, stored):
     spec = Path("results/own/latest/test.yaml")
     spec.write_text(spec.read_text().replace("/srv", str(stored)))
@@ -200,7 +199,6 @@ def test_the_messages_of_a_maelstrom_run_are_drawn(labrys):
 
 
 @only(THIRD)
-@pytest.mark.slow
 def test_a_run_is_replayed_from_its_sources_without_its_project(labrys):
     for name in ("mydb.py", "mydb_service.py"):
         Path(name).unlink()
@@ -263,7 +261,6 @@ def test_a_node_has_the_data_of_its_snapshot_and_log(stored, release):
         server.kill()
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_a_system_of_ones_own_is_tested(stored, monkeypatch):
     rig = Rig(stored / "new", monkeypatch)

@@ -98,7 +98,6 @@ class Wrong(WatchedStore):
         return messages
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wrong", "kind"),
     [

@@ -47,7 +47,6 @@ class TestEvery:
         assert made == workload.reads | workload.writes
         assert functions_made(workload) in (frozenset(), workload.reads | workload.writes)
 
-    @pytest.mark.slow
     def test_one_seed_gives_one_history(self, workload: Workload[Any]) -> None:
         assert run(workload, seed=1).ops == new_run(workload, seed=1).ops
         assert run(workload, seed=1).ops != run(workload, seed=2).ops

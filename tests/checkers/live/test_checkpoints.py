@@ -81,7 +81,6 @@ def some_history(seed: int, data: str) -> list[Op]:
     return simulate(source, clients=rng.randint(1, 4), system=system, seed=seed)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("data", UPDATES)
 @pytest.mark.parametrize("level", ["strict-serializable", "strong-snapshot-isolation"])
 def test_the_parts_have_the_verdict_of_the_whole(

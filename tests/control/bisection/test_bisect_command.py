@@ -212,7 +212,6 @@ def worktrees(repository):
     return {Path(line.split()[0]) for line in git(repository, "worktree", "list").splitlines()}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_no_process_of_a_stubborn_build_outlives_it(bisect, repository, tmp_path, number):
     build = f"trap '' TERM INT; (setsid sleep inf & echo $! >{tmp_path}/daemon)"

@@ -9,8 +9,6 @@ from tests.whole_runs import eventually
 
 from labrys.control.sim.own import requirements
 
-pytestmark = pytest.mark.slow
-
 SYSTEM = """
 from labrys.control.systems import packages
 from labrys.system import ProcessSystem

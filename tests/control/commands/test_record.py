@@ -289,7 +289,6 @@ def test_the_command_refuses(tmp_path: Path, prepared: str) -> None:
     assert (tmp_path / "labrys_record.py").read_text() == "print('mine')\n"
 
 
-@pytest.mark.slow
 def test_the_example_runs_and_is_in_the_page(tmp_path: Path) -> None:
     example = EXAMPLES / "test_record.py"
     assert example.read_text() in (EXAMPLES.parent / "record.md").read_text()

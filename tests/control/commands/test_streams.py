@@ -44,7 +44,6 @@ def environ(*, unbuffered: bool) -> dict[str, str]:
     return {**rest, "PYTHONUNBUFFERED": "1"} if unbuffered else rest
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
 @pytest.mark.parametrize(
     "words",
@@ -87,7 +86,6 @@ def test_an_error_that_nobody_can_be_told_keeps_its_code(
     assert done.returncode == code
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
 def test_a_suite_that_nobody_can_be_told_of_is_run_to_its_end(tmp_path: Path) -> None:
     (tmp_path / "suite.yaml").write_text(
@@ -110,7 +108,6 @@ def test_a_suite_that_nobody_can_be_told_of_is_run_to_its_end(tmp_path: Path) ->
     assert '"valid":1' in summary.replace(" ", "").replace("\n", "")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "words",
     [
@@ -138,7 +135,6 @@ def test_a_reader_that_has_gone_ends_a_command_as_the_signal_would(
     assert "Traceback" not in done.stderr
 
 
-@pytest.mark.slow
 def test_all_of_a_large_output_gets_through_a_slow_pipe(home: Path) -> None:
     script = f"{LABRYS} export latest --format html | {{ sleep 0.2; cat; }} | wc -c"
     told = subprocess.run(
@@ -151,7 +147,6 @@ def test_all_of_a_large_output_gets_through_a_slow_pipe(home: Path) -> None:
     assert int(told.stdout) == page.stat().st_size > 65_536
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("number", [0, 1, 2])
 def test_closed_standard_stream_is_no_error_and_no_file_takes_its_place(
     tmp_path: Path, number: int
@@ -189,7 +184,6 @@ def test_colours_and_progress_are_for_terminals():
     assert "\x1b" not in disarmed(own)
 
 
-@pytest.mark.slow
 def test_no_command_prints_what_drives_a_terminal(tmp_path):
     """Whatever is in a run, and whether its reader is a terminal that knows Unicode or not."""
     run = make_run(tmp_path / "runs/hostile/20260304T050607Z-1")

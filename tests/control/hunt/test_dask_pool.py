@@ -22,8 +22,6 @@ from labrys.control.hunt import dask_pool
 from labrys.control.hunt.trial import Trial
 from labrys.control.spec.spec import resolve
 
-pytestmark = pytest.mark.slow
-
 SHORT = (
     *("--bug", "lose-tail", "--faults", "kill", "--fault-interval", "0.5", "--nodes", "3"),
     *("--rate", "50", "--time-limit", "3", "--seed", "1", "--no-swarm"),

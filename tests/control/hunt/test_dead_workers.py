@@ -94,7 +94,6 @@ def test_a_seed_may_die_before_it_has_a_directory(hunt, monkeypatch):
 
 
 @simulates
-@pytest.mark.slow
 def test_a_dead_seed_leaves_no_program_and_no_folder(hunt, monkeypatch):
     def die(run):
         run.stage.sleep(1)

@@ -19,8 +19,6 @@ from labrys.control.nemesis.nemesis import ALL
 from labrys.control.spec.spec import resolve
 from labrys.node.probes import Probe
 
-pytestmark = pytest.mark.slow
-
 LABRYS = Path(sys.executable).with_name("labrys")
 SHORT = ("--nodes", "3", "--rate", "50", "--time-limit", "3", "--no-swarm")
 

@@ -74,7 +74,6 @@ def test_a_system_of_labrys_has_no_files_to_compare():
     assert own_files(resolve({"env": "sim"})) is None
 
 
-@pytest.mark.slow
 def test_other_files_are_refused_and_edited_ones_are_loaded_again(system, tmp_path):
     own = own_files(resolve({"env": "sim", "system": str(system)}))
     names = [Path(file).name for file in own.checksums]

@@ -110,7 +110,7 @@ def agreed(seeds: range, path: Path) -> Counter[Any]:
 
 @pytest.mark.parametrize(
     "count",
-    [pytest.param(100, marks=pytest.mark.slow), pytest.param(3_000, marks=pytest.mark.nightly)],
+    [100, pytest.param(3_000, marks=pytest.mark.nightly)],
 )
 @pytest.mark.timeout(600)
 def test_all_ways_agree_with_the_oracle(tmp_path: Path, count: int) -> None:

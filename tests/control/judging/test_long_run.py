@@ -51,7 +51,6 @@ def as_json(value: Any) -> Any:
     return msgspec.json.decode(msgspec.json.encode(value))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", RUNS, ids=lambda path: path.parent.name)
 def test_figures_are_those_that_an_earlier_version_computed_from_the_whole(path: Path) -> None:
     run = RunDirectory(path)
@@ -67,7 +66,6 @@ def test_figures_are_those_that_an_earlier_version_computed_from_the_whole(path:
     assert found["availability"]["data"].items() >= recorded["availability"]["data"].items()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("way", ["stream", "portions", "whole"])
 @pytest.mark.parametrize("path", RUNS, ids=lambda path: path.parent.name)
 def test_long_run_is_judged_as_a_short_one(

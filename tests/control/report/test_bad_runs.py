@@ -61,7 +61,6 @@ def good(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return make_run(tmp_path_factory.mktemp("good") / "run", operation_count=20)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("name", FILES)
 def test_a_spoilt_run_is_told_as_what_it_is(

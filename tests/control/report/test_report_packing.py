@@ -56,7 +56,6 @@ def _shouted(ops: Any) -> Any:
     return msgspec.structs.replace(ops, label=[f"{label}!" for label in ops.label])
 
 
-@pytest.mark.slow
 @pytest.mark.nightly
 def test_a_hundred_thousand_operations_fit_into_a_megabyte_and_a_half(tmp_path: Path) -> None:
     data = report_data(read_run(make_run(tmp_path / "run", operation_count=99_990)))

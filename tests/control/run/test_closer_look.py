@@ -21,8 +21,6 @@ from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory
 
-pytestmark = pytest.mark.slow
-
 LABRYS = str(Path(sys.executable).with_name("labrys"))
 STORES = Path(__file__).parents[1] / "sim/native/stores"
 NODE = """\

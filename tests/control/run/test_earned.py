@@ -118,7 +118,6 @@ def test_a_sound_store_is_valid_until_its_run_is_cut_short(run, capsys, monkeypa
     assert checked(outcome, capsys)[0] == 3
 
 
-@pytest.mark.slow
 def test_a_node_that_stays_unhealthy_is_a_finding_also_when_checked_again(run, capsys):
     outcome = run(hangs="node == 'n2'")
     assert (outcome.exit_code, outcome.results["errors"]) == (1, [])
@@ -131,7 +130,6 @@ def test_a_node_that_stays_unhealthy_is_a_finding_also_when_checked_again(run, c
     assert (code, again["liveness"]["findings"]) == (1, [finding])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("hangs", "code"), [("True", 1), ("False", 4)])
 def test_a_refused_change_of_members_is_an_error_only_of_a_cluster_that_works(run, hangs, code):
     outcome = run(hangs=hangs, more=REFUSES_MEMBERS, faults=["membership"])
@@ -139,7 +137,6 @@ def test_a_refused_change_of_members_is_an_error_only_of_a_cluster_that_works(ru
     assert ("could not be undone" in str(outcome.results["errors"])) is (code == 4)
 
 
-@pytest.mark.slow
 def test_it_is_unknown_if_a_link_is_down(run, monkeypatch):
     monkeypatch.setattr(node_probe, "carries_packets", lambda address, port: False)
     outcome = run(hangs="node == 'n2'")
@@ -147,14 +144,12 @@ def test_it_is_unknown_if_a_link_is_down(run, monkeypatch):
     assert "n2 is not reached by the clients" in outcome.results["checkers"]["liveness"]["summary"]
 
 
-@pytest.mark.slow
 def test_a_store_that_passes_its_health_check_but_serves_nobody_has_not_recovered(run):
     outcome = run(fails="True", final_s=1)
     assert outcome.exit_code == 1
     assert outcome.results["checkers"]["liveness"]["data"]["not_recovered"] == ["n1", "n2", "n3"]
 
 
-@pytest.mark.slow
 def test_a_node_that_needs_longer_than_the_others_is_asked_until_it_answers(run):
     outcome = run(fails="self.node == 'n2' and time.monotonic() < HEALED[0] + 3")
     assert outcome.exit_code == 0, outcome.results["checkers"]["evidence"]

@@ -39,7 +39,6 @@ def runs_dir(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-@pytest.mark.slow
 def test_a_simulated_run_comes_again_to_the_byte(runs_dir: Path) -> None:
     first = (runs_dir / "latest").resolve()
     done = labrys("replay", str(first), "--runs-dir", str(runs_dir))
@@ -59,7 +58,6 @@ def ended_early(tmp_path_factory: pytest.TempPathFactory) -> RunDirectory:
     return run
 
 
-@pytest.mark.slow
 def test_a_run_that_ended_at_its_first_violation_ends_so_again(ended_early: RunDirectory) -> None:
     done = labrys("replay", str(ended_early.path), "--runs-dir", str(ended_early.path.parents[1]))
     assert f"replay     identical to {ended_early.path}" in done.stdout, done.stdout + done.stderr
@@ -80,7 +78,6 @@ def test_an_invalid_run_whose_replay_is_not_says_what_to_do(ended_early: RunDire
     assert ".. " not in said
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("verdicts", "replays", "code"), [("vvii", 3, 1), ("vuvv", 4, 3)])
 def test_a_run_is_replayed_until_it_is_invalid(
     ended_early: RunDirectory,
@@ -176,7 +173,6 @@ def test_a_difference_is_told_with_its_line(runs_dir: Path, tmp_path: Path) -> N
     assert f"has {len(lines) - 1} lines, not {len(lines)}" in compared(run, other)
 
 
-@pytest.mark.slow
 def test_what_cannot_be_replayed_is_refused(runs_dir: Path, tmp_path: Path) -> None:
     (tmp_path / "history.jsonl").write_text("")
     done = labrys("replay", str(tmp_path))

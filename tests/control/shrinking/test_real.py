@@ -124,7 +124,6 @@ def test_of_several_runs_only_the_last_that_failed_is_kept(
 
 
 @pytest.mark.netns
-@pytest.mark.slow
 @pytest.mark.nightly
 @pytest.mark.timeout(400)
 def test_stale_read_of_real_nodes_is_shrunk_to_a_smaller_test(tmp_path: Path) -> None:

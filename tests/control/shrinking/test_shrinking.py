@@ -466,7 +466,6 @@ def test_a_failure_is_its_checker_and_its_kind(
     assert failure_of({"checkers": {"stats": {"verdict": "unknown"}}}) is None
 
 
-@pytest.mark.slow
 def test_a_broken_promise_is_shrunk_to_a_spec_that_breaks_it_again(
     torn: tuple[RunDirectory, dict[str, Any]], tmp_path: Path
 ) -> None:
@@ -498,7 +497,6 @@ def test_a_broken_promise_is_shrunk_to_a_spec_that_breaks_it_again(
     )
 
 
-@pytest.mark.slow
 def test_a_failure_after_many_rounds_is_looked_for_in_few(tmp_path: Path) -> None:
     fields = {"env": "sim", "nodes": 3, "bug": "skip-fsync", "no_invariants": True}
     fields |= {"workload": "append", "rate": 100, "faults": ["partition", "power"]}
@@ -526,7 +524,6 @@ def _seen(failure: Failure, run: RunDirectory, results: dict[str, Any]) -> Sight
     return sighting
 
 
-@pytest.mark.slow
 def test_stale_reads_are_shrunk_to_few_operations_and_told_as_a_story(
     stale: tuple[RunDirectory, dict[str, Any]], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -579,7 +576,6 @@ def test_story_counts_failed_operations_and_equal_final_reads(tmp_path: Path) ->
     ]
 
 
-@pytest.mark.slow
 def test_the_shrunk_run_is_a_regression_test_for_a_suite(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

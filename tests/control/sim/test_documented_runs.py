@@ -6,14 +6,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 ROOT = Path(__file__).parents[3]
 LABRYS = Path(sys.executable).with_name("labrys")
 COMMAND = r"(?m)^labrys (test .*--no-invariants --to-the-end.*)$"
 
 
-@pytest.mark.slow
 def test_the_example_of_a_verdict_is_what_its_command_prints(tmp_path: Path) -> None:
     page = (ROOT / "docs/verdicts.md").read_text()
     printed = run(page, tmp_path)
@@ -24,7 +21,6 @@ def test_the_example_of_a_verdict_is_what_its_command_prints(tmp_path: Path) -> 
     assert example in run(f"labrys {again}", tmp_path), "the printed command does the same"
 
 
-@pytest.mark.slow
 def test_the_run_in_the_picture_of_the_readme_shows_a_stale_read(tmp_path: Path) -> None:
     assert "    Stale read: " in run((ROOT / "README.md").read_text(), tmp_path)
 

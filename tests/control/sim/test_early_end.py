@@ -2,14 +2,11 @@
 
 from pathlib import Path
 
-import pytest
-
 from labrys.control.hunt.trial import Trial
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory
 
 
-@pytest.mark.slow
 def test_a_seed_of_a_hunt_ends_early_and_begins_like_the_whole_run(tmp_path: Path) -> None:
     spec = resolve(
         {
@@ -32,7 +29,6 @@ def test_a_seed_of_a_hunt_ends_early_and_begins_like_the_whole_run(tmp_path: Pat
     assert 0.9 * len(early) < same < 0.9 * len(whole), "then it was healed"
 
 
-@pytest.mark.slow
 def test_stale_reads_of_a_set_are_not_called_a_loss_after_an_early_end(tmp_path: Path) -> None:
     cut = {"at_s": 0.5, "hold_s": 20, "kind": "partition"}
     fields = {"env": "sim", "nodes": 3, "workload": "set", "time_limit": 30.0, "fault_plan": [cut]}

@@ -62,7 +62,6 @@ def _facts(folder: Path, seed: int) -> dict[str, Any]:
     }
 
 
-@pytest.mark.slow
 def test_a_seed_is_the_same_run_in_another_process_with_another_hash_seed(tmp_path: Path) -> None:
     processes = [_begin(tmp_path / seed, seed, SEEDS) for seed in ("0", "4711")]
     assert [process.wait() for process in processes] == [0, 0]
@@ -88,7 +87,6 @@ FOUND: Final = {
 """Seeds of hunts that broke a promise of the correct node once, with their flags."""
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", FOUND)
 def test_what_a_hunt_has_found_is_mended(folder: Path, seed: int) -> None:
     words = ["test", "--env", "sim", *FOUND[seed].split(), "--seed", str(seed)]
@@ -109,7 +107,6 @@ def _labrys(folder: Path, *words: str) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(argv, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.slow
 def test_a_run_as_a_user_starts_it(folder: Path) -> None:
     words = ("--faults", "partition,kill,pause", "--fault-interval", "2", "--time-limit", "15")
     done = _labrys(folder, *words, "--rate", "50", "--seed", "3")

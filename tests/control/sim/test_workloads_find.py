@@ -12,8 +12,6 @@ from labrys.control.run.replay import as_recorded
 from labrys.control.spec.spec import resolve
 from labrys.control.store.plans import faults_in
 
-pytestmark = pytest.mark.slow
-
 SEEDS_MAX = 20
 
 

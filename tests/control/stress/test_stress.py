@@ -14,8 +14,6 @@ from labrys.control.stress.command import Load, Stress
 from labrys.control.stress.insertion import entries
 from labrys.control.stress.loopback import Loopback
 
-pytestmark = pytest.mark.slow
-
 COMMAND = [sys.executable, "-c", "from labrys.control.commands.cli import main; main()", "stress"]
 SMALL = ("--entries", "400", "--batch", "30", "--clients", "3")
 

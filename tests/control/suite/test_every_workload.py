@@ -30,7 +30,6 @@ def specs(said: list[str] | None = None, **fields: Any) -> dict[str, Spec]:
     return {spec.workload: spec for spec in found}
 
 
-@pytest.mark.slow
 def test_each_workload_has_a_line_and_a_run_of_its_own(tmp_path: Path) -> None:
     done = labrys("test", "--workload", "all", *SHORT, "--runs-dir", str(tmp_path))
     assert done.returncode == 0, done.stdout + done.stderr
@@ -50,7 +49,6 @@ def test_each_workload_has_a_line_and_a_run_of_its_own(tmp_path: Path) -> None:
     assert (tmp_path / "latest").exists()
 
 
-@pytest.mark.slow
 def test_one_invalid_run_is_the_exit_code_and_json_tells_each(tmp_path: Path) -> None:
     words = ("--workload", "all", "--bug", "early-ack", *SHORT, "--faults", "kill", "--json")
     done = labrys("test", *words, "--time-limit", "5", "--runs-dir", str(tmp_path))
@@ -60,7 +58,6 @@ def test_one_invalid_run_is_the_exit_code_and_json_tells_each(tmp_path: Path) ->
     assert done.returncode == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "message"),
     [
@@ -133,7 +130,6 @@ def test_a_hunt_without_a_workload_draws_those_that_heed_all_options() -> None:
         drawn_by_any(workload_options={"colour": "red"})
 
 
-@pytest.mark.slow
 def test_a_hunt_over_all_workloads_says_so(tmp_path: Path) -> None:
     words = ("--workload", "all", *SHORT, "--seeds", "3", "--jobs", "1", "--no-swarm")
     done = labrys("hunt", *words, "--runs-dir", str(tmp_path))

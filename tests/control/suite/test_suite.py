@@ -21,8 +21,6 @@ from labrys.control.commands.cli import main
 from labrys.control.run.attempt import Ended, Forked
 from labrys.control.spec.spec import Spec
 
-pytestmark = pytest.mark.slow
-
 ENDLESS = "{name: endless, time_limit: 100000}"
 
 

@@ -18,8 +18,6 @@ from labrys.control.sim._native import requirements as _requirements
 from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
 
-pytestmark = pytest.mark.slow
-
 DOCS = Path(__file__).parents[3] / "docs"
 PAGE = (DOCS / "clients.md").read_text()
 SMALL = ("--concurrency", "3", "--rate", "30", "--time-limit", "2", "--seed", "1")

@@ -209,7 +209,6 @@ def test_such_a_fault_in_a_fixed_plan_is_refused_too(db: Write) -> None:
         resolved(db(HEAD), fault_plan=[fault])
 
 
-@pytest.mark.slow
 def test_of_all_faults_those_are_left_out_and_told(db: Write) -> None:
     said: list[str] = []
     spec = without_impossible(resolved(db(HEAD), faults=["all"]), said.append)
@@ -223,7 +222,6 @@ def test_of_all_faults_those_are_left_out_and_told(db: Write) -> None:
 DATA = "    def data_dir(self, node): return '/x'\n"
 
 
-@pytest.mark.slow
 def test_damage_that_lasts_is_not_among_all_faults(db: Write) -> None:
     said: list[str] = []
     spec = without_impossible(resolved(db(HEAD + DATA), faults=["all"]), said.append)

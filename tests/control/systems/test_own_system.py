@@ -18,8 +18,6 @@ from labrys.control.environments import process
 from labrys.control.run import lifecycle
 from labrys.control.run.lifecycle import Outcome
 
-pytestmark = pytest.mark.slow
-
 
 class OwnRig(Rig):
     """Runs tests of the system in `db.py`."""

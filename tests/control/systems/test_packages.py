@@ -198,7 +198,6 @@ def test_without_a_program_for_conda_forge_no_other_version_is_suggested(
         MongoDb.fetch("netns", MongoDb.parse_options({}))
 
 
-@pytest.mark.slow
 def test_releases_are_listed_from_the_oldest(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

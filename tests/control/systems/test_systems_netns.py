@@ -11,7 +11,6 @@ from labrys.control.commands.new import write
 
 pytestmark = [
     pytest.mark.netns,
-    pytest.mark.slow,
 ]
 # Long enough for many reads at the node that is cut off, while the others go on writing.
 PLAN = "[{at_s: 1, hold_s: 5, kind: partition, options: {shapes: [isolate-one]}}]"

@@ -464,7 +464,6 @@ def _processes(mark: str) -> list[int]:
 # ---- the page and its example -------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_what_the_page_begins_with_runs(session: Session) -> None:
     page = (EXAMPLES.parent / "pytest.md").read_text()
     run, by_hand, *_ = re.findall(r"```python\n(.*?)```", page, re.DOTALL)

@@ -292,7 +292,6 @@ def test_the_command_tells_where_it_listens_and_ends_when_asked(runs: Runs) -> N
     assert serving.returncode == 130
 
 
-@pytest.mark.slow
 def test_a_port_that_is_taken_is_a_machine_error(runs: Runs) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         words = [LABRYS, "serve", "--runs-dir", str(runs.root)]

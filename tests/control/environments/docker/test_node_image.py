@@ -151,7 +151,6 @@ def test_the_base_script_says_how_it_is_called() -> None:
     assert "usage: make-base-image" in done.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGHUP, signal.SIGTERM, None])
 def test_the_base_script_cleans_up_whatever_ends_it(
     tmp_path: Path, number: signal.Signals | None

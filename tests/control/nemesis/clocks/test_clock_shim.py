@@ -253,7 +253,6 @@ def server(library: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         made.process.communicate()
 
 
-@pytest.mark.slow
 @settings(max_examples=30)
 @given(steps=st.lists(_WANTED, min_size=1, max_size=8))
 def test_monotonic_clock_never_steps_back_whatever_is_set(
@@ -279,7 +278,6 @@ _WAITS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rate", "seconds", "least_s"),
     [(100, 2 * TIMEOUT_S, 2 * TIMEOUT_S / 100), (0.5, 0.1, 0.2)],

@@ -22,7 +22,6 @@ from labrys.control.systems import example
 SYSTEM = str(Path(__file__).with_name("notes_system.py"))
 MYDB = str(Path(example.__file__).with_name("mydb.py"))
 GUESTS = [False, pytest.param(True, marks=pytest.mark.nightly)]
-pytestmark = pytest.mark.slow
 
 
 def spec_of(mode: str, faults: Any, **more: Any) -> Spec:

@@ -11,7 +11,7 @@ from tests.control.sim.linux.compare import RUNS, C, Comparison, build, cases_of
 from tests.control.sim.linux.places import Outcome, on_host, outcomes, simulated
 
 from labrys.control.nemesis import shim
-from labrys.control.sim import _native as native
+from labrys.control.sim import _native
 
 _WITHOUT_A_DIRECT_CALL = {
     "rt_sigreturn": "each handler ends with it",
@@ -49,7 +49,6 @@ def surprises(run: str, compared: dict[str, Comparison]) -> list[str]:
     return found
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "seed", [1, *(pytest.param(n, marks=pytest.mark.nightly) for n in (2, 3, 4))]
 )
@@ -70,7 +69,7 @@ def test_a_guest_shows_what_linux_shows(
 
 
 def test_each_call_that_the_native_kernel_serves_has_a_case() -> None:
-    kernel = Path(native.__file__).with_name("kernel")
+    kernel = Path(_native.__file__).with_name("kernel")
     served = _found(r"\bCALL\((\w+)", kernel)
     assert {"read", "futex", *_WITHOUT_A_DIRECT_CALL} <= served, "the kernel names calls otherwise"
     assert served - _found(r"\b(?:CALL|TRY)\((\w+)", C) == set(_WITHOUT_A_DIRECT_CALL)

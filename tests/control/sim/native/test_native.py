@@ -113,7 +113,6 @@ def test_only_the_seed_decides(probe: Path, name: str) -> None:
     assert output(probe, name) == output(probe, name) != output(probe, name, seed=2)
 
 
-@pytest.mark.slow
 def test_a_loop_that_waits_and_counts_is_interrupted_and_that_is_told_once(probe: Path) -> None:
     (_, place), (word, text), end, *_ = requests_of(probe, "spin_and_count")
     assert place.startswith(b"labrys: interrupts a thread at ")
@@ -236,7 +235,6 @@ def test_no_process_outlives_labrys(probe: Path, name: str) -> None:
         assert select.select([bare.real.stdout], [], [], 30)[0]
 
 
-@pytest.mark.slow
 def test_a_loop_that_counts_ends_the_run(probe: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(process, "BUSY_S", 1)
     with pytest.raises(ClusterError, match="computes without a system call"):

@@ -18,8 +18,6 @@ from labrys.control.spec.spec import fetch_for, resolve
 from labrys.control.store._files.digests import read_digests
 from labrys.control.testing.marked import Wishes, make_cluster
 
-pytestmark = pytest.mark.slow
-
 HERE = Path(__file__).parent
 KILL = {"at_s": 0.3, "hold_s": 0.1, "kind": "kill"}
 IN_PLACE = """

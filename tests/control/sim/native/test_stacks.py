@@ -9,8 +9,6 @@ from labrys.control.environments.supervisor import Launch
 from labrys.control.sim._native.guest import NativeGuest
 from labrys.control.spec.spec import Spec
 
-pytestmark = pytest.mark.slow
-
 STUCK = """\
     import socket, sys, threading, time
 

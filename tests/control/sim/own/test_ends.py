@@ -1,6 +1,5 @@
 """How a simulated program ended stands in its log."""
 
-import pytest
 from tests.control.sim.own.simulated_program import SimulatedProgram
 
 from labrys.checkers.run._logs.marks import ENDED, read_end
@@ -16,7 +15,6 @@ ENDS = {
 PROGRAM = f"import ctypes, os, sys\nexec({[*ENDS]}[int(sys.argv[1][1:]) - 1])"
 
 
-@pytest.mark.slow
 def test_the_log_says_how_a_program_ended(tmp_path):
     with SimulatedProgram(tmp_path, PROGRAM, nodes=len(ENDS)) as simulated:
         simulated.start()

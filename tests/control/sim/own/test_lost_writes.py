@@ -8,7 +8,6 @@ from tests.whole_runs import WholeRun
 
 INPUTS = FOLDER.parent / "inputs"
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.skipif(not (INPUTS / "crash-points").is_dir(), reason=f"{INPUTS} is not there"),
 ]
 

@@ -20,7 +20,6 @@ from labrys.control.systems import example
 FILES = [Path(example.__file__).with_name("mydb.py"), Path(__file__).with_name("aio.py")]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("file", FILES)
 def test_one_seed_is_one_run_to_the_byte(
     file: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -56,7 +55,6 @@ def test_one_seed_is_one_run_to_the_byte(
     assert len((first / "history.jsonl").read_text().splitlines()) > 200
 
 
-@pytest.mark.slow
 def test_damaged_files_are_those_of_the_seed_and_a_node_that_refuses_them_stays_down(
     tmp_path: Path,
 ) -> None:
@@ -81,7 +79,6 @@ def test_damaged_files_are_those_of_the_seed_and_a_node_that_refuses_them_stays_
     assert (first / "history.jsonl").read_bytes() == (second / "history.jsonl").read_bytes()
 
 
-@pytest.mark.slow
 def test_an_error_of_the_set_up_is_printed_once_and_without_hints(tmp_path: Path) -> None:
     text = DB.replace(repr(sys.executable), 'self.python(node), "nowhere.py"')
     (tmp_path / "db.py").write_text(text)
@@ -92,7 +89,6 @@ def test_an_error_of_the_set_up_is_printed_once_and_without_hints(tmp_path: Path
     assert printed.endswith("ERROR  exit 4\n")
 
 
-@pytest.mark.slow
 def test_a_test_injects_faults_into_a_program_itself(tmp_path: Path) -> None:
     program = {"system": str(FILES[0]), "env": "sim", "seed": 1}
     with labrys.cluster(runs_dir=tmp_path, **program) as cluster:

@@ -15,7 +15,7 @@ from tests.whole_runs import LABRYS
 
 from labrys.control.systems import example
 
-pytestmark = [pytest.mark.slow, pytest.mark.netns]
+pytestmark = pytest.mark.netns
 
 WATCH = """
 import select, socket, subprocess, sys

@@ -47,7 +47,6 @@ class FallingCommit(UncheckedRaft):
         super()._become_follower(term, leader)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("promise", "bug"),
     [

@@ -1,0 +1,103 @@
+"""The tiers lose no case, and follow from the costs that a run records."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+from hypothesis import given
+from hypothesis import strategies as st
+from tests import tiers
+from tests.tiers import BUDGET_S, Case, Cost, tiers_of
+
+CASES = st.builds(Case, st.sampled_from("ab"), st.from_regex(r"[fg]\[\d\]", fullmatch=True))
+MARKS = st.sets(st.sampled_from(["always", "nightly", "docker"]))
+COSTS = st.builds(Cost, st.floats(0.05, 2), st.floats(0, 20))
+
+_CONFTEST = """
+from tests import tiers
+
+pytest_addoption = lambda parser: tiers.add_options(parser)
+
+def pytest_configure(config):
+    config.pluginmanager.register(tiers.Tiers(config, config.rootpath / "durations.json"))
+"""
+_TESTS = """
+import time
+import pytest
+
+@pytest.fixture(scope="module")
+def shared():
+    time.sleep(1.2)
+
+@pytest.mark.parametrize("size", [1, 2, 3])
+def test_sizes(size): pass
+
+def test_new(): pass
+
+@pytest.mark.nightly
+def test_long(): pass
+
+@pytest.mark.parametrize("user", [1, 2])
+def test_shares(shared, user): pass
+"""
+_RECORD = {"test_sizes[1]": [BUDGET_S, 1], "test_sizes[2]": [9, 9], "test_gone": [1, 1]}
+
+
+@given(st.dictionaries(CASES, MARKS), st.dictionaries(CASES, COSTS))
+def test_every_function_runs_in_make_test_unless_it_is_marked_nightly(marks, costs):
+    chosen = tiers_of(marks, costs)
+
+    def functions(cases):
+        return {(case.file, case.name[0]) for case in cases}
+
+    assert chosen.keys() == marks.keys()
+    by_day = [case for case in marks if "nightly" not in marks[case]]
+    assert functions(case for case in marks if chosen[case] != "nightly") == functions(by_day)
+    for case in by_day:
+        assert (chosen[case] == "check") is (case not in costs and "docker" not in marks[case])
+        assert chosen[case] != "nightly" or (case in costs and "always" not in marks[case])
+
+
+def test_the_cheapest_cases_of_a_function_run_up_to_its_budget():
+    costs = {Case("a", f"f[{n}]"): Cost(BUDGET_S * n / 10) for n in (9, 3, 5, 4)}
+    chosen = tiers_of(dict.fromkeys(costs, frozenset()), costs)
+    assert {case.name for case in chosen if chosen[case] == "test"} == {"f[3]", "f[4]"}
+
+
+def test_noise_does_not_change_the_record():
+    a, b, c, d = (Case("file", name) for name in "abcd")
+    recorded = dict.fromkeys([a, b, c, d], Cost(1, 2))
+    measured = {a: Cost(1.2, 1.7), b: Cost(2.345, 2), c: Cost(0.001, 0.001)}
+    assert tiers.merged(recorded, measured) == {a: Cost(1, 2), b: Cost(2.3, 2), d: Cost(1, 2)}
+
+
+def test_make_test_and_make_nightly_together_run_every_case_once(tmp_path):
+    def names(*words):
+        lines = run_pytest(tmp_path, "--collect-only", "-k", "not shares", *words).splitlines()
+        return sorted(line.partition("::test_")[2] for line in lines if "::" in line)
+
+    assert names("--tier", "check") == ["new", "sizes[3]"]
+    assert names("--tier", "test") == ["new", "sizes[1]", "sizes[3]"]
+    assert names("--tier", "nightly") == ["long", "sizes[2]"]
+    assert names() == ["new", "sizes[1]", "sizes[2]", "sizes[3]"]
+    assert names("test_it.py::test_long") == ["long"]
+
+
+def test_workers_record_what_they_ran_and_forget_what_is_gone(tmp_path):
+    workers = ("-p", "xdist", "-n", "1", "--dist", "loadgroup")
+    said = run_pytest(tmp_path, *workers, "--record-durations", "-k", "shares")
+    assert "cost by folder" in said
+    names = {case.name for case in tiers.read(tmp_path / "durations.json")}
+    assert names == {"test_sizes[1]", "test_sizes[2]", "test_shares[1]", "test_shares[2]"}
+
+
+def run_pytest(folder, *words):
+    (folder / "conftest.py").write_text(_CONFTEST)
+    (folder / "test_it.py").write_text(_TESTS)
+    (folder / "durations.json").write_text(json.dumps({"test_it.py": _RECORD}))
+    root = f"pythonpath={Path(__file__).parents[1]}"
+    command = [sys.executable, "-m", "pytest", "--disable-plugin-autoload", "-q", "-o", root]
+    done = subprocess.run([*command, *words], cwd=folder, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout

@@ -1,0 +1,261 @@
+"""A pytest plugin that selects, orders and reports the tests by what they cost.
+
+`durations.json` holds the CPU and wall seconds of every case that is not cheap. A case that is not
+in it, such as a new one, counts as cheap. The tiers follow from that file and from a few marks:
+
+- `check` has the cheap cases that need no namespaces, Docker or browser.
+- `test` has all cheap cases, and the cheapest other cases of each function up to a budget, but at
+  least one. The marks `always` and `nightly` overrule the budget.
+- `nightly` has exactly what `test` leaves out.
+"""
+
+import json
+import resource
+import time
+import zlib
+from collections import Counter, defaultdict
+from collections.abc import Generator, Iterable, Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+
+CHEAP_S = 0.05
+"""A case that weighs less is cheap."""
+BUDGET_S = 0.5
+"""What the other cases of one function may weigh together in `make test`."""
+TIERS = ("check", "test", "nightly", "all")
+_NEEDS = {"netns", "docker", "browser"}
+_LONGEST_NAME = 150
+
+
+class Cost(NamedTuple):
+    cpu_s: float = 0
+    """Including child processes, but not the work inside containers."""
+    wall_s: float = 0
+
+    @property
+    def weight(self) -> float:
+        """Waiting counts for little, because other tests run meanwhile."""
+        return self.cpu_s + self.wall_s / 10
+
+    def plus(self, other: "Cost", times: float = 1) -> "Cost":
+        return Cost(self.cpu_s + other.cpu_s * times, self.wall_s + other.wall_s * times)
+
+
+class Case(NamedTuple):
+    file: str
+    name: str
+    """With its class and parameters."""
+
+
+def tiers_of(marks: Mapping[Case, set[str]], costs: Mapping[Case, Cost]) -> dict[Case, str]:
+    """Return the first tier that runs each case, given the names of its marks."""
+    tiers: dict[Case, str] = {}
+    spent: dict[tuple[str, str], float] = defaultdict(float)
+    for case in sorted(marks, key=lambda case: (costs.get(case, Cost()).weight, case)):
+        function = case.file, case.name.partition("[")[0]
+        if "nightly" in marks[case]:
+            tiers[case] = "nightly"
+        elif case not in costs:
+            tiers[case] = "test" if marks[case] & _NEEDS else "check"
+        else:
+            is_first = not spent[function]
+            spent[function] += costs[case].weight
+            fits = is_first or spent[function] <= BUDGET_S
+            tiers[case] = "test" if fits or "always" in marks[case] else "nightly"
+    return tiers
+
+
+def read(path: Path) -> dict[Case, Cost]:
+    """Return the recorded costs."""
+    files = json.loads(path.read_text())
+    return {Case(file, name): Cost(*files[file][name]) for file in files for name in files[file]}
+
+
+def write(path: Path, costs: Mapping[Case, Cost]) -> None:
+    """Write one line per case, in a fixed order."""
+    files = defaultdict(list)
+    for case, cost in sorted(costs.items()):
+        files[case.file].append(f" {json.dumps(case.name)}: [{cost.cpu_s:g}, {cost.wall_s:g}]")
+    blocks = (f'"{file}": {{\n' + ",\n".join(lines) + "\n}" for file, lines in files.items())
+    path.write_text("{\n" + ",\n".join(blocks) + "\n}\n")
+
+
+def merged(recorded: Mapping[Case, Cost], measured: Mapping[Case, Cost]) -> dict[Case, Cost]:
+    """Update the record, but ignore differences of up to a third, which are noise."""
+    costs = dict(recorded)
+    for case, new in measured.items():
+        pairs = zip(costs.get(case, Cost()), new, strict=True)
+        if case in costs and all(abs(old - now) <= max(old / 3, 0.01) for old, now in pairs):
+            continue
+        if new.weight < CHEAP_S:
+            costs.pop(case, None)
+        else:
+            costs[case] = Cost(*(round(float(f"{seconds:.2g}"), 2) for seconds in new))
+    return costs
+
+
+def add_options(parser: pytest.Parser) -> None:
+    """Add `--tier` and `--record-durations`."""
+    parser.addoption(
+        "--tier",
+        choices=TIERS,
+        help="run the cases of `make check`, `make test` or `make nightly`, or all cases "
+        "(default: all but those marked nightly, unless you name a test or give -m)",
+    )
+    parser.addoption(
+        "--record-durations",
+        action="store_true",
+        help="merge the costs of the cases that pass into tests/durations.json",
+    )
+
+
+class Tiers:
+    """The plugin. Under xdist the workers measure, and the reports carry the costs back."""
+
+    def __init__(self, config: pytest.Config, path: Path) -> None:
+        self._config, self._path = config, path
+        self._recorded = read(path)
+        self._names_tests = any("::" in argument for argument in config.args)
+        self._gone: set[Case] = set()
+        self._began = _now()
+        self._set_up: dict[str, Cost] = {}
+        self._reports: list[Any] = []
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None]:
+        """Group the tests, keep those of the tier, and begin with the longest groups."""
+        cases = {item: case_of(item) for item in items}  # before -k and -m leave some out
+        for item in items:
+            if item.get_closest_marker("xdist_group") is None:
+                item.add_marker(pytest.mark.xdist_group(cases[item].file))
+        yield
+        marks = {case: {mark.name for mark in item.iter_markers()} for item, case in cases.items()}
+        if not self._names_tests:
+            files = {case.file for case in marks}
+            self._gone = {case for case in self._recorded if case.file in files} - marks.keys()
+        wanted = self._wanted(marks)
+        left_out = [item for item in items if cases[item] not in wanted]
+        self._config.hook.pytest_deselected(items=left_out)
+        items[:] = [item for item in items if cases[item] in wanted]
+        wall_s: dict[str, float] = defaultdict(float)
+        for item in items:
+            wall_s[_group(item)] += self._recorded.get(cases[item], Cost()).wall_s
+        items.sort(key=lambda item: -wall_s[_group(item)])
+
+    def _wanted(self, marks: Mapping[Case, set[str]]) -> set[Case]:
+        tier = self._config.getoption("--tier")
+        if tier is None and not self._names_tests and not self._config.getoption("markexpr"):
+            return {case for case in marks if "nightly" not in marks[case]}
+        if tier in (None, "all"):
+            return set(marks)
+        included = ("check", "test") if tier == "test" else (tier,)
+        return {case for case, of in tiers_of(marks, self._recorded).items() if of in included}
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_setup(self) -> Generator[None]:
+        self._began, self._set_up = _now(), {}
+        return (yield)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self, fixturedef: pytest.FixtureDef[Any]) -> Generator[None, Any, Any]:
+        """Measure a shared fixture apart from the test that happens to need it first."""
+        if fixturedef.scope == "function":
+            return (yield)
+        began, before = _now(), _sum(self._set_up.values())
+        try:
+            return (yield)
+        finally:
+            nested = _sum(self._set_up.values()).plus(before, -1)
+            self._set_up[fixturedef.argname] = _now().plus(began, -1).plus(nested, -1)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_makereport(self, item: pytest.Function) -> Generator[None, Any, Any]:
+        report = yield
+        if report.when == "teardown":
+            report.measured = {
+                "case": tuple(case_of(item)),
+                "cost": tuple(_now().plus(self._began, -1).plus(_sum(self._set_up.values()), -1)),
+                "set up": {name: tuple(cost) for name, cost in self._set_up.items()},
+                "uses": [*{*item.fixturenames, *self._set_up}],
+            }
+        return report
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if not hasattr(self._config, "workerinput"):
+            self._reports.append(report)
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node: Any) -> None:
+        self._gone |= {Case(*case) for case in getattr(node, "workeroutput", {}).get("gone", ())}
+
+    def pytest_sessionfinish(self) -> None:
+        if hasattr(self._config, "workeroutput"):
+            self._config.workeroutput["gone"] = [tuple(case) for case in self._gone]
+        elif self._config.getoption("--record-durations"):
+            not_passed = {report.nodeid for report in self._reports if not report.passed}
+            measured = _costs(each for each in self._reports if each.nodeid not in not_passed)
+            kept = {
+                case: cost
+                for case, cost in read(self._path).items()
+                if case not in self._gone and (self._config.rootpath / case.file).exists()
+            }
+            write(self._path, merged(kept, measured))
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        """Print the cost of each folder."""
+        folders = defaultdict(list)
+        for case, cost in _costs(self._reports).items():
+            folders["/".join(Path(case.file).parent.parts[:3])].append(cost)
+        if not folders:
+            return
+        rows = sorted(folders.items(), key=lambda row: _sum(row[1]), reverse=True)
+        if len(rows) > 1:
+            rows.append(("total", [cost for costs in folders.values() for cost in costs]))
+        terminalreporter.section("cost by folder")
+        terminalreporter.line("  CPU s  wall s   cases")
+        for folder, costs in rows:
+            cpu_s, wall_s = _sum(costs)
+            terminalreporter.line(f"{cpu_s:7.1f} {wall_s:7.1f} {len(costs):7}  {folder}")
+
+
+def case_of(item: pytest.Item) -> Case:
+    """Return the key of an item in the record; xdist changes node ids, and some are very long."""
+    owner = getattr(item, "cls", None)
+    name = f"{owner.__name__}::{item.name}" if owner else item.name
+    if len(name) > _LONGEST_NAME and "[" in name[:_LONGEST_NAME]:
+        name = f"{name[:_LONGEST_NAME]}...{zlib.crc32(name.encode()):08x}]"
+    return Case(item.nodeid.partition("::")[0], name)
+
+
+def _costs(reports: Iterable[Any]) -> dict[Case, Cost]:
+    """Return what each case cost. The users of a shared fixture in a file split its cost evenly."""
+    entries = [report.measured for report in reports if hasattr(report, "measured")]
+    users = Counter((entry["case"][0], name) for entry in entries for name in entry["uses"])
+    fixtures: dict[tuple[str, str], Cost] = defaultdict(Cost)
+    for entry in entries:
+        for name, cost in entry["set up"].items():
+            fixtures[entry["case"][0], name] = fixtures[entry["case"][0], name].plus(Cost(*cost))
+    costs = {}
+    for entry in entries:
+        case, cost = Case(*entry["case"]), Cost(*entry["cost"])
+        for name in entry["uses"]:
+            cost = cost.plus(fixtures[case.file, name], 1 / users[case.file, name])
+        costs[case] = cost
+    return costs
+
+
+def _group(item: pytest.Item) -> str:
+    mark = item.get_closest_marker("xdist_group")
+    assert mark is not None, "every test is in one"
+    return str(mark.args[0] if mark.args else mark.kwargs["name"])
+
+
+def _now() -> Cost:
+    children = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return Cost(time.process_time() + children.ru_utime + children.ru_stime, time.monotonic())
+
+
+def _sum(costs: Iterable[Cost]) -> Cost:
+    return Cost(*map(sum, zip(Cost(), *costs, strict=True)))
