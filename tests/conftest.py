@@ -11,6 +11,7 @@ from hypothesis import HealthCheck, settings
 from tests import tiers
 from tests.containers import compose_command
 from tests.control.viewer.viewer_runs import Runs
+from tests.fork_server import ForkServers
 from tests.matrix.table import printed
 
 from labrys.control.environments import netns
@@ -123,6 +124,18 @@ def signals_end_a_process() -> Iterator[None]:
     yield
     for number, handler in before.items():
         signal.signal(number, handler)
+
+
+@pytest.fixture(scope="session")
+def fork_servers(signals_end_a_process: None) -> Iterator[ForkServers]:
+    with ForkServers().installed() as servers:
+        yield servers
+
+
+@pytest.fixture(autouse=True)
+def commands_start_quickly(request: pytest.FixtureRequest, fork_servers: ForkServers) -> None:
+    """Fork the commands of a test from a server, unless it is marked `fresh_interpreter`."""
+    fork_servers.is_enabled = request.node.get_closest_marker("fresh_interpreter") is None
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from labrys.control.stress.command import Load, Stress
 from labrys.control.stress.insertion import entries
 from labrys.control.stress.loopback import Loopback
 
-COMMAND = [sys.executable, "-c", "from labrys.control.commands.cli import main; main()", "stress"]
+COMMAND = [sys.executable, "-m", "labrys", "stress"]
 SMALL = ("--entries", "400", "--batch", "30", "--clients", "3")
 
 

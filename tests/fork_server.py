@@ -1,0 +1,207 @@
+"""Starts `labrys` commands from a process that has already imported labrys.
+
+A fresh interpreter spends half a CPU second on imports. While `installed()` is active, `subprocess`
+starts `labrys`, `python -m labrys` and `python -m pytest` as forks of a server instead. Such a fork
+is a real child of the test's process, with the arguments, environment, directory and standard
+streams that the test gave, so it can be waited for and signalled as usual.
+
+A command gets a fresh interpreter if a fork would differ: if it asks for a session of its own, as
+tests of signals do, or changes a variable that Python reads at its start.
+"""
+
+import ctypes
+import gc
+import importlib
+import inspect
+import json
+import os
+import re
+import runpy
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+_LABRYS = str(Path(sys.executable).with_name("labrys"))
+_READ_AT_START = re.compile(r"PYTHON|LD_|LC_|LANG")
+_IMPORTED = """
+    commands.cli  hunt.command  judging.check  report.data.build  run.command  run.export
+    run.inspect_runs  run.lifecycle  run.replay  shrinking.command  sim.own.stage  sim.raftkv.stage
+    suite.flags  suite.running  systems.builtin.raftkv
+"""
+"""The modules of `labrys.control` that most commands import, with all that these import."""
+_PR_SET_CHILD_SUBREAPER = 36
+_LONGEST_REQUEST = 200_000
+
+
+class ForkServers:
+    """Two servers that take turns, so that consecutive commands have different hash seeds."""
+
+    def __init__(self) -> None:
+        self.is_enabled = True
+        self._environ = dict(os.environ)
+        self._place = _place()
+        self._servers: list[tuple[subprocess.Popen[bytes], socket.socket]] = []
+        self._lock = threading.Lock()
+
+    @contextmanager
+    def installed(self) -> Iterator["ForkServers"]:
+        """Route suitable commands to the servers, which start with the first ones."""
+        execute = subprocess.Popen._execute_child
+        signature = inspect.signature(execute)
+
+        def execute_or_fork(process: Any, *args: Any, **kwargs: Any) -> None:
+            call = signature.bind(process, *args, **kwargs).arguments
+            if not (self.is_enabled and self._serves(call)):
+                return execute(process, *args, **kwargs)
+            process.pid = self._fork(call)
+            process._child_created = True
+            pipes = ("p2cread", "p2cwrite", "c2pread", "c2pwrite", "errread", "errwrite")
+            return process._close_pipe_fds(*(call[name] for name in pipes))
+
+        subprocess.Popen._execute_child = execute_or_fork
+        try:
+            yield self
+        finally:
+            subprocess.Popen._execute_child = execute
+            for server, connection in self._servers:
+                connection.close()
+                server.kill()
+                server.wait()
+
+    def _serves(self, call: Mapping[str, Any]) -> bool:
+        if not isinstance(call["args"], list | tuple):
+            return False
+        words = [str(word) for word in call["args"][:3]]
+        modules = ([sys.executable, "-m", "labrys"], [sys.executable, "-m", "pytest"])
+        special = ("executable", "preexec_fn", "pass_fds", "shell", "start_new_session")
+        return (
+            (words[:1] == [_LABRYS] or words in modules)
+            and not any(call[name] for name in special)
+            and (call["uid"], call["umask"], call["process_group"]) == (None, -1, -1)
+            and _read_at_start(_environ_of(call)) == _read_at_start(self._environ)
+            and _place() == self._place
+        )
+
+    def _fork(self, call: Mapping[str, Any]) -> int:
+        request = {
+            "argv": [os.fsdecode(word) for word in call["args"]],
+            "cwd": os.path.abspath(call["cwd"] or "."),
+            "environ": {name: os.fspath(value) for name, value in _environ_of(call).items()},
+        }
+        given = (call["p2cread"], call["c2pwrite"], call["errwrite"])
+        streams = [own if fd == -1 else fd for own, fd in enumerate(given)]
+        with self._lock:
+            self._servers.append(self._servers.pop(0) if len(self._servers) == 2 else self._start())
+            connection = self._servers[-1][1]
+            with _adopting_orphans():
+                socket.send_fds(connection, [json.dumps(request).encode()], streams)
+                return int(connection.recv(20))
+
+    def _start(self) -> tuple["subprocess.Popen[bytes]", socket.socket]:
+        ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        with theirs:
+            command = [sys.executable, "-P", __file__, str(theirs.fileno())]
+            server = subprocess.Popen(
+                command, pass_fds=[theirs.fileno()], env=self._environ, cwd="/"
+            )
+        assert ours.recv(20) == b"ready", "the fork server did not start; see its stderr"
+        return server, ours
+
+
+def _environ_of(call: Mapping[str, Any]) -> Mapping[str, str]:
+    return os.environ if call["env"] is None else call["env"]
+
+
+def _read_at_start(environ: Mapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in environ.items() if _READ_AT_START.match(name)}
+
+
+def _place() -> object:
+    """Return what a child inherits from this thread and a fork of the server would not."""
+    limits = Path("/proc/self/limits").read_text()
+    return os.getpid(), os.readlink("/proc/thread-self/ns/net"), os.sched_getaffinity(0), limits
+
+
+@contextmanager
+def _adopting_orphans() -> Iterator[None]:
+    """Become the parent of any descendant whose own parent ends during this block."""
+    prctl = ctypes.CDLL(None).prctl
+    prctl(_PR_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (1, 0, 0, 0)))
+    try:
+        yield
+    finally:
+        prctl(_PR_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (0, 0, 0, 0)))
+
+
+# ---- the server ----------------------------------------------------------------------------------
+
+
+def _serve(connection: socket.socket) -> tuple[dict[str, Any], list[int]]:
+    """Fork twice per request, so that the test adopts the grandchild. Only that one returns."""
+    connection.send(b"ready")
+    while True:
+        message, streams, _, _ = socket.recv_fds(connection, _LONGEST_REQUEST, 3)
+        if not message:
+            os._exit(0)
+        pid_out, pid_in = os.pipe()
+        if (middle := os.fork()) == 0:
+            middle = os.getpid()
+            if pid := os.fork():
+                os.write(pid_in, b"%d" % pid)
+                os._exit(0)
+            os.close(pid_out)
+            os.close(pid_in)
+            while os.getppid() == middle:
+                time.sleep(0.001)
+            return json.loads(message), streams
+        os.waitpid(middle, 0)
+        for fd in (pid_in, *streams):
+            os.close(fd)
+        connection.send(os.read(pid_out, 20))
+        os.close(pid_out)
+
+
+def _run(request: dict[str, Any], streams: list[int]) -> None:
+    """Do what the interpreter does for the command."""
+    for number, name in enumerate(("stdin", "stdout", "stderr")):
+        os.dup2(streams[number], number)
+        os.close(streams[number])
+        old = getattr(sys, name)
+        is_by_line = name == "stderr" or os.isatty(number)
+        new = open(  # noqa: SIM115 (it stays open to the end)
+            number, old.mode, 1 if is_by_line else -1, old.encoding, old.errors, "\n", closefd=False
+        )
+        setattr(sys, name, new)
+        setattr(sys, f"__{name}__", new)
+    os.chdir(request["cwd"])
+    os.environ.clear()
+    os.environ.update(request["environ"])
+    time.tzset()
+    tempfile.tempdir = None
+    program, *words = request["argv"]
+    if program == _LABRYS:
+        sys.argv = [program, *words]
+        sys.path.insert(0, os.path.dirname(program))
+        sys.modules["labrys.control.commands.cli"].main()
+    else:
+        sys.argv = words[1:]
+        sys.path.insert(0, os.getcwd())
+        runpy.run_module(words[1], run_name="__main__", alter_sys=True)
+
+
+if __name__ == "__main__":
+    gc.disable()
+    for _name in _IMPORTED.split():
+        importlib.import_module(f"labrys.control.{_name}")
+    gc.freeze()
+    gc.enable()
+    with socket.socket(fileno=int(sys.argv[1])) as _connection:
+        _command = _serve(_connection)
+    _run(*_command)
