@@ -86,6 +86,13 @@ def evidence(folder):
     return "\n".join(line for note in notes for line in (note["title"], *note["lines"]))
 
 
+def assert_data_is_kept(folder, ended, node):
+    """An invalid run keeps the files of `node`, which is one that stores data."""
+    if ended.outcome.startswith("invalid"):
+        run = _run(folder)
+        assert [*run.glob(f"data/{node}/*")], (run / "data/kept.json").read_text()
+
+
 def _besides_defaults(folder, fields):
     """Make the system a default of the project, and return the other fields."""
     defaults = {name: fields[name] for name in ("system", "system_options")}
@@ -121,9 +128,6 @@ def _ended(folder, done, exit_codes):
     assert done.returncode == exit_codes[results["verdict"]], done.stdout
     assert results["errors"] == [], done.stdout
     assert (run / "data").exists() is (results["verdict"] == "invalid")
-    if results["verdict"] == "invalid" and results["system"] != "maelstrom":  # it stores nothing
-        for node in {"n1", "database"} & {*results["nodes"]}:
-            assert [*run.glob(f"data/{node}/*")], (run / "data/kept.json").read_text()
     return Ended(_outcome(results), done.stdout)
 
 

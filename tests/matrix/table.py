@@ -4,7 +4,7 @@ A new flaw is a switch in `store.py` and a row here; a new place is a fixture in
 new way to start is a function in `starts.py`.
 """
 
-from itertools import product
+from itertools import combinations, product
 from typing import NamedTuple
 
 import pytest
@@ -105,6 +105,26 @@ def refusal(row, place, start):
     return None
 
 
+def pairs_of(cell):
+    """Return what a cell covers: its three pairs, or, if it is refused, its row with the reason."""
+    reason = refusal(*cell)
+    return set(combinations(cell, 2)) if reason is None else {(cell[0], reason)}
+
+
+def cells_for_the_night():
+    """Return few cells that, together with the sample, cover all that any cell covers."""
+    # Among equally useful cells the simulated ones come first, because they are cheap.
+    left = {cell: pairs_of(cell) for cell in sorted(CELLS, key=lambda cell: cell[1] != "sim")}
+    covered = {pair for cell in SAMPLE for pair in left[cell]}
+    cells = []
+    for gain in (3, 2, 1):
+        for cell, pairs in left.items():
+            if len(pairs - covered) == gain:
+                cells.append(cell)
+                covered |= pairs
+    return cells
+
+
 def printed(outcomes):
     """Yield the lines of the table for what cells ended in; `.` is one that did not run."""
     lines = [["", "", *STARTS]]
@@ -120,7 +140,9 @@ def printed(outcomes):
 
 def marks_of(place):
     """Return the marks for a test in this place."""
-    if place in (*SIMULATED, "netns", LOCAL):
-        return [pytest.mark.netns] if place == "netns" else []
-    # It may have to make the base image, and a run in containers begins with healing.
-    return [pytest.mark.docker, pytest.mark.timeout(1800), pytest.mark.xdist_group("heal")]
+    # Only two groups have containers, because more of them at once would starve each other.
+    lane = {"image": "docker", "ssh": "compose"}.get(place, place)
+    marks = [pytest.mark.xdist_group(f"matrix in {lane}")]
+    if lane in ("docker", "compose"):
+        return [*marks, pytest.mark.docker, pytest.mark.timeout(1800)]  # it may build the image
+    return [*marks, pytest.mark.netns] if place == "netns" else marks

@@ -28,11 +28,13 @@ def cases(rows, places):
 
 @pytest.fixture
 def assert_cell(row, place, start, tmp_path, request):
-    def assert_it(fields, verdict):
+    def assert_it(fields, verdict, *, stores_data):
         fields = USUAL | fields | request.getfixturevalue(f"in_{place}")
         ended = getattr(starts, start)(tmp_path, fields)
         request.node.user_properties.append(("matrix", (row, place, start, ended.outcome)))
         assert ended.outcome.partition(":")[0] == verdict, ended.said
+        if stores_data:
+            starts.assert_data_is_kept(tmp_path, ended, "n1")
 
     return assert_it
 
@@ -41,7 +43,7 @@ def assert_cell(row, place, start, tmp_path, request):
 def test_a_node(row, assert_cell):
     how, verdict = NODES[row]
     system = {"system": "maelstrom", "system_options": {"bin": str(NODE), "args": how}}
-    assert_cell(system | {"fault_plan": [table.PARTITION]}, verdict)
+    assert_cell(system | {"fault_plan": [table.PARTITION]}, verdict, stores_data=False)
 
 
 @pytest.fixture(scope="module")
@@ -55,4 +57,4 @@ def built(project):
 def test_a_client(row, built, assert_cell):
     file, verdict = CLIENTS[row]
     system = {"system": f"{built}/{file}", "system_options": {"strict": True}}
-    assert_cell(system | {"fault_plan": [table.PARTITION]}, verdict)
+    assert_cell(system | {"fault_plan": [table.PARTITION]}, verdict, stores_data=True)

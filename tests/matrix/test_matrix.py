@@ -1,6 +1,8 @@
-"""Every cell of the matrix; see `table`. pytest prints what they ended in."""
+"""The cells of the matrix; see `table`. pytest prints what they ended in."""
 
 import re
+from itertools import combinations
+from operator import itemgetter
 
 import pytest
 from tests.matrix import starts, table
@@ -30,6 +32,7 @@ def assert_cell(row, place, start, store_fields, tmp_path, request):
             expected = expected.partition(":")[0]  # it keeps no such run, and tells no more
         assert ended.outcome == expected, ended.said
         assert refusal is None or refusal in ended.said
+        starts.assert_data_is_kept(tmp_path, ended, "n1")
         if refusal is None and row in table.EVIDENCE:
             assert re.search(table.EVIDENCE[row], said := starts.evidence(tmp_path)), said
 
@@ -43,9 +46,19 @@ def test_a_cell_of_the_sample(assert_cell):
 
 
 @pytest.mark.nightly
-@cases(CELLS)
-def test_every_cell(assert_cell):
+@cases(table.cells_for_the_night())
+def test_a_cell_of_the_night(assert_cell):
     assert_cell()
+
+
+def test_every_pair_that_can_run_does_and_every_refusal_is_shown():
+    cells = [*SAMPLE, *table.cells_for_the_night()]
+    assert len(cells) == len(set(cells))
+    for columns in combinations(range(3), 2):
+        pair = itemgetter(*columns)
+        possible = {pair(cell) for cell in CELLS if table.refusal(*cell) is None}
+        assert {pair(cell) for cell in cells if table.refusal(*cell) is None} == possible
+    assert {table.refusal(*cell) for cell in cells} == {table.refusal(*cell) for cell in CELLS}
 
 
 def test_the_sample_runs_each_row_and_column():

@@ -33,10 +33,14 @@ class Row(NamedTuple):
     options: dict
     finding: str | None
     """None: it is valid."""
+    stores_data: str | None = None
+    """The node whose files an invalid run must keep."""
 
 
 ROWS = {
-    "cache when cut off": Row("tiers", {"cache": True}, r"app1 answered .*partition app1"),
+    "cache when cut off": Row(
+        "tiers", {"cache": True}, r"app1 answered .*partition app1", "database"
+    ),
     "no cache": Row("tiers", {}, None),
     "books twice": Row("booking", {"idempotent": False}, r"Duplicate.*app\d answered .* twice"),
     "books once": Row("booking", {"idempotent": True}, None),
@@ -64,12 +68,14 @@ def marks_of(cell):
     ("row", "place", "start"), [pytest.param(*cell, marks=marks_of(cell)) for cell in CELLS]
 )
 def test_a_cell(row, place, start, tmp_path, request):
-    system, options, finding = ROWS[row]
+    system, options, finding, stores_data = ROWS[row]
     fields = {"system_options": options, "seed": 1, "time_limit": 4, "rate": 40}
     ended = getattr(starts, start)(tmp_path, fields | request.getfixturevalue(system))
     request.node.user_properties.append(("matrix", (row, place, start, ended.outcome)))
     assert ended.outcome.partition(":")[0] == ("invalid" if finding else "valid"), ended.said
     assert finding is None or re.search(finding, ended.said), ended.said
+    if stores_data:
+        starts.assert_data_is_kept(tmp_path, ended, stores_data)
 
 
 @pytest.mark.parametrize(
@@ -92,6 +98,7 @@ def test_the_fixture_knows_the_nodes_by_their_names(place, request, tmp_path):
     )
     ended = starts._of_pytest(tmp_path, source)
     assert "Stale read: app2 answered null" in ended.said
+    starts.assert_data_is_kept(tmp_path, ended, "database")
 
 
 _FAILS_FAST = """
