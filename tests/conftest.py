@@ -10,6 +10,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 from tests import tiers
 from tests.containers import compose_command
+from tests.containers.sharing import SharedEngine
 from tests.control.viewer.viewer_runs import Runs
 from tests.fork_server import ForkServers
 from tests.matrix.table import printed
@@ -47,8 +48,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Select and order the tests by their recorded costs."""
+    """Select and order the tests by their recorded costs, and let workers share Docker."""
     config.pluginmanager.register(tiers.Tiers(config, Path(__file__).with_name("durations.json")))
+    of_all_workers = Path(config.option.basetemp).parent if hasattr(config, "workerinput") else None
+    config.pluginmanager.register(SharedEngine(of_all_workers))
 
 
 @pytest.hookimpl(wrapper=True)

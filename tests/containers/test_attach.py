@@ -12,8 +12,6 @@ from tests.containers import own_cluster
 from tests.containers.own_cluster import SERVICES, docker
 from tests.whole_runs import WholeRun
 
-pytestmark = pytest.mark.xdist_group("heal")
-
 
 @pytest.fixture
 def names(store: str) -> Iterator[tuple[str, ...]]:
@@ -50,6 +48,7 @@ def test_a_running_cluster_is_left_as_it_was(names: tuple[str, ...], tmp_path: P
     assert_untouched(run, names)
 
 
+@pytest.mark.xdist_group("heal")
 def test_a_killed_run_is_undone_in_a_running_cluster(
     names: tuple[str, ...], tmp_path: Path
 ) -> None:

@@ -11,8 +11,6 @@ from tests.whole_runs import WholeRun, labrys
 
 from labrys.control.nemesis import shim
 
-pytestmark = pytest.mark.xdist_group("heal")
-
 FAULTS = ("partition", "kill", "pause", *(["clock"] if shim.compiler() else []))
 MANY = ("--faults", ",".join(FAULTS), "--fault-interval", "1")
 IMAGE_SYSTEM = """
@@ -51,6 +49,7 @@ def test_power_failures_lose_what_a_database_in_an_image_never_flushed(
 
 
 @pytest.mark.nightly
+@pytest.mark.xdist_group("heal")
 def test_heal_saves_the_logs_of_containers_and_removes_them(store: str, tmp_path: Path) -> None:
     run = run_of_image(store, tmp_path)
     run.await_fault()
