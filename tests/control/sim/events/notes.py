@@ -22,9 +22,8 @@ def write(path: str, value: object, *, before_flush=lambda: None) -> None:
     if MODE == "remove-first" and os.path.exists(path):
         os.remove(path)
     os.rename(f"{path}.new", path)
-    folder = os.open(DATA, os.O_RDONLY)
-    os.fsync(folder)
-    os.close(folder)
+    if MODE != "no-folder-flush":
+        flush_folder(DATA)
 
 
 def put(key: str, value: object, answer) -> None:
@@ -50,6 +49,12 @@ def serve(link: socket.socket) -> None:
                 link.sendall(json.dumps(state.get(key)).encode())
 
 
+def flush_folder(path: str) -> None:
+    folder = os.open(path, os.O_RDONLY)
+    os.fsync(folder)
+    os.close(folder)
+
+
 def tick() -> None:
     while True:
         time.sleep(0.05)
@@ -57,6 +62,8 @@ def tick() -> None:
 
 
 os.makedirs(DATA, exist_ok=True)
+flush_folder(os.path.dirname(DATA))
+flush_folder(DATA)
 state = {}
 if os.path.exists(PATH):
     with open(PATH) as stored:

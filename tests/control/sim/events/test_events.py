@@ -72,7 +72,7 @@ def test_a_fault_at_its_event_loses_a_write(
 
 @pytest.mark.parametrize(
     ("native", "place"),
-    [(False, "notes.py:33"), pytest.param(True, "stat", marks=pytest.mark.nightly)],
+    [(False, "notes.py:32"), pytest.param(True, "stat", marks=pytest.mark.nightly)],
 )
 def test_a_stalled_thread_lets_another_save_half_a_change(
     native: bool, place: str, tmp_path: Path

@@ -1,17 +1,14 @@
-"""Whole runs of small stores from `../shared/inputs` that lose writes, and of their twins."""
+"""Whole runs of a small store that loses writes, and of its correct twin."""
 
 from pathlib import Path
 
 import pytest
-from tests.checkers.corpus import FOLDER
 from tests.whole_runs import WholeRun
 
-INPUTS = FOLDER.parent / "inputs"
-pytestmark = [
-    pytest.mark.skipif(not (INPUTS / "crash-points").is_dir(), reason=f"{INPUTS} is not there"),
-]
+SYSTEM = Path(__file__).parents[1] / "events/notes_system.py"
 
 
+@pytest.mark.always
 @pytest.mark.parametrize(
     ("mode", "options", "verdict"),
     [
@@ -26,7 +23,7 @@ def test_power_failures_tell_a_store_that_saves_in_time(
 ) -> None:
     run = WholeRun(
         tmp_path,
-        *("--env", "sim", "--system", str(INPUTS / "crash-points/cell.py")),
+        *("--env", "sim", "--system", str(SYSTEM)),
         *("--system-option", f"mode={mode}", "--faults", f"{{power: {options}}}"),
         *("--workload", "read-write", "--option", "threads_per_key=1", "--concurrency", "4"),
         *("--rate", "300", "--op-timeout", "0.1", "--time-limit", "3", "--seed", "1"),
