@@ -33,6 +33,7 @@ def test_commands_print_what_stands_in_the_tutorial(tmp_path: Path) -> None:
     assert stands.count("\n$ labrys ") > 8
 
 
+@pytest.mark.always
 @pytest.mark.parametrize(
     ("options", "told"),
     [

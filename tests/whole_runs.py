@@ -11,9 +11,23 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 LABRYS = Path(sys.executable).with_name("labrys")
 LIGHT = ("--nodes", "3", "--rate", "50")
 """For a run whose size does not matter; it takes half the CPU time of a usual one."""
+IN_ROUNDS = ("--fault-rounds", "7", "--rate", "50")
+"""One fault of each of up to seven kinds, each for only as long as the cluster needs to feel it."""
+ALL_AT_ONCE = (
+    *("--time-limit", "20", "--fault-interval", "2", "--faults-at-once", "7", "--rate", "100"),
+)
+by_timing = pytest.mark.parametrize(
+    "timing",
+    [
+        pytest.param(IN_ROUNDS, id="in rounds"),
+        pytest.param(ALL_AT_ONCE, id="all at once", marks=pytest.mark.nightly),
+    ],
+)
 _MARK = "LABRYS_TEST_MARK"
 
 
@@ -112,13 +126,12 @@ def labrys(*words: str) -> "subprocess.CompletedProcess[str]":
     return done
 
 
-def check_correct_run(folder: Path, env: str) -> WholeRun:
+def check_correct_run(folder: Path, env: str, timing: tuple[str, ...]) -> WholeRun:
     """All kinds of faults leave the correct node valid, and are seen to bite."""
     run = WholeRun(
         folder,
         *("--env", env, "--faults", "partition,delay,loss,reset,kill,pause,leadership"),
-        *("--time-limit", "20", "--fault-interval", "2", "--faults-at-once", "7", "--seed", "4"),
-        *("--rate", "100"),
+        *("--seed", "4", *timing),
     )
     out = run.end()
     assert run.process.returncode == 0, out

@@ -156,17 +156,17 @@ def test_queues(steps: Any, level: str | None, verdict: Verdict, words: str) -> 
     assert_told(judged(ran(*steps), "total-queue", level=level), verdict, words)
 
 
-def test_queue_excuses_nothing_that_a_bag_could_not_have_done() -> None:
+def test_queue_excuses_nothing_that_a_bag_could_not_have_done(share) -> None:
     """What the search for an unordered queue accepts, this accepts too."""
     invalid = 0
-    for seed in range(3_000):
+    for seed in share(3_000):
         rng = random.Random(seed)
         ops = random_ops(rng, random_queue_op)
         exact = judged(ops, "unordered-queue").verdict
         counted = judged(ops, "total-queue", level="exactly-once").verdict
         assert not (counted is INVALID and exact is VALID), seed
         invalid += counted is INVALID
-    assert invalid > 500
+    assert invalid > len(share(3_000)) / 6
 
 
 def test_ids() -> None:
@@ -427,9 +427,9 @@ def _holds(history: History, place: dict[Any, int], guarantee: str) -> bool:
     )
 
 
-def test_sessions_agree_with_every_order_of_versions() -> None:
+def test_sessions_agree_with_every_order_of_versions(share) -> None:
     seen: Counter[tuple[str, bool]] = Counter()
-    for seed in range(2_500):
+    for seed in share(2_500):
         rng = random.Random(seed)
         values = rng.sample(range(1, 5), rng.randint(2, 4))
         unwritten = list(values)
@@ -460,7 +460,7 @@ def test_sessions_agree_with_every_order_of_versions() -> None:
             seen[level, expected] += 1
         assert ("all" not in result.data["violated"]) is holds(ops, levels), seed
     assert len(seen) == 8
-    assert min(seen.values()) > 100
+    assert min(seen.values()) > len(share(2_500)) / 25
 
 
 def test_keys_are_judged_each_by_itself() -> None:

@@ -38,7 +38,7 @@ def test_a_running_cluster_is_left_as_it_was(names: tuple[str, ...], tmp_path: P
         {"kind": "partition", "at_s": 4, "hold_s": 3, "options": {"shapes": ["halves"]}},
     ]
     # A busy machine takes seconds to start a container.
-    run = attached(tmp_path, names, plan, "--time-limit", "20")
+    run = attached(tmp_path, names, plan, "--time-limit", "20", "--rate", "50")
     out = run.end()
     assert run.process.returncode == 0, out
     kinds = run.results()["checkers"]["coverage"]["data"]["kinds"]

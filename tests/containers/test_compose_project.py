@@ -87,7 +87,7 @@ def test_a_compose_file_is_started_tested_and_removed(store: str, tmp_path: Path
         tmp_path,
         *("--compose", str(file), "--services", ",".join(SERVICES)),
         *("--system", str(own_cluster.write_system(tmp_path)), "--faults", ",".join(FAULTS)),
-        *("--time-limit", "8", "--fault-interval", "1", "--seed", "3"),
+        *("--time-limit", "8", "--fault-interval", "1", "--rate", "50", "--seed", "3"),
     )
     assert_valid(run)
 

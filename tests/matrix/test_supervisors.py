@@ -9,6 +9,7 @@ from labrys.control.store.run_directory import RunDirectory
 from labrys.control.testing.nodes import StagedNodes
 
 
+@pytest.mark.always
 @pytest.mark.parametrize("flaw", ["none"])
 @pytest.mark.parametrize(
     "place",

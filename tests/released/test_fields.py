@@ -14,6 +14,7 @@ RELEASED = [
 ]
 
 
+@pytest.mark.always
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_a_command_prints_the_fields_of_each_release(command, tmp_path):

@@ -220,6 +220,7 @@ def test_the_viewer_shows_runs_and_suites(stored):
     assert page.status_code == 200
 
 
+@pytest.mark.always
 def test_the_files_that_a_user_writes_are_read(labrys):
     code, said = labrys("test", "spec.yaml", "--runs-dir", "new")
     assert code in CORRECT, said
@@ -261,6 +262,7 @@ def test_a_node_has_the_data_of_its_snapshot_and_log(stored, release):
         server.kill()
 
 
+@pytest.mark.always
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_a_system_of_ones_own_is_tested(stored, monkeypatch):
     rig = Rig(stored / "new", monkeypatch)

@@ -243,6 +243,7 @@ def test_torn_last_line_is_tolerated(labrys: Labrys) -> None:
     assert labrys("check", str(path), "--model", "register").code == 0
 
 
+@pytest.mark.always
 @pytest.mark.parametrize(
     ("modules", "heavy"),
     [

@@ -221,8 +221,8 @@ tell([differences(Path(play.system.data_dir("n1"), f"r{seed}"), plain / f"r{seed
     def test_whole_run_is_valid_and_both_faults_bite(self, tmp_path: Path) -> None:
         run = WholeRun(
             tmp_path,
-            *("--env", "netns", "--faults", "disk,power", "--fault-interval", "1.5"),
-            *("--time-limit", "15", "--seed", "3", *LIGHT),
+            *("--env", "netns", "--faults", "disk,power", "--fault-rounds", "4"),
+            *("--seed", "3", *LIGHT),
         )
         out = run.end()
         assert run.process.returncode == 0, out

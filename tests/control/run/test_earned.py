@@ -130,6 +130,7 @@ def test_a_node_that_stays_unhealthy_is_a_finding_also_when_checked_again(run, c
     assert (code, again["liveness"]["findings"]) == (1, [finding])
 
 
+@pytest.mark.always
 @pytest.mark.parametrize(("hangs", "code"), [("True", 1), ("False", 4)])
 def test_a_refused_change_of_members_is_an_error_only_of_a_cluster_that_works(run, hangs, code):
     outcome = run(hangs=hangs, more=REFUSES_MEMBERS, faults=["membership"])

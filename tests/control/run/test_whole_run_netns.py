@@ -16,8 +16,9 @@ def assert_nothing_runs(run: WholeRun) -> None:
     eventually(lambda: run.processes() == [], "no process is left", timeout_s=10)
 
 
-def test_correct_node_is_valid_under_all_faults(tmp_path: Path) -> None:
-    assert_nothing_runs(whole_runs.check_correct_run(tmp_path, "netns"))
+@whole_runs.by_timing
+def test_correct_node_is_valid_under_all_faults(tmp_path: Path, timing: tuple[str, ...]) -> None:
+    assert_nothing_runs(whole_runs.check_correct_run(tmp_path, "netns", timing))
 
 
 @pytest.mark.nightly

@@ -207,6 +207,7 @@ def test_by_hand(cluster):
 """
 
 
+@pytest.mark.always
 @pytest.mark.parametrize("env", ["sim", pytest.param("netns", marks=pytest.mark.netns)])
 def test_a_cluster_is_hurt_by_hand_and_what_it_did_is_judged(
     session: Session, pytester: pytest.Pytester, env: str
