@@ -103,7 +103,7 @@ _SHARES = {"first": (0, 10), "more": (10, 20), "first and more": (0, 20), "other
     ]
 )
 def share(request: pytest.FixtureRequest) -> Callable[[int], range]:
-    """Return which of so many seeds a test tries: in the quick checks, in all checks, at night."""
+    """Return a function that gives this case its share of a test's seeds."""
 
     def of(count: int) -> range:
         begin, end = _SHARES[request.param]
