@@ -14,8 +14,6 @@ from labrys.control.errors import UsageError
 from labrys.control.spec.compose_file import cluster_of
 from labrys.control.spec.spec import Spec
 
-pytestmark = pytest.mark.xdist_group("heal")
-
 PLACES = ("copied", "bound", "shared")
 
 
