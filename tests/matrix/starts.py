@@ -101,7 +101,8 @@ def _besides_defaults(folder, fields):
 
 
 def _checked(folder):
-    done = _call(folder, "labrys", "check", str(_run(folder)), "--json")
+    done = _call(folder, "labrys", "check", str(_run(folder)), "--json", stderr=subprocess.PIPE)
+    assert done.stdout, done.stderr
     results = json.loads(done.stdout)
     assert done.returncode == _EXIT_CODES[results["verdict"]]
     return Ended(_outcome(results), done.stdout)
@@ -149,12 +150,12 @@ def _outcome(results):
     return ": ".join(filter(None, [verdict, ", ".join(words)]))
 
 
-def _call(folder, *words):
+def _call(folder, *words, stderr=subprocess.STDOUT):
     return subprocess.run(
         [sys.executable, "-m", *words],
         cwd=folder,
         stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
+        stderr=stderr,
         text=True,
         timeout=200,
     )
