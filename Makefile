@@ -10,8 +10,8 @@ SEED   ?=
 CORES  := $(shell nproc)
 KERNEL := control/sim/_native/kernel
 
-# Three workers per core, because many tests wait for processes and networks.
-WORKERS = $(shell expr 3 \* $(CORES))
+# More workers than cores, because many tests wait for processes and networks.
+WORKERS = $(shell expr 2 \* $(CORES) + 1)
 # RECORD=1 also merges the measured costs into tests/durations.json.
 PYTEST  = $(BIN)/python -m pytest --numprocesses $(WORKERS) --maxprocesses 24 --dist loadgroup \
 	--no-loadscope-reorder $(if $(RECORD),--record-durations)

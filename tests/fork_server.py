@@ -5,8 +5,8 @@ starts `labrys`, `python -m labrys` and `python -m pytest` as forks of a server 
 is a real child of the test's process, with the arguments, environment, directory and standard
 streams that the test gave, so it can be waited for and signalled as usual.
 
-A command gets a fresh interpreter if a fork would differ: if it asks for a session of its own, as
-tests of signals do, or changes a variable that Python reads at its start.
+The same holds for `python -c` with code that begins with `MAY_BE_FORKED`. A command gets a fresh
+interpreter if a fork would differ, for example if it changes a variable that Python reads at start.
 """
 
 import ctypes
@@ -28,6 +28,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+MAY_BE_FORKED = "# This program may be forked from a process that has imported labrys.\n"
 _LABRYS = str(Path(sys.executable).with_name("labrys"))
 _READ_AT_START = re.compile(r"PYTHON|LD_|LC_|LANG")
 _IMPORTED = """
@@ -80,9 +81,10 @@ class ForkServers:
             return False
         words = [str(word) for word in call["args"][:3]]
         modules = ([sys.executable, "-m", "labrys"], [sys.executable, "-m", "pytest"])
-        special = ("executable", "preexec_fn", "pass_fds", "shell", "start_new_session")
+        special = ("executable", "preexec_fn", "pass_fds", "shell")
+        is_code = words[:2] == [sys.executable, "-c"] and words[-1].startswith(MAY_BE_FORKED)
         return (
-            (words[:1] == [_LABRYS] or words in modules)
+            (words[:1] == [_LABRYS] or words in modules or is_code)
             and not any(call[name] for name in special)
             and (call["uid"], call["umask"], call["process_group"]) == (None, -1, -1)
             and _read_at_start(_environ_of(call)) == _read_at_start(self._environ)
@@ -92,6 +94,7 @@ class ForkServers:
     def _fork(self, call: Mapping[str, Any]) -> int:
         request = {
             "argv": [os.fsdecode(word) for word in call["args"]],
+            "new session": call["start_new_session"],
             "cwd": os.path.abspath(call["cwd"] or "."),
             "environ": {name: os.fspath(value) for name, value in _environ_of(call).items()},
         }
@@ -108,9 +111,8 @@ class ForkServers:
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         with theirs:
             command = [sys.executable, "-P", __file__, str(theirs.fileno())]
-            server = subprocess.Popen(
-                command, pass_fds=[theirs.fileno()], env=self._environ, cwd="/"
-            )
+            environ = {**self._environ, "ROOM_FOR_VARIABLES": " " * 50_000}
+            server = subprocess.Popen(command, pass_fds=[theirs.fileno()], env=environ, cwd="/")
         assert ours.recv(20) == b"ready", "the fork server did not start; see its stderr"
         return server, ours
 
@@ -152,20 +154,34 @@ def _serve(connection: socket.socket) -> tuple[dict[str, Any], list[int]]:
             os._exit(0)
         pid_out, pid_in = os.pipe()
         if (middle := os.fork()) == 0:
-            middle = os.getpid()
-            if pid := os.fork():
-                os.write(pid_in, b"%d" % pid)
+            middle, request = os.getpid(), json.loads(message)
+            if os.fork():
                 os._exit(0)
+            if request["new session"]:
+                os.setsid()
+            _set_environ(request["environ"])
+            os.write(pid_in, b"%d" % os.getpid())
             os.close(pid_out)
             os.close(pid_in)
             while os.getppid() == middle:
                 time.sleep(0.001)
-            return json.loads(message), streams
+            return request, streams
         os.waitpid(middle, 0)
         for fd in (pid_in, *streams):
             os.close(fd)
         connection.send(os.read(pid_out, 20))
         os.close(pid_out)
+
+
+def _set_environ(environ: Mapping[str, str]) -> None:
+    """Replace the variables, also in /proc, where tests look for the processes of a run."""
+    os.environ.clear()
+    os.environ.update(environ)
+    fields = Path("/proc/self/stat").read_text().rpartition(")")[2].split()
+    start, end = int(fields[47]), int(fields[48])
+    block = b"".join(b"%s=%s\0" % pair for pair in os.environb.items())
+    assert len(block) <= end - start, "the variables of the command are too long"
+    ctypes.memmove(start, block.ljust(end - start, b"\0"), end - start)
 
 
 def _run(request: dict[str, Any], streams: list[int]) -> None:
@@ -181,8 +197,6 @@ def _run(request: dict[str, Any], streams: list[int]) -> None:
         setattr(sys, name, new)
         setattr(sys, f"__{name}__", new)
     os.chdir(request["cwd"])
-    os.environ.clear()
-    os.environ.update(request["environ"])
     time.tzset()
     tempfile.tempdir = None
     program, *words = request["argv"]
@@ -190,6 +204,10 @@ def _run(request: dict[str, Any], streams: list[int]) -> None:
         sys.argv = [program, *words]
         sys.path.insert(0, os.path.dirname(program))
         sys.modules["labrys.control.commands.cli"].main()
+    elif words[0] == "-c":
+        sys.argv = ["-c", *words[2:]]
+        sys.path.insert(0, "")
+        exec(words[1], {"__name__": "__main__"})
     else:
         sys.argv = words[1:]
         sys.path.insert(0, os.getcwd())

@@ -22,7 +22,7 @@ import pytest
 
 CHEAP_S = 0.05
 """A case that weighs less is cheap."""
-BUDGET_S = 1.0
+BUDGET_S = 0.3
 """What the other cases of one function may weigh together in `make test`."""
 TIERS = ("check", "test", "nightly", "all")
 _NEEDS = {"netns", "docker", "browser"}

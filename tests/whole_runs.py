@@ -256,10 +256,10 @@ def check_interrupted_run(folder: Path, env: str, number: int) -> WholeRun:
 
 def check_two_runs_at_once(folder: Path, env: str) -> None:
     """Two runs on one machine do not touch each other: each hurts, and heals, its own nodes."""
-    words = ("--env", env, "--faults", "partition,kill", "--fault-interval", "1", *LIGHT)
+    words = ("--env", env, "--faults", "partition,kill", *LIGHT)
     runs = [
-        WholeRun(folder / str(seed), *words, "--time-limit", str(limit_s), "--seed", str(seed))
-        for seed, limit_s in ((1, 4), (2, 9))
+        WholeRun(folder / str(seed), *words, "--fault-rounds", str(rounds), "--seed", str(seed))
+        for seed, rounds in ((1, 2), (2, 6))
     ]
     for seed, run in zip((1, 2), runs, strict=True):
         out = run.end()

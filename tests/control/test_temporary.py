@@ -8,9 +8,12 @@ import sys
 import tempfile
 from pathlib import Path
 
+import pytest
 from tests.whole_runs import eventually
 
 from labrys.control.temporary import remove_left_folders, temporary_folder
+
+pytestmark = pytest.mark.fresh_interpreter
 
 LABRYS = str(Path(sys.executable).with_name("labrys"))
 

@@ -53,10 +53,9 @@ CELLS = [
     *product(["books twice", "books once"], ["compose", "netns", "sim"], ["test"]),
 ]
 SAMPLE = [
-    ("cache when cut off", "compose", "test"),
-    ("no cache", "netns", "mark"),
+    ("cache when cut off", "sim", "test"),
+    ("no cache", "sim", "test"),
     ("books twice", "sim", "test"),
-    ("books once", "sim", "test"),
 ]
 
 

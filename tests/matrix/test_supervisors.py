@@ -9,7 +9,6 @@ from labrys.control.store.run_directory import RunDirectory
 from labrys.control.testing.nodes import StagedNodes
 
 
-@pytest.mark.always
 @pytest.mark.parametrize("flaw", ["none"])
 @pytest.mark.parametrize(
     "place",

@@ -9,6 +9,8 @@ from tests.whole_runs import eventually
 
 from labrys.control.sim.own import requirements
 
+pytestmark = pytest.mark.fresh_interpreter
+
 SYSTEM = """
 from labrys.control.systems import packages
 from labrys.system import ProcessSystem

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.fork_server import MAY_BE_FORKED
+
 _PRELUDE = """
 import os, signal, socket, subprocess, sys, time
 from pathlib import Path
@@ -32,7 +34,7 @@ def start_inside(run_dir: Path, code: str) -> Iterator[subprocess.Popen[str]]:
 
     `code` may call `environment(count)`, whose run directory is `run_dir`, and `say(...)`.
     """
-    prelude = f"RUN_DIR = {str(run_dir)!r}\n{_PRELUDE}\nnetns.enter()\n"
+    prelude = f"{MAY_BE_FORKED}RUN_DIR = {str(run_dir)!r}\n{_PRELUDE}\nnetns.enter()\n"
     with subprocess.Popen(
         [sys.executable, "-c", prelude + code],
         stdin=subprocess.DEVNULL,

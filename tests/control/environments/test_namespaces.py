@@ -16,6 +16,8 @@ from tests.control.environments.inside import run_inside, start_inside
 from labrys.control.environments import namespaces
 from labrys.control.errors import InternalError, MachineError
 
+pytestmark = pytest.mark.fresh_interpreter  # processes are found by their command lines
+
 
 def _eventually(fact: Callable[[], bool]) -> bool:
     """Whether `fact` becomes true within 10 s; for what the kernel does in its own time."""

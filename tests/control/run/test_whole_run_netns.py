@@ -16,6 +16,7 @@ def assert_nothing_runs(run: WholeRun) -> None:
     eventually(lambda: run.processes() == [], "no process is left", timeout_s=10)
 
 
+@pytest.mark.fresh_interpreter
 @whole_runs.by_timing
 def test_correct_node_is_valid_under_all_faults(tmp_path: Path, timing: tuple[str, ...]) -> None:
     assert_nothing_runs(whole_runs.check_correct_run(tmp_path, "netns", timing))
@@ -50,6 +51,7 @@ def test_lease_reads_of_the_correct_node_bear_wrong_clocks(tmp_path: Path) -> No
     whole_runs.check_clocks(tmp_path, "netns")
 
 
+@pytest.mark.fresh_interpreter
 @pytest.mark.timeout(400)
 @pytest.mark.parametrize(
     "number", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.nightly)]

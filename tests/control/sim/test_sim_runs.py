@@ -62,17 +62,20 @@ def _facts(folder: Path, seed: int) -> dict[str, Any]:
     }
 
 
-def test_a_seed_is_the_same_run_in_another_process_with_another_hash_seed(tmp_path: Path) -> None:
-    processes = [_begin(tmp_path / seed, seed, SEEDS) for seed in ("0", "4711")]
+@pytest.mark.parametrize("seeds", [SEEDS[:3], SEEDS[3:]], ids=["first", "others"])
+def test_a_seed_is_the_same_run_in_another_process_with_another_hash_seed(
+    tmp_path: Path, seeds: range
+) -> None:
+    processes = [_begin(tmp_path / seed, seed, seeds) for seed in ("0", "4711")]
     assert [process.wait() for process in processes] == [0, 0]
     histories = set()
-    for seed in SEEDS:
+    for seed in seeds:
         once, again = (_facts(tmp_path / hash_seed, seed) for hash_seed in ("0", "4711"))
         assert once == again
         assert once["errors"] == []
         assert once["verdict"] in ("valid", "unknown"), f"seed {seed}: the correct node failed"
         histories.add(once["history"])
-    assert len(histories) == len(SEEDS)
+    assert len(histories) == len(seeds)
 
 
 FOUND: Final = {
