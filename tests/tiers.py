@@ -27,6 +27,7 @@ BUDGET_S = 0.3
 TIERS = ("check", "test", "nightly", "all")
 _NEEDS = {"netns", "docker", "browser"}
 _LONGEST_NAME = 150
+_TEARDOWN = "end of the file"
 
 
 class Cost(NamedTuple):
@@ -171,6 +172,20 @@ class Tiers:
             self._set_up[fixturedef.argname] = _now().plus(began, -1).plus(nested, -1)
 
     @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_teardown(
+        self, item: pytest.Item, nextitem: pytest.Item | None
+    ) -> Generator[None]:
+        """Charge the end of shared fixtures to the whole file, not to its last test."""
+        began = _now()
+        try:
+            return (yield)
+        finally:
+            if nextitem is None:  # the fixtures of the session end too, and belong to no file
+                self._began = self._began.plus(_now().plus(began, -1))
+            elif nextitem.path != item.path:
+                self._set_up[_TEARDOWN] = _now().plus(began, -1)
+
+    @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Function) -> Generator[None, Any, Any]:
         report = yield
         if report.when == "teardown":
@@ -178,7 +193,7 @@ class Tiers:
                 "case": tuple(case_of(item)),
                 "cost": tuple(_now().plus(self._began, -1).plus(_sum(self._set_up.values()), -1)),
                 "set up": {name: tuple(cost) for name, cost in self._set_up.items()},
-                "uses": [*{*item.fixturenames, *self._set_up}],
+                "uses": [*{*item.fixturenames, *self._set_up, _TEARDOWN}],
             }
         return report
 
