@@ -10,8 +10,9 @@ inherited member: the same kind of method with the same arguments, or a value of
 """
 
 import functools
+import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping
 from types import CodeType, FunctionType, MemberDescriptorType
 from typing import Any, ClassVar, Final, get_args, get_origin
 
@@ -115,7 +116,7 @@ class _Guard:
         if origin is ClassVar:
             (declared,) = get_args(declared)
         try:
-            msgspec.convert(value, declared)
+            msgspec.convert(_plain(value, declared), declared)
         except (msgspec.ValidationError, TypeError):
             return False
         return True
@@ -218,6 +219,15 @@ _GUARDS: Final[list[_Guard]] = []
 
 def _is_ours(cls: type) -> bool:
     return cls is object or cls.__module__.startswith("labrys.")
+
+
+def _plain(value: Any, declared: Any) -> Any:
+    """Return a value in the form of its declared type, if labrys also accepts it as it is."""
+    if declared is bool and value in (0, 1):
+        return bool(value)
+    if isinstance(value, Collection) and not isinstance(value, str | bytes | Mapping):
+        return [each.pattern if isinstance(each, re.Pattern) else each for each in value]
+    return value
 
 
 def _bound(member: Any, instance: Any, cls: type) -> Any:

@@ -204,6 +204,22 @@ def test_a_member_that_nothing_uses_is_accepted_and_named(name, member, tmp_path
     assert not in_labrys("found._has_events()", found=found)
 
 
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("crash_logs", "[re.compile('on fire', re.I)]"),
+        ("harmless_logs", "{'a': 1}.keys()"),
+        ("harmless_exit_codes", "range(3)"),
+        ("data_outlives_runs", "1"),
+    ],
+)
+def test_a_setting_in_another_form_that_a_release_took_is_still_used(name, value, tmp_path):
+    (tmp_path / "db.py").write_text(f"import re\n{HEAD}    {name} = {value}\n")
+    found = find_system(str(tmp_path / "db.py"))
+    assert seen_by_labrys(found, name) is getattr(found, name)
+    assert _unused_command(found) is None
+
+
 def test_a_class_method_that_names_a_level_for_its_own_statements_is_accepted(tmp_path):
     own = "    transaction_level = classmethod(lambda cls, options: 'level 3')\n"
     uses = "    def begin(self): return self.transaction_level({})\n"

@@ -70,7 +70,7 @@ def test_what_a_dead_seed_recorded_is_kept(hunt, tmp_path, monkeypatch, jobs, de
     parent = os.getpid()
 
     def dying(run, *args, **flags):
-        if run.seed in deadly and os.getpid() != parent:
+        if run.spec.seed in deadly and os.getpid() != parent:
             signal.raise_signal(signal.SIGKILL)
         return conclude(run, *args, **flags)
 
