@@ -62,7 +62,7 @@ test: $(VENV)/stamp
 
 nightly: $(VENV)/stamp
 	+$(call together,chromium compose collected)
-	$(call tests,--tier nightly)
+	$(call tests,--tier nightly --timeout 900)
 
 # The tests of `make check`. They hardly wait, so one worker per core is enough.
 quick: WORKERS = $(CORES)

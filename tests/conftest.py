@@ -12,7 +12,7 @@ from tests import tiers
 from tests.containers import compose_command
 from tests.containers.sharing import SharedEngine
 from tests.control.viewer.viewer_runs import Runs
-from tests.fork_server import ForkServers
+from tests.fork_server import ForkServers, warm_up
 from tests.matrix.table import printed
 
 from labrys.control.environments import netns
@@ -131,6 +131,7 @@ def signals_end_a_process() -> Iterator[None]:
 
 @pytest.fixture(scope="session")
 def fork_servers(signals_end_a_process: None) -> Iterator[ForkServers]:
+    warm_up()  # for the runs that this process forks
     with ForkServers().installed() as servers:
         yield servers
 

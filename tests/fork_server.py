@@ -24,7 +24,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -142,6 +142,19 @@ def _adopting_orphans() -> Iterator[None]:
         prctl(_PR_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (0, 0, 0, 0)))
 
 
+def warm_up() -> None:
+    """Compute once what every run would compute again in its own process."""
+    from labrys.control.errors import MachineError
+    from labrys.control.fingerprint import fingerprint
+    from labrys.control.nemesis import shim
+    from labrys.control.sim.own import requirements
+
+    fingerprint()
+    with suppress(MachineError):  # without a compiler
+        requirements.library()
+        shim.build()
+
+
 # ---- the server ----------------------------------------------------------------------------------
 
 
@@ -175,6 +188,10 @@ def _serve(connection: socket.socket) -> tuple[dict[str, Any], list[int]]:
 
 def _set_environ(environ: Mapping[str, str]) -> None:
     """Replace the variables, also in /proc, where tests look for the processes of a run."""
+    if environ.get("PATH") != os.environ.get(
+        "PATH"
+    ):  # The command may be meant to lack a compiler.
+        sys.modules["labrys.control.nemesis.shim"].compile_c.cache_clear()
     os.environ.clear()
     os.environ.update(environ)
     fields = Path("/proc/self/stat").read_text().rpartition(")")[2].split()
@@ -218,6 +235,7 @@ if __name__ == "__main__":
     gc.disable()
     for _name in _IMPORTED.split():
         importlib.import_module(f"labrys.control.{_name}")
+    warm_up()
     gc.freeze()
     gc.enable()
     with socket.socket(fileno=int(sys.argv[1])) as _connection:

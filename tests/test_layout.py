@@ -1,6 +1,7 @@
 """An underscore says who may import a module; see docs/architecture.md."""
 
 import ast
+import re
 from pathlib import Path
 
 ROOT = Path(__file__).parent.parent
@@ -33,9 +34,11 @@ def imported_files(text):
 
 def imports_across_folders(files):
     """Return the imports of a private file from outside its own folder."""
+    private = re.compile("|".join(rf"\b{path.stem}\b" for path in files if is_private_file(path)))
     return sorted(
         f"{path} imports {target}"
         for path, text in files.items()
+        if private.search(text)
         for target in set(imported_files(text))
         if target in files and is_private_file(target) and target.parent != path.parent
     )

@@ -1,6 +1,7 @@
 """One table describes the backends, and nothing else compares their names."""
 
 import ast
+import re
 from pathlib import Path
 from pkgutil import resolve_name
 
@@ -56,10 +57,11 @@ def test_a_comparison_with_a_name_is_recognized(code, is_found):
 
 
 def test_no_module_compares_the_name_of_an_environment():
+    may_name_one = re.compile(rf"""["']({"|".join(NAMES)})["']|[A-Z]\.env""")
     found = {
         str(path.relative_to(CONTROL))
         for path in CONTROL.rglob("*.py")
-        if compares_a_name(path.read_text())
+        if may_name_one.search(text := path.read_text()) and compares_a_name(text)
     }
     # `placement` turns the flags into the environment, before there is a backend.
     assert found == {*NOT_ABOUT_A_BACKEND, "spec/_scenario/placement.py"}

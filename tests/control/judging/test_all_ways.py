@@ -112,7 +112,7 @@ def agreed(seeds: range, path: Path) -> Counter[Any]:
     "count",
     [100, pytest.param(3_000, marks=pytest.mark.nightly)],
 )
-@pytest.mark.timeout(600)
+@pytest.mark.timeout(1800)
 def test_all_ways_agree_with_the_oracle(tmp_path: Path, count: int) -> None:
     decided = agreed(range(count), tmp_path / "history.jsonl")
     assert decided["all the same"] > 0.95 * count

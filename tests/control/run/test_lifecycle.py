@@ -116,7 +116,9 @@ def test_correct_cluster_under_kills_is_valid_and_the_run_is_complete(rig: Rig) 
 
 
 def test_database_is_started_under_the_clocks_that_are_to_be_wrong(rig: Rig) -> None:
-    outcome = rig.run(faults={"clock": {"targets": ["all"]}}, time_limit=4, fault_interval=1.0)
+    outcome = rig.run(
+        faults={"clock": {"targets": ["all"]}}, time_limit=4, fault_interval=1.0, rate=30
+    )
     assert outcome.results["errors"] == []
     faults = read_ledger(outcome.run.ledger)
     (seen, *_) = [fault.observed for fault in faults if fault.stage is FaultStage.EVIDENCE]

@@ -4,6 +4,7 @@ import inspect
 import os
 import re
 import sys
+from collections import defaultdict
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -209,7 +210,8 @@ def test_such_a_fault_in_a_fixed_plan_is_refused_too(db: Write) -> None:
         resolved(db(HEAD), fault_plan=[fault])
 
 
-def test_of_all_faults_those_are_left_out_and_told(db: Write) -> None:
+def test_of_all_faults_those_are_left_out_and_told(db: Write, monkeypatch) -> None:
+    monkeypatch.setattr("labrys.control.run.command._tried", lambda *_: defaultdict(lambda: None))
     said: list[str] = []
     spec = without_impossible(resolved(db(HEAD), faults=["all"]), said.append)
     gone = {"leadership", "membership", "corrupt", "disk", "power"}

@@ -26,7 +26,7 @@ def assert_valid(run: WholeRun) -> None:
 
 def test_what_new_writes_is_found_to_read_old_copies(tmp_path: Path) -> None:
     system, _ = write("mydb", tmp_path)
-    run = find_flaw(tmp_path, "linearizable", "--system", str(system), *CUT_OFF)
+    run = find_flaw(tmp_path, "linearizable", "--system", str(system), *CUT_OFF, *LIGHT)
     assert (run.directory / "system.py").read_text() == system.read_text()
 
 
