@@ -380,11 +380,11 @@ def test_place_that_cannot_be_written_is_a_machine_error(tmp_path: Path) -> None
 def test_real_runs_have_namespaces_of_their_own(tmp_path: Path) -> None:
     suite = Suite(
         tmp_path,
-        "test: {nodes: 1, time_limit: 2, rate: 50}\n"
+        "test: {nodes: 3, time_limit: 1, rate: 50}\n"
         "matrix: {env: [netns]}\ninclude: [{env: sim}]\nweights: [{env: netns, weight: 2}]",
     )
     done = suite.run("--seed", "5")
     assert done.returncode == 0, done.stdout + done.stderr
     assert [run["cell"] for run in suite.summary()["runs"]] == [
-        "register-netns-1", "register-sim-1", "register-netns-1",
+        "register-netns-3", "register-sim-3", "register-netns-3",
     ]  # fmt: skip
