@@ -46,8 +46,8 @@ def cpu_seconds(checkout: Path, arguments: tuple[str, ...]) -> float:
 def checker_seconds(checkout: Path) -> dict[str, float]:
     """Return the time of each case of the checker benchmark."""
     printed = output(checkout, ("-m", "benchmarks.checkers"))
-    cases = re.findall(r"(?m)^(.{52}) .*?(\d+\.\d+) s\b", printed)
-    return {name.strip(): float(seconds) for name, seconds in cases}
+    cases = re.findall(r"(?m)^(.{52}) .*?(\d+\.\d+) (m?)s\b", printed)
+    return {name.strip(): float(time) / (1000 if milli else 1) for name, time, milli in cases}
 
 
 def show(name: str, this: float, other: float) -> None:
