@@ -248,8 +248,9 @@ class _Visibility:
 def _follows(graph: Graph, form: str, budget: Budget) -> list[Sequence[int]]:
     """Return by node what comes right before it in its process, or in time, as `form` heeds that.
 
-    Real time adds nodes after those of the graph: moments, which follow what had ended by then. So
-    it takes two edges a transaction, however many run at once.
+    For real-time order, extra nodes that stand for points in time are numbered after the nodes of
+    the graph. Each follows the transactions that had ended by then. This keeps the number of edges
+    linear in the number of transactions, however many of them run at once.
     """
     follows: list[Sequence[int]] = [()] * len(graph.successors)
     if form == PROCESS_FORM:

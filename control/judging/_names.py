@@ -10,9 +10,9 @@ from labrys.checkers.verdict import CheckResult
 
 
 def uniquely_named(checkers: Sequence[Checker]) -> list[Checker]:
-    """Return the checkers; one whose name is taken becomes NAME-2.
+    """Return the checkers with unique names. A name that is already taken becomes NAME-2.
 
-    The first checker, and those of labrys, keep their names.
+    The first checker and the checks that labrys adds to every run are never renamed.
     """
     ours = {each.name: each for each in reversed(checkers) if is_of_run(each)}
     ours[checkers[0].name] = checkers[0]

@@ -20,7 +20,7 @@ _HERE: Final = "labrys.control.environments"
 
 
 class Backend(msgspec.Struct, frozen=True, kw_only=True):
-    """One way to run nodes. The defaults describe real machines about which nothing is known."""
+    """One way to run nodes, with what it can do and what it needs."""
 
     name: str
     env: str

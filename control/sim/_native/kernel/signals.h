@@ -12,7 +12,7 @@ void post_signal(Process *process, Thread *thread, int signal, Cause cause);
 void queue_signal(Process *process, Thread *thread, const siginfo_t *info);
 /* What the waiting signal of a timer will tell, or NULL. */
 siginfo_t *signal_of_timer(const Process *process, int timer);
-/* posix_timers.c: those of this process end with its program. */
+/* Delete the POSIX timers of this process. It is defined in posix_timers.c. */
 void delete_timers(void);
 /* Tell the files of eventfd_timerfd_signalfd.c that wait for it. */
 void note_signal(int signal);
