@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from labrys.checkers.run._logs.marks import ENDED, STARTED, End, read_end
 from labrys.control._messaging import flood, keeper
+from labrys.control._messaging.error_pipes import ErrorPipes
 from labrys.control._messaging.first_requests import first_requests_of
 from labrys.control._messaging.journal import Journal
 from labrys.control._messaging.launch import with_streams
@@ -77,6 +78,7 @@ class LocalEnvironment:
         self._folder: Path
         self._journal: Journal
         self._pipes: Pipes
+        self._errors: ErrorPipes | None = None
 
     # ---- as an environment --------------------------------------------------------------------
 
@@ -91,6 +93,8 @@ class LocalEnvironment:
             for node in self.nodes:
                 Path(self.home(node)).mkdir()
                 Path(self.log_dir(node)).mkdir(parents=True, exist_ok=True)
+            self._errors = ErrorPipes({self._error_pipe(n): self._log(n) for n in self.nodes})
+            left.callback(self._errors.close)
             self._router.listener = self._journal = Journal(self._run_dir, self._world)
             left.callback(self._journal.close)
             self._pipes = Pipes(self._world, self._clock_ns, self._router.take_output, self._ended)
@@ -142,6 +146,7 @@ class LocalEnvironment:
     def collect_logs(self, node: str, into: Path) -> None:
         """End the log with the numbers of the node's messages, and copy it if it is elsewhere."""
         source = Path(self.log_dir(node))
+        self._flush_logs()
         self.write_log(node, self._router.counts(node).line())
         if into.resolve() != source:
             shutil.copytree(source, into, dirs_exist_ok=True)
@@ -214,6 +219,13 @@ class LocalEnvironment:
     def _log(self, node: str) -> Path:
         return Path(self.log_dir(node), "log")
 
+    def _error_pipe(self, node: str) -> str:
+        return f"{self.home(node)}/errors"
+
+    def _flush_logs(self) -> None:
+        if self._errors is not None:
+            self._errors.flush()
+
     def _begin(self, node: str, launch: Launch) -> Launch:
         """Return how to start a program with new pipes, in which `init` waits for it."""
         streams = f"{self.home(node)}/input", f"{self.home(node)}/output"
@@ -221,7 +233,7 @@ class LocalEnvironment:
             self._pipes.connect(node, *streams)
             self._journal.note(Kind.START, node)
             self._router.begin_life(node)
-        return with_streams(launch, *streams)
+        return with_streams(launch, *streams, self._error_pipe(node))
 
     def _ended(self, node: str) -> None:
         self._router.end_life(node)
@@ -242,7 +254,7 @@ class LocalEnvironment:
 
 
 class _PipedSupervisor(_ShellSupervisor):
-    """Gives each process its pipes to the router."""
+    """Gives each process its pipes. Its last lines reach the log before the record of its end."""
 
     def __init__(self, env: LocalEnvironment) -> None:
         super().__init__(env, PROCESS)
@@ -250,6 +262,7 @@ class _PipedSupervisor(_ShellSupervisor):
 
     def start(self, node: str, launch: Launch) -> None:
         if self.state(node) is State.DEAD:
+            self._local._flush_logs()
             super().start(node, self._local._begin(node, launch))
 
     def signal(self, node: str, signal: Signals) -> None:
@@ -257,6 +270,15 @@ class _PipedSupervisor(_ShellSupervisor):
         if signal in (SIGKILL, SIGTERM):
             with self._local._pipes.turn():
                 self._local._pipes.disconnect(node)
+
+    def note_end(self, node: str) -> None:
+        if self.state(node) is State.DEAD:
+            self._local._flush_logs()
+            super().note_end(node)
+
+    def _read_log(self, node: str, command: str) -> str:
+        self._local._flush_logs()
+        return super()._read_log(node, command)
 
 
 class _NetInTurns:

@@ -4,6 +4,7 @@ import os
 import queue
 import time
 
+from labrys.control._messaging.error_pipes import ErrorPipes
 from labrys.control._messaging.pipes import Pipes
 from labrys.control.sim.simulator import MS_NS, World
 
@@ -28,3 +29,15 @@ def test_a_node_that_does_not_read_holds_up_nobody_and_misses_nothing(tmp_path):
             assert everything.read(len(much)) == much
     finally:
         pipes.close()
+
+
+def test_standard_error_can_be_opened_again_and_reaches_the_log_whole(tmp_path):
+    pipe, log = tmp_path / "errors", tmp_path / "log"
+    errors, much = ErrorPipes({str(pipe): log}), os.urandom(1 << 20)
+    try:
+        pipe.write_bytes(much)
+        pipe.write_bytes(b"last words")
+        errors.flush()
+        assert log.read_bytes() == much + b"last words"
+    finally:
+        errors.close()
