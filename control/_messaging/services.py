@@ -1,5 +1,6 @@
 """The stores that nodes may ask. Each is as weak as its name allows."""
 
+import re
 from collections import deque
 from collections.abc import Callable, Mapping
 from random import Random
@@ -15,6 +16,8 @@ _MERGES: Final = 0.25
 """How often the replicas of `lww-kv` agree on a key before it is used."""
 _TYPES: Final = ("read", "write", "cas")
 _CREATES: Final = "create_if_not_exists"
+_TOKEN: Final = re.compile(r'(,?)("(?:[^"\\]+|\\.)*+")(:?)|,|null')
+"""In compact JSON: a string with the separators around it, any other comma, or null."""
 
 _Json = bytes
 """A key or a value. Equal ones are equal bytes, and `true` is not 1."""
@@ -95,7 +98,7 @@ class _LastWriteWins:
         if self._rng.random() < _MERGES:
             both[:] = [max(both, key=lambda written: written.time)] * 2
         one = self._rng.randrange(2)
-        answer, new = _applied({**request, _CREATES: False}, both[one].value)
+        answer, new = _applied({**request, _CREATES: False}, both[one].value, quotes_from=False)
         if answer["type"] in ("write_ok", "cas_ok"):
             self._time += 1
             both[one] = _Written(self._time, new)
@@ -120,22 +123,46 @@ def _refusal(request: Body) -> Body | None:
     return _error(10, f"the types of requests are {', '.join(_TYPES)}")
 
 
-def _applied(request: Body, old: _Json | None) -> tuple[Body, _Json | None]:
-    """Return the answer for a key with this value, and its value afterwards; None: it has none."""
+def _applied(
+    request: Body, old: _Json | None, *, quotes_from: bool = True
+) -> tuple[Body, _Json | None]:
+    """Return the answer for a key with this value, and its value afterwards; None: it has none.
+
+    The errors have Maelstrom's texts, because some programs look at those instead of the codes.
+    Maelstrom's `lww-kv` writes an expected string without quotes, and null as nothing.
+    """
     kind = request["type"]
     if kind == "write":
         return {"type": "write_ok"}, _json(request.get("value"))
     if old is None and not (kind == "cas" and request.get(_CREATES)):
-        return _error(20, "there is no such key"), old
+        return _error(20, "key does not exist"), old
     if old is not None and kind == "read":
         return {"type": "read_ok", "value": msgspec.Raw(old)}, old
-    if old is not None and old != _json(request.get("from")):
-        return _error(22, f"the key has another value: {old[:200].decode(errors='ignore')}"), old
+    expected = request.get("from")
+    if old is not None and old != _json(expected):
+        is_bare = not quotes_from and isinstance(expected, str | None)
+        wanted = (expected or "") if is_bare else _as_edn(_json(expected))
+        return _error(22, f"current value {_as_edn(old)} is not {wanted}"), old
     return {"type": "cas_ok"}, _json(request.get("to"))
 
 
 def _json(value: Any) -> _Json:
     return msgspec.json.encode(value, order="sorted")
+
+
+def _as_edn(value: _Json) -> str:
+    """Return a value as Clojure prints it: `{"a" [1 nil], "b" 2}`."""
+
+    def translated(token: re.Match[str]) -> str:
+        comma, string, colon = token.groups()
+        if string is None:
+            return " " if token[0] == "," else "nil"
+        return f"{', ' * len(comma)}{string} " if colon else f"{' ' * len(comma)}{string}"
+
+    text = value.decode()
+    if '"' not in text:  # long lists of numbers are common, and this is much faster
+        return text.replace(",", " ").replace("null", "nil")
+    return _TOKEN.sub(translated, text)
 
 
 def _error(code: int, text: str) -> Body:

@@ -136,3 +136,27 @@ def test_timestamps_count_from_zero():
     ask = service("lin-tso")
     assert [ask(node, "ts")["ts"] for node in ("n0", "n1", "n0")] == [0, 1, 2]
     assert ask("n0", "read")["code"] == 10
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "expected", "text"),
+    [
+        ("lin-kv", 3, 4, "current value 3 is not 4"),
+        ("lin-kv", [1, [None, True]], None, "current value [1 [nil true]] is not nil"),
+        ("seq-kv", 'a,"null":', "b", 'current value "a,\\"null\\":" is not "b"'),
+        (
+            "lin-kv",
+            {"a": [1, "x"], "b": None},
+            {},
+            'current value {"a" [1 "x"], "b" nil} is not {}',
+        ),
+        ("lww-kv", "a", "b", 'current value "a" is not b'),
+    ],
+)
+def test_errors_have_the_texts_of_maelstrom(name, value, expected, text):
+    ask = service(name)
+    for kind in ("read", "cas"):
+        assert ask("n0", kind, key=1)["text"] == "key does not exist"
+    for _ in range(20):  # until both replicas of lww-kv have it
+        ask("n0", "write", key=1, value=value)
+    assert ask("n0", "cas", key=1, from_=expected, to=0)["text"] == text
