@@ -132,18 +132,18 @@ def _opened(path: Path) -> IO[bytes]:
 def _whole_lines(
     file: IO[bytes], more: Callable[[], bool] | None, size_bytes: int | None = None
 ) -> Iterator[bytes]:
-    rest, left = b"", sys.maxsize if size_bytes is None else size_bytes
+    rest, left = bytearray(), sys.maxsize if size_bytes is None else size_bytes
     while (piece := _read(file, min(_PIECE_BYTES, left))) or (more is not None and more()):
         left -= len(piece)
         end = piece.rfind(b"\n") + 1
         if end:
-            yield rest + piece[:end]
-            rest = b""
+            yield b"".join((rest, piece[:end]))
+            rest.clear()
         rest += piece[end:]
         if size_bytes is None and len(rest) > _LINE_BYTES_MAX:
             raise Unfit(f"a line is longer than {_LINE_BYTES_MAX >> 20} MiB")
-    if rest and not is_cut_off(rest):
-        yield rest
+    if rest and not is_cut_off(bytes(rest)):
+        yield bytes(rest)
 
 
 def _read(file: IO[bytes], size_bytes: int) -> bytes:

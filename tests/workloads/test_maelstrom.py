@@ -108,6 +108,7 @@ def test_what_the_protocol_allows_is_valid(name: str, spoil: Spoil) -> None:
     [
         ("echo", changed("type", lambda _: "echo"), '"type" must be "echo_ok" or "error"'),
         ("echo", lambda _, answer: {"type": "echo_ok"}, '"echo" is missing'),
+        ("echo", changed("echo", lambda text: text * 1000), '"echo" must be what was sent'),
         ("unique-ids", changed("id", lambda _: None), '"id" must be other than null'),
         ("lin-kv", changed("code", str), '"code" must be a whole number'),
         ("broadcast", changed("messages", dict.fromkeys), '"messages" must be a list'),

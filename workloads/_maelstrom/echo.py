@@ -1,8 +1,9 @@
 """The echo workload: a node sends back the text that it gets."""
 
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, Final
 
+import msgspec
 from msgspec.structs import replace
 
 from labrys.checkers.op import Op
@@ -14,9 +15,15 @@ from labrys.workloads.keyed_workload import FINAL_RETRY_S
 from labrys.workloads.set import DistinctOps
 from labrys.workloads.workload import Workload
 
+_WRONG_BYTES_MAX: Final = 10_000
+"""A longer wrong echo is reported by the client, so that it does not fill the history."""
+
 
 def _perform(messenger: Messenger, op: Op) -> Any:
-    return ask(messenger, "echo", echo=op.value).field("echo")
+    def can_be_recorded(echo: Any) -> bool:
+        return echo == op.value or len(msgspec.json.encode(echo)) <= _WRONG_BYTES_MAX
+
+    return ask(messenger, "echo", echo=op.value).field("echo", "what was sent", can_be_recorded)
 
 
 def _main_ops(options: NoOptions, concurrency: int) -> Source:
