@@ -266,7 +266,10 @@ class Transactions:
     def _about_start(self, anomalies: set[str]) -> str | None:
         """Return a hint if a read found a value that may be from before the history."""
         if self._data == "rw-register" and self._initial is None and "phantom-element" in anomalies:
-            return "if that value was there before the history began, set it with --initial JSON"
+            return (
+                "a key that was never written must read null; for a history file whose keys "
+                "begin with another value, use labrys check --initial JSON"
+            )
         return None
 
 

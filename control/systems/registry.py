@@ -100,6 +100,8 @@ def find_workload(name: str, system: str) -> Workload[Any]:
         path, inside = split(name)
         return own_file.load(path).workload(inside)
     workloads = workloads_for(system)
+    if name not in workloads and (meant := f"maelstrom-{name}") in workloads:
+        raise UsageError(f"--workload: unknown workload {name!r}; did you mean {meant!r}?")
     check_choice("workload", name, workloads, where="--workload")
     return workloads[name]
 

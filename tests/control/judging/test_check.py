@@ -252,3 +252,8 @@ def test_a_value_that_nobody_wrote_may_have_been_there_at_the_start(
     out = capsys.readouterr().out
     assert "Value that was never written: process 0 read 9" in out
     assert ("set it with --initial JSON" in out) is hinted
+
+
+def test_the_name_that_maelstrom_gives_a_workload_leads_to_ours() -> None:
+    with pytest.raises(UsageError, match="did you mean 'maelstrom-g-counter'"):
+        reading(workload="g-counter")
