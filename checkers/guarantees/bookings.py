@@ -1,13 +1,14 @@
-"""The bookings checker: no two bookings of a room overlap, and none is forgotten.
+"""The bookings checker: no two bookings overlap, none is forgotten, and a free room is not refused.
 
 Each transaction looks for bookings that overlap with its own, and books only if there are none. So
 two that do overlap have each missed the row of the other, which did not exist when it looked: a
 phantom, or G2 in the terms of Adya. Serializable transactions cannot do that, snapshots can.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
@@ -17,6 +18,7 @@ from labrys.checkers.history import Operation
 from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import began, ended
+from labrys.checkers.run.errors import error_code
 from labrys.checkers.text import as_key, told
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.wording import (
@@ -29,7 +31,7 @@ from labrys.checkers.wording import (
     unwritten_kind,
 )
 
-_KINDS: Final = ("phantom", "lost", "unexpected", "duplicated")
+_KINDS: Final = ("phantom", "lost", "unexpected", "duplicated", "refused", "disagreed")
 _RULE: Final = " (integers, and start < stop)"
 
 
@@ -52,8 +54,8 @@ class _Booking(NamedTuple):
 class Bookings(ByKey):
     """Does no booking overlap with another one, and does each read return all of them?
 
-    `book [start, stop, id]` ends ok if it was free until then; ids are distinct. `read` returns all
-    bookings as a list.
+    `book [start, stop, id]` ends ok if it was free until then; ids are distinct. If it fails with
+    the error `mismatch`, another booking must overlap. `read` returns all bookings as a list.
     """
 
     name = "bookings"
@@ -113,6 +115,9 @@ class Bookings(ByKey):
             _look_for_copies(read, tally)
         _look_for_overlaps(paced(sorted(certain.values(), key=_times), tally.budget), tally)
         _look_for_losses(certain, operations, tally)
+        if not tally.counts:  # otherwise these would repeat what was found
+            _look_at_refusals(books, reads, tally)
+            _look_at_order(certain, reads, tally)
         latest = max((read.call for read in reads), default=-1)
         unread = sum(one.by is one.book and _ret(one.book) > latest for one in certain.values())
         counts = [f"{count} {kind}" for kind, count in tally.counts.items()]
@@ -178,7 +183,7 @@ def _look_for_losses(
     bookings: Mapping[Any, _Booking], operations: Sequence[Operation], tally: Tally
 ) -> None:
     """Find for each booking the first read without it that began when it was there."""
-    shown = [(o, set(map(as_key, o.value))) for o in operations if o.f == "read" and o.is_ok]
+    shown = [(o, _keys(o)) for o in operations if o.f == "read" and o.is_ok]
     calls = [read.call for read, _ in shown]
     for key, booking in bookings.items():
         first = place = bisect_right(calls, _ret(booking.by))
@@ -201,6 +206,85 @@ def _tell_of_loss(booking: _Booking, read: Operation, tally: Tally) -> None:
         ],
         moment=booking.by.ret,
     )
+
+
+def _look_at_refusals(
+    books: Mapping[Any, Operation], reads: Sequence[Operation], tally: Tally
+) -> None:
+    """Find refusals for which no overlapping booking can have existed.
+
+    A booking that is still in progress or has an unknown outcome can be the reason for a refusal,
+    but then every later read has to return it.
+    """
+    possible = sorted((book for book in books.values() if not book.is_fail), key=_start)
+    longest = max((_stop(book) - _start(book) for book in possible), default=0)
+    shown = [(read, _keys(read)) for read in sorted(reads, key=lambda read: read.call)]
+    for refused in paced(filter(_is_refused, books.values()), tally.budget):
+        start, stop = _start(refused), _stop(refused)
+        first, end = (bisect_left(possible, at, key=_start) for at in (start - longest, stop))
+        # The next read is enough: a booking that it returns and that disappears later is lost.
+        place = bisect_right(shown, _ret(refused), key=lambda pair: pair[0].call)
+        later = shown[place : place + 1]
+        if not any(
+            _stop(book) > start
+            and book.call < _ret(refused)
+            and all(as_key(book.invoke.value) in keys for _, keys in later)
+            for book in paced(possible[first:end], tally.budget)
+        ):
+            tally.tell(
+                "refused",
+                f"Refused though free: {start} to {stop} was reported as taken {by(refused)}, "
+                "but no booking overlaps with it.",
+                [refused.call, *(read.call for read, _ in later)],
+                [
+                    ended(refused, f"refused to book {start} to {stop}"),
+                    *(ended(read, "returned no earlier booking in the way") for read, _ in later),
+                ],
+                moment=refused.ret,
+            )
+
+
+def _look_at_order(
+    bookings: Mapping[Any, _Booking], reads: Sequence[Operation], tally: Tally
+) -> None:
+    """Find reads that fit no single order of the bookings, although they overlap with them."""
+    by_size = sorted(reads, key=lambda read: len(read.value))
+    for smaller, larger in pairwise(paced(by_size, tally.budget)):
+        if only := _keys(smaller) - _keys(larger):
+            one, other = told(min(only)), told(min(_keys(larger) - _keys(smaller)))
+            tally.tell(
+                "disagreed",
+                f"Disagreed: {answered(smaller, f'{one} without {other}')}, but "
+                f"{answered(larger, f'{other} without {one}')}.",
+                [smaller.call, larger.call],
+                [ended(smaller, f"returned {one}"), ended(larger, f"returned {other}")],
+                moment=max(_ret(smaller), _ret(larger)),
+            )
+            return
+    oldest = sorted(bookings, key=lambda key: _ret(bookings[key].by))
+    for read in paced(reads, tally.budget):
+        keys = _keys(read)
+        newest = max((bookings[key].book.call for key in keys), default=-1)
+        missing = next((bookings[key] for key in oldest if key not in keys), None)
+        if missing is not None and _ret(missing.by) < newest:
+            _tell_of_loss(missing, read, tally)
+
+
+def _is_refused(book: Operation) -> bool:
+    """Whether a booking failed because the room was taken. Other errors claim nothing."""
+    return book.is_fail and error_code(book.completion or book.invoke) == "mismatch"
+
+
+def _keys(read: Operation) -> set[Any]:
+    return set(map(as_key, read.value))
+
+
+def _start(book: Operation) -> int:
+    return int(book.invoke.value[0])
+
+
+def _stop(book: Operation) -> int:
+    return int(book.invoke.value[1])
 
 
 def _booking(book: Operation, shown_by: Operation) -> _Booking:

@@ -5,10 +5,12 @@ from collections import Counter
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 from tests.checkers.counted_histories import random_bookings
 from tests.checkers.written import judged, overlapping, ran
 
 from labrys.checkers.history import History
+from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
 
 VALID, INVALID, UNKNOWN = Verdict.VALID, Verdict.INVALID, Verdict.UNKNOWN
@@ -58,6 +60,45 @@ def test_booking_that_was_read_before_it_was_confirmed_stays() -> None:
     result = judged(ops, "bookings")
     assert result.verdict is INVALID
     assert result.findings[0].data["anomaly"] == "lost"
+
+
+def failing_with(error: Any, ops: list[Op]) -> list[Op]:
+    return [replace(op, error=error) if op.type is OpType.FAIL else op for op in ops]
+
+
+NO = book(4, 6, 9, "fail")
+
+
+@pytest.mark.parametrize(
+    ("ops", "verdict"),
+    [
+        (ran(A, NO, read([0, 5, 1])), VALID),
+        (ran(book(0, 4, 1), NO, read([0, 4, 1])), INVALID),
+        (ran(book(6, 8, 1), NO, read([6, 8, 1])), INVALID),
+        (ran(NO, A, read([0, 5, 1])), INVALID),
+        ([*overlapping(NO, A), *ran(read([0, 5, 1]))], VALID),
+        (ran(book(0, 5, 1, "info"), NO, read([0, 5, 1])), VALID),
+        (ran(book(0, 5, 1, "info"), NO, read()), INVALID),
+        (ran(book(0, 5, 1, "info"), read(), NO, read([0, 5, 1])), VALID),
+    ],
+)
+def test_refusal_needs_a_booking_in_the_way(ops: list[Op], verdict: Verdict) -> None:
+    result = judged(failing_with(["mismatch", "the room is not free"], ops), "bookings")
+    assert result.verdict is verdict
+    assert all(finding.kind == "refused" for finding in result.findings)
+    for claims_nothing in (None, "conflict", ["40001", "could not serialize access"]):
+        assert judged(failing_with(claims_nothing, ops), "bookings").verdict is VALID
+
+
+def test_reads_fit_one_order_of_the_bookings_that_they_overlap() -> None:
+    a, b = [0, 5, 1], [5, 9, 2]
+    ops = [*overlapping(A, B, read(b), read(a, b)), *ran(read(a, b))]
+    assert judged(ops, "bookings").verdict is VALID
+    assert judged(overlapping(A, B, read(b), read(a)), "bookings").verdict is INVALID
+    for seen, verdict in ((a, VALID), (b, INVALID)):
+        asked, answered = overlapping(read(), read(seen))[1::2]
+        ops = [asked, *overlapping(A), *overlapping(B), answered, *ran(read(a, b))]
+        assert judged(ops, "bookings").verdict is verdict
 
 
 def test_bookings_with_the_same_id_cannot_be_told_apart() -> None:
@@ -111,7 +152,12 @@ def is_possible(history: History) -> bool:
     times = [moment for start, stop, _ in certain for moment in range(start, stop)]
     if len(times) > len(set(times)):
         return False
-    return not any(ret < one.call and [*v] not in one.value for v, ret in shown for one in reads)
+    sets = [{*map(tuple, one.value)} for one in reads]
+    return all(one <= other or other <= one for one in sets for other in sets) and not any(
+        v not in seen and ret < max([one.call, *(books[other].call for other in seen)])
+        for v, ret in shown
+        for one, seen in zip(reads, sets, strict=True)
+    )
 
 
 def test_verdicts_are_those_of_comparing_everything() -> None:
