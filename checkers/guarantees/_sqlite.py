@@ -1,5 +1,6 @@
 """SQLite as a reference for statements that may come from anywhere: slow, endless or harmful."""
 
+import hashlib
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -44,6 +45,21 @@ class Reference:
         finally:
             self._database.set_progress_handler(None, 0)
         raise self._stopped_by
+
+    def save(self, name: int) -> None:
+        """Remember the current contents under a number."""
+        self._database.execute(f"SAVEPOINT labrys_{name}")
+
+    def restore(self, name: int) -> None:
+        """Return to saved contents, and forget what was saved after them."""
+        self._database.execute(f"ROLLBACK TO labrys_{name}")
+
+    def fingerprint(self) -> bytes:
+        """Return a hash of the schema and of all rows."""
+        schema = self.rows("SELECT type, name, sql FROM sqlite_master")
+        names = [name.replace('"', '""') for kind, name, _ in schema if kind == "table"]
+        tables = [self.rows(f'SELECT * FROM "{name}"') for name in names]
+        return hashlib.sha256(repr((schema, tables)).encode()).digest()
 
     @contextmanager
     def reading_backwards(self) -> Iterator[None]:

@@ -1,9 +1,11 @@
 """The checker of SQL: a table must answer each query as SQLite does after the same statements.
 
 Clients take turns on a table, so its statements have one order, in which SQLite executes them
-again. The check of a table ends where the order is not certain: at a change with an unknown
-outcome, which may still happen, and where two changes overlap. A query that overlaps a change is
-left out, and so is one whose answer SQL leaves open. The result says how many these are.
+again. A change with an unknown outcome may take effect at any later time, or never. It is left out
+until an answer is wrong without it; then a depth-first search tries it at every earlier place.
+
+The check of a table ends where two successful changes overlap. A query that overlaps a successful
+change is left out, and so is one whose answer SQL leaves open. The result says how many these are.
 """
 
 import re
@@ -11,7 +13,7 @@ import sqlite3
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget, BudgetSpent
@@ -27,6 +29,8 @@ from labrys.checkers.wording import answered, shortened, shown
 
 _REPLAYED_MAX: Final = 20_000
 """So many statements are executed again to find the changes that a wrong answer depends on."""
+_SEARCHED_MAX: Final = 50_000
+"""How often the search may go back to try a change with an unknown outcome, for one table."""
 _LISTED_MAX: Final = 100
 _TOKEN: Final = re.compile(
     r"""--[^\n]*|/\*.*?\*/|'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|(\w+|[()])""", re.DOTALL
@@ -40,8 +44,8 @@ class Sql(ByKey):
     name = "sql"
     functions: ClassVar[Mapping[str, str]] = {"query": "query", "execute": "execute"}
     _gaps: ClassVar[Mapping[str, str]] = {
-        "answers": "answers were not compared (after a change with unknown outcome, beside a "
-        "change, or with rows that the query leaves open)"
+        "answers": "answers were not compared (beside a change, after overlapping changes, or "
+        "with rows that the query leaves open)"
     }
     _essential = "answers"
     _collections = frozenset({"query"})
@@ -63,35 +67,43 @@ class Sql(ByKey):
         return "no query was answered after a change"
 
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
-        changes: list[str] = []
-        count = 0
         answers = sum(one.f == "query" and one.is_ok for one in operations)
         with closing(Reference(tally.budget)) as reference:
-            for operation in _in_order(operations):
-                statement = operation.invoke.value
-                try:
-                    rows = reference.rows(statement)
-                except TooLong as error:
-                    return CheckResult(
-                        Verdict.UNKNOWN,
-                        f"op {operation.call}: SQLite gave up on {shortened(statement)}: {error}",
-                        hint="use statements that take less work, or smaller tables",
-                    )
-                except sqlite3.Error as error:
-                    return CheckResult(
-                        Verdict.ERROR,
-                        f"op {operation.call}: SQLite refuses {shortened(statement)}: {error}",
-                        hint="use statements that mean the same in both",
-                    )
-                if operation.f == "execute":
-                    changes.append(statement)
-                    continue
-                is_right = _is_right(reference, statement, rows, operation.value, tally.budget)
-                count += is_right is not None
-                if is_right is False:
-                    _tell(tally, operation, rows, _needed(changes, statement, rows, tally.budget))
-                    answers = count
-                    break  # later answers may be wrong for the same reason
+            replay = _Replay(operations, reference, tally.budget)
+            try:
+                reached = replay.search()
+            except TooLong as error:
+                return CheckResult(
+                    Verdict.UNKNOWN,
+                    f"SQLite gave up on {error}",
+                    hint="use statements that take less work, or smaller tables",
+                )
+            except sqlite3.Error as error:
+                return CheckResult(
+                    Verdict.UNKNOWN,
+                    f"SQLite cannot go back to try a change of unknown outcome: {error}",
+                    hint="use statements that neither begin nor end a transaction",
+                )
+        if reached is None:
+            return CheckResult(
+                Verdict.UNKNOWN,
+                f"{len(replay.unknown)} changes have an unknown outcome, which are too many to "
+                "try in every order",
+                hint="use fewer statements for each table",
+            )
+        count, changes = reached.answers, replay.changes(reached)
+        if reached.place < len(replay.steps):
+            operation, rows = replay.steps[reached.place], replay.expected
+            statement = operation.invoke.value
+            if isinstance(rows, sqlite3.Error):
+                return CheckResult(
+                    Verdict.ERROR,
+                    f"op {operation.call}: SQLite refuses {shortened(statement)}: {rows}",
+                    hint="use statements that mean the same in both",
+                )
+            unknown = sum(one.call < _ret(operation) for one in replay.unknown)
+            _tell(tally, operation, rows, _needed(changes, statement, rows, tally.budget), unknown)
+            answers = count = count + 1  # later answers may be wrong for the same reason
         wrong = tally.counts["different"]
         return tally.result(
             "another answer than SQLite's" if wrong else f"{counted(count, 'answer')} as SQLite's",
@@ -104,24 +116,146 @@ class Sql(ByKey):
         )
 
 
+class _Point(NamedTuple):
+    """A point of the search."""
+
+    place: int = 0
+    """The number of steps that have been executed."""
+    answers: int = 0
+    """The number of answers that were right."""
+    applied: tuple[tuple[int, int], ...] = ()
+    """For each unknown change that took effect: the place of the next step, and its own index."""
+
+
+class _Replay:
+    """Executes the statements of one table, and finds places for those of unknown outcome."""
+
+    def __init__(
+        self, operations: Sequence[Operation], reference: Reference, budget: Budget
+    ) -> None:
+        self.steps = list(_in_order(operations))
+        self.unknown = [one for one in operations if one.f == "execute" and one.is_info]
+        self.expected: list[list[Any]] | sqlite3.Error = []
+        """SQLite's response to the step that the search could not pass."""
+        self._reference = reference
+        self._budget = budget
+        self._furthest = _Point(-1)
+        self._choices: list[tuple[_Point, list[int]]] = []
+        """The saved points, each with the unknown changes that are still to be tried there."""
+        self._seen: dict[tuple[int, bytes], list[set[int]]] = {}
+        """By place and contents: the unknown changes that were used up to get there."""
+
+    def search(self) -> _Point | None:
+        """Return the furthest point that any order reaches, or None if the search is too long."""
+        point = _Point()
+        for _ in range(_SEARCHED_MAX):
+            end = self._advance(point)
+            if end.place == len(self.steps):
+                return end
+            if (other := self._go_back()) is None:
+                return self._furthest
+            point = other
+        return None
+
+    def changes(self, point: _Point) -> list[str]:
+        """Return the changes that lead to a point."""
+        operations = self.steps[: point.place]
+        for place, index in reversed(point.applied):
+            operations.insert(place, self.unknown[index])
+        return [one.invoke.value for one in operations if one.f == "execute"]
+
+    def _advance(self, point: _Point) -> _Point:
+        """Execute steps until one is wrong, or until the search has been there before."""
+        while point.place < len(self.steps) and self._is_new(point):
+            step = self.steps[point.place]
+            if untried := self._candidates(point):
+                self._reference.save(len(self._choices))
+                self._choices.append((point, untried))
+            rows = self._execute(step)
+            is_right: bool | None = None
+            if isinstance(rows, sqlite3.Error):
+                is_right = False
+            elif step.f == "query":
+                query = step.invoke.value
+                is_right = _is_right(self._reference, query, rows, step.value, self._budget)
+            if is_right is False:
+                if point.place > self._furthest.place:
+                    self._furthest, self.expected = point, rows
+                break
+            point = _Point(point.place + 1, point.answers + bool(is_right), point.applied)
+        return point
+
+    def _go_back(self) -> _Point | None:
+        """Apply an unknown change at the latest point where it has not been tried yet."""
+        while self._choices:
+            point, untried = self._choices[-1]
+            if not untried:
+                self._choices.pop()
+                continue
+            index = untried.pop()
+            self._reference.restore(len(self._choices) - 1)
+            before = self._reference.fingerprint()
+            self._execute(self.unknown[index])
+            if self._reference.fingerprint() != before:
+                return point._replace(applied=(*point.applied, (point.place, index)))
+        return None
+
+    def _candidates(self, point: _Point) -> list[int]:
+        """Return the unknown changes that can take effect now, without repeated statements."""
+        used, end = {index for _, index in point.applied}, _ret(self.steps[point.place])
+        by_statement = {
+            change.invoke.value: index
+            for index, change in enumerate(self.unknown)
+            if change.call < end and index not in used
+        }
+        return list(by_statement.values())
+
+    def _is_new(self, point: _Point) -> bool:
+        """Note a point. It is not new if its contents were reached with fewer unknown changes."""
+        if not point.applied:
+            return True
+        used = {index for _, index in point.applied}
+        earlier = self._seen.setdefault((point.place, self._reference.fingerprint()), [])
+        if any(other <= used for other in earlier):
+            return False
+        earlier.append(used)
+        return True
+
+    def _execute(self, operation: Operation) -> list[list[Any]] | sqlite3.Error:
+        statement = operation.invoke.value
+        try:
+            return self._reference.rows(statement)
+        except TooLong as error:
+            raise TooLong(f"op {operation.call}, {shortened(statement)}: {error}") from error
+        except sqlite3.Error as error:
+            return error
+
+
 def _in_order(operations: Sequence[Operation]) -> Iterator[Operation]:
-    """Yield the changes as long as their order is certain, and the queries between them."""
+    """Yield the successful changes as long as their order is certain, and the queries between."""
     queries: list[Operation] = []
     last: Operation | None = None
     """The change before them."""
+    unknown_from = min((o.call for o in operations if o.f == "execute" and o.is_info), default=None)
     for operation in operations:
-        if operation.is_fail or (operation.f == "query" and not operation.is_ok):
+        if not operation.is_ok:
             continue
         is_beside_last = last is not None and operation.call < _ret(last)
         if operation.f == "query":
-            queries += [] if is_beside_last else [operation]
+            # An unknown change may take effect between two queries, so their order must be known.
+            is_unordered = (
+                bool(queries)
+                and unknown_from is not None
+                and max(operation.call, unknown_from) < _ret(queries[-1])
+            )
+            queries += [] if is_beside_last or is_unordered else [operation]
             continue
         if is_beside_last:
             return
         yield from [last] if last is not None else []
         yield from (query for query in queries if _ret(query) < operation.call)
         last, queries = operation, []
-    yield from [last] if last is not None and last.is_ok else []
+    yield from [last] if last is not None else []
     yield from queries
 
 
@@ -219,9 +353,13 @@ def _answer(changes: Sequence[str], query: str, budget: Budget) -> list[list[Any
             return None
 
 
-def _tell(tally: Tally, query: Operation, rows: list[list[Any]], changes: Sequence[str]) -> None:
+def _tell(
+    tally: Tally, query: Operation, rows: list[list[Any]], changes: Sequence[str], unknown: int
+) -> None:
     rows = rows[:_LISTED_MAX]  # more than a sentence shows
     message = f"Different answer: {answered(query, shown(query.value))}, but SQLite {shown(rows)}."
+    if unknown:
+        message += f" The {counted(unknown, 'change')} of unknown outcome cannot explain it."
     if len(changes) > _LISTED_MAX:
         changes = [*changes[:_LISTED_MAX], f"-- and {len(changes) - _LISTED_MAX} more changes"]
     message += "\n" + "\n".join([*changes, query.invoke.value])

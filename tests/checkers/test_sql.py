@@ -42,7 +42,7 @@ def test_wrong_answer_is_found_with_the_changes_that_it_needs() -> None:
     assert ONE not in missing.findings[0].message
 
 
-def test_change_that_failed_is_left_out_and_one_with_unknown_outcome_ends_the_check() -> None:
+def test_change_that_failed_is_left_out_and_one_with_unknown_outcome_may_have_happened() -> None:
     before = [(CREATE, None), (ONE, None), (ALL, [[1]])]
     assert judged(*before, (TWO, None, OpType.FAIL), (ALL, [[1]])).verdict is Verdict.VALID
     assert judged(*before, (TWO, None, OpType.FAIL), (ALL, [[1], [2]])).verdict is Verdict.INVALID
@@ -100,6 +100,46 @@ def query(answer: Any) -> tuple[Any, ...]:
     return "query", ALL, answer
 
 
+CLEAR = "DELETE FROM t"
+MOVE = "UPDATE t SET id = id + 10"
+
+
+@pytest.mark.parametrize(
+    ("steps", "verdict"),
+    [
+        ([change(ONE, "info"), query([]), query([[1]])], Verdict.VALID),
+        ([change(ONE, "info"), query([[1]]), query([])], Verdict.INVALID),
+        ([change(ONE, "info"), query([[7]])], Verdict.INVALID),
+        ([query([[1]]), change(ONE, "info")], Verdict.INVALID),
+        ([change(ONE, "info"), change(CLEAR), query([[1]])], Verdict.VALID),
+        ([change(ONE, "info"), query([[1]]), change(CLEAR), query([[1]])], Verdict.INVALID),
+        ([change(ONE, "info"), change(MOVE), change(TWO), query([[2], [11]])], Verdict.VALID),
+        ([change(MOVE, "info"), change(ONE, "info"), query([[11]])], Verdict.VALID),
+        ([change(MOVE, "info"), change(ONE), query([[21]])], Verdict.INVALID),
+        ([change(MOVE, "info"), change(MOVE, "info"), change(ONE), query([[21]])], Verdict.VALID),
+        ([change(ONE, "info"), change("COMMIT"), query([[7]])], Verdict.UNKNOWN),
+    ],
+)
+def test_change_of_unknown_outcome_takes_effect_once_at_any_later_time_or_never(
+    steps: list[Any], verdict: Verdict
+) -> None:
+    assert written.judged(written.ran(change(CREATE), *steps), "sql").verdict is verdict
+
+
+def test_change_of_unknown_outcome_may_fall_between_overlapping_queries() -> None:
+    before = written.ran(change(CREATE), change(ONE, "info"))
+    ops = [*before, *written.overlapping(query([[1]]), query([]))]
+    assert written.judged(ops, "sql").verdict is Verdict.VALID
+
+
+def test_too_many_changes_of_unknown_outcome_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sql, "_SEARCHED_MAX", 10)
+    unknown = [change(f"INSERT INTO t VALUES ({n}, 0)", "info") for n in range(8)]
+    result = written.judged(written.ran(change(CREATE), *unknown, query([[99]])), "sql")
+    assert result.verdict is Verdict.UNKNOWN
+    assert "8 changes have an unknown outcome" in result.summary
+
+
 @pytest.mark.parametrize("beside", [query([[1]]), change(ONE.replace("INTO", "OR IGNORE INTO"))])
 @pytest.mark.parametrize(("last", "verdict"), [(1, Verdict.VALID), (999, Verdict.INVALID)])
 def test_check_goes_on_after_a_query_that_overlaps(
@@ -119,7 +159,8 @@ def test_answers_that_were_not_compared_are_counted_over_all_tables(
     later: int, verdict: Verdict
 ) -> None:
     sound = [change(CREATE), query([])]
-    cut = written.ran(*sound, change(ONE, "info"), *[query([[7]])] * later, key="b")
+    both = written.overlapping(change(ONE), change(TWO))
+    cut = written.under("b", [*written.ran(*sound), *both, *written.ran(*[query([[7]])] * later)])
     result = written.judged([*written.under("a", written.ran(*sound)), *cut], "sql")
     assert result.verdict is verdict
     assert f"{later} of {later + 2} answers were not compared" in result.summary
