@@ -7,6 +7,8 @@ under snapshot isolation two clients can each find the room free, and both book 
 from typing import Any, Final, cast
 
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.answers import Answers
+from labrys.workloads._rows import rows_of
 from labrys.workloads.client import DefiniteError, IndefiniteError, RefusedError
 from labrys.workloads.compare import SqlStore
 from labrys.workloads.generator import PENDING, Generator, Source, Step
@@ -74,7 +76,8 @@ class BookingsClient(KeyValueClient):
         room = f"{prefix_of(self.kv)}{'room' if op.key is None else op.key}".replace("'", "''")
         match op.f:
             case "read":
-                return self._sql(_READ.format(room=room))
+                rows = self._sql(_READ.format(room=room)) or []
+                return rows_of(rows, _is_booking, "a booking must be [start, stop, number]")
             case "book":
                 start, stop, number = op.value
                 if not self._sql(_BOOK.format(room=room, start=start, stop=stop, number=number)):
@@ -95,6 +98,10 @@ class BookingsClient(KeyValueClient):
         self._has_table = True
 
 
+def _is_booking(row: list[Any]) -> bool:
+    return [type(cell) for cell in row] == [int, int, int] and row[0] < row[1]
+
+
 def main_ops(options: BookingsOptions, concurrency: int) -> Source:
     """Return the ops of the main phase."""
     return keyed_ops(options, concurrency, lambda key: BookingOps())
@@ -112,4 +119,5 @@ BOOKINGS: Final = Workload(
     final_generator=final_reads,
     client=BookingsClient,
     needs=frozenset({"sql"}),
+    also_checked=lambda options: [Answers()],
 )

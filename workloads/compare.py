@@ -12,6 +12,8 @@ from typing import Any, Final, Protocol, cast
 import msgspec
 
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.answers import Answers
+from labrys.workloads._rows import rows_of
 from labrys.workloads.generator import (
     Generator,
     Source,
@@ -34,6 +36,9 @@ from labrys.workloads.workload import Workload
 QUERY_SHARE: Final = 0.4
 _IDS: Final = 8
 """So few rows that many statements change the same ones."""
+_UNKNOWN_MAX: Final = 3
+"""A table is replaced after this many changes of unknown outcome, because the checker has to try
+them in every order."""
 
 
 class SqlStore(Protocol):
@@ -61,17 +66,28 @@ class CompareClient(KeyValueClient):
         if op.key and (run := re.sub(r"\W", "", prefix_of(self.kv))):  # a table of this run alone
             statement = re.sub(rf"\b{re.escape(op.key)}\b", f"{op.key}_{run}", statement)
         rows = cast(SqlStore, self.kv).sql(statement)
-        return rows if op.f == "query" else op.value
+        if op.f == "execute":
+            return op.value
+        return rows_of(rows or [], _has_no_booleans, "a query must return rows of numbers and text")
+
+
+def _has_no_booleans(row: list[Any]) -> bool:
+    """The checker takes true for 1, as SQLite does, but no query here selects a boolean."""
+    return not any(isinstance(cell, bool) for cell in row)
 
 
 class Statements(Generator, frozen=True):
-    """Changes and queries of one table. Endless."""
+    """Changes and queries of one table, until too many changes have an unknown outcome."""
 
     table: str
     is_there: bool = False
     """Whether the table certainly exists: a database may have lost it."""
+    unknown: int = 0
+    """The number of changes with an unknown outcome."""
 
     def op(self, ctx: Context) -> Step | None:
+        if self.unknown >= _UNKNOWN_MAX:
+            return None
         if not self.is_there:
             return assign(ctx, _creation(self.table)), self
         is_query = ctx.rng.random() < QUERY_SHARE
@@ -82,7 +98,8 @@ class Statements(Generator, frozen=True):
     def update(self, ctx: Context, event: Op) -> Generator:
         if event.type is OpType.INVOKE:
             return self
-        return Statements(self.table, is_there=event.type is OpType.OK)
+        unknown = self.unknown + (self.is_there and event.type is OpType.INFO)
+        return Statements(self.table, event.type is OpType.OK, unknown)
 
 
 def draw_change(rng: Random, table: str) -> str:
@@ -187,4 +204,5 @@ COMPARE = Workload(
     final_generator=final_ops,
     client=CompareClient,
     needs=frozenset({"sql"}),
+    also_checked=lambda options: [Answers()],
 )

@@ -5,7 +5,8 @@ it has seen, and is a member of one of two groups. What it receives for its grou
 with its next operation; what it does not commit must come back, or was received already.
 
 At the end a last message is sent to each log, which every worker has to read and every group to
-receive: only then it is certain that earlier ones are missing.
+receive: only then it is certain that earlier ones are missing. If that message does not arrive,
+another one follows it, which shows whether it was lost or is only late.
 """
 
 from collections import Counter
@@ -15,6 +16,8 @@ from typing import Any, Final, Protocol, TypeVar, cast
 import msgspec
 
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.answers import Answers
+from labrys.workloads._rows import rows_of, wrong_answer
 from labrys.workloads.generator import (
     PENDING,
     Generator,
@@ -47,6 +50,9 @@ COMMIT_SHARE: Final = 0.9
 
 _PAUSE_S: Final = 0.02
 """The pause between two ops on a log at the end."""
+_PATIENCE: Final = 20
+"""After this many empty responses at the end, another last message is sent. The number doubles each
+time, so that readers of a slow log still finish."""
 
 Messages = list[list[Any]]
 """[[offset, value], ...]"""
@@ -134,9 +140,16 @@ class Ending(Generator, frozen=True):
     """By worker: what it has to commit."""
     alone: Mapping[Thread, str] = {}
     """By worker: what nobody else does meanwhile, to send or to poll for a group."""
+    empty: int = 0
+    """The number of empty responses since the last value was acknowledged."""
+    patience: int = _PATIENCE
+
+    @property
+    def _must_send(self) -> bool:
+        return self.last is None or self.empty >= self.patience
 
     def op(self, ctx: Context) -> Step | None:
-        if self.last is not None and not (self.readers or self.groups or self.received):
+        if not (self._must_send or self.readers or self.groups or self.received):
             return None
         threads = [thread for thread in range(ctx.clients) if ctx.free & mask_of([thread])]
         ctx.rng.shuffle(threads)
@@ -152,9 +165,9 @@ class Ending(Generator, frozen=True):
             commit = _invoked(ctx, process, "commit", self.received[thread], self.key)
             received = _without(self.received, thread)
             return commit, msgspec.structs.replace(self, received=received)
-        if self.last is not None and thread in self.readers:
+        if not self._must_send and thread in self.readers:
             return _invoked(ctx, process, "read", self.readers[thread], self.key), self
-        todo = ["send"] if self.last is None else self.groups
+        todo = ["send"] if self._must_send else self.groups
         task = next((name for name in todo if name not in self.alone.values()), None)
         if task is None:
             return None
@@ -173,9 +186,16 @@ class Ending(Generator, frozen=True):
         if event.type is not OpType.OK or event.f == "commit":
             return after
         if event.f == "send":
-            return msgspec.structs.replace(after, last=event.value)
+            return msgspec.structs.replace(
+                after,
+                last=event.value,
+                groups=dict.fromkeys(GROUPS, False),
+                empty=0,
+                patience=self.patience if self.last is None else 2 * self.patience,
+            )
         offsets = _offsets(event)
         assert self.last is not None, "the last value comes first"
+        after = msgspec.structs.replace(after, empty=self.empty + (not offsets))
         has_last = any(offset >= self.last for offset in offsets)
         if event.f == "read":
             readers = _without(self.readers, thread)
@@ -202,14 +222,13 @@ def _without(entries: Mapping[K, V], left_out: K) -> dict[K, V]:
 
 
 def _messages(f: str, answer: Any) -> Messages:
-    """Return what a store answered, if these are messages. Raises TypeError."""
-    try:
-        messages = [[offset, value] for offset, value in answer]
-    except (TypeError, ValueError):
-        messages = [[None, None]]
-    if any(type(offset) is not int or offset < 0 for offset, _ in messages):
-        raise TypeError(f"{f} must return [[offset, value], ...]; offsets are whole numbers")
-    return messages
+    """Return the messages of a response. Raises IndefiniteError if it has another form."""
+    rule = f"{f} must return [[offset, value], ...] with whole numbers as offsets"
+    return rows_of(answer, lambda row: len(row) == 2 and _is_offset(row[0]), rule)
+
+
+def _is_offset(value: Any) -> bool:
+    return type(value) is int and value >= 0
 
 
 class LogClient(KeyValueClient):
@@ -221,8 +240,8 @@ class LogClient(KeyValueClient):
         match op.f:
             case "send":
                 offset = store.send(name, op.value)
-                if type(offset) is not int or offset < 0:
-                    raise TypeError("send must return an offset, which is a whole number")
+                if not _is_offset(offset):
+                    raise wrong_answer("send must return a whole number as the offset", offset)
                 return offset
             case "read":
                 return _messages(op.f, store.read(name, op.value))
@@ -277,4 +296,5 @@ LOG = Workload(
     final_generator=read_to_the_end,
     client=LogClient,
     needs=frozenset({"send", "read", "poll", "commit"}),
+    also_checked=lambda options: [Answers()],
 )

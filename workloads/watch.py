@@ -6,7 +6,8 @@ connection received it, and returns the changes after it: so the history shows w
 continued.
 
 At the end every worker writes a last value and watches until it receives that value. Then it must
-have received every change that was acknowledged before.
+have received every change that was acknowledged before. If the value does not arrive, the worker
+writes another one, which shows whether the first was lost or is only late.
 """
 
 from collections import Counter
@@ -17,6 +18,8 @@ from typing import Any, Final, cast
 import msgspec
 
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.answers import Answers
+from labrys.workloads._rows import rows_of
 from labrys.workloads.generator import PENDING, Generator, Source, Step, delay
 from labrys.workloads.generator.context import Context, Thread
 from labrys.workloads.keyed_workload import KeyedOptions, keyed_ops, last_used, shared_out, validate
@@ -31,6 +34,9 @@ PAIR_SHARE: Final = 0.2
 
 _PAUSE_S: Final = 0.02
 """The pause between the ops of a worker at the end."""
+_PATIENCE: Final = 3
+"""After this many watches without a change, a worker at the end writes another value. The number
+doubles each time, so that the watchers of a slow store still finish."""
 
 
 class Resume(StrEnum):
@@ -99,6 +105,9 @@ class CatchUp(Generator, frozen=True):
     written: int | None = None
     """The value that was acknowledged."""
     is_done: bool = False
+    empty: int = 0
+    """The number of watches without a change since that value was acknowledged."""
+    patience: int = _PATIENCE
 
     def op(self, ctx: Context) -> Step | None:
         if self.is_done:
@@ -106,7 +115,7 @@ class CatchUp(Generator, frozen=True):
         process = ctx.free_process()
         if not isinstance(process, int):
             return PENDING, self
-        if self.written is not None:
+        if self.written is not None and self.empty < self.patience:
             return _invoked(ctx, process, "watch", self.known, self.key), self
         op = _invoked(ctx, process, "write", self.fresh, self.key)
         return op, msgspec.structs.replace(self, fresh=self.fresh + self.step)
@@ -115,11 +124,15 @@ class CatchUp(Generator, frozen=True):
         if event.type is not OpType.OK:
             return self
         if event.f == "write":
-            return msgspec.structs.replace(self, written=event.value)
-        if not event.value:
-            return self
-        is_done = any(self.written in values for _, *values in event.value)
-        return msgspec.structs.replace(self, known=_end(event), is_done=is_done)
+            patience = self.patience if self.written is None else 2 * self.patience
+            return msgspec.structs.replace(self, written=event.value, empty=0, patience=patience)
+        values = [value for _, *rest in event.value or () for value in rest]
+        return msgspec.structs.replace(
+            self,
+            known=_end(event) if event.value else self.known,
+            is_done=self.written in values,
+            empty=self.empty + (not values),
+        )
 
 
 def _invoked(ctx: Context, process: int, f: str, value: Any, key: str | None = None) -> Op:
@@ -156,9 +169,15 @@ class WatchClient(KeyValueClient):
                 # Workers that continue from now on ask only for the very first changes.
                 after = None if self._resume is Resume.NOW and op.value else op.value
                 is_marked = self._resume is Resume.BOOKMARK
-                return self._watched.watch(f"{name}/", after, bookmark=is_marked)
+                changes = self._watched.watch(f"{name}/", after, bookmark=is_marked) or []
+                return rows_of(changes, _is_change, "watch must return [[revision, value], ...]")
             case f:
                 raise ValueError(f"watch: unknown operation {f!r}")
+
+
+def _is_change(row: list[Any]) -> bool:
+    """Whether a row is a change or a bookmark."""
+    return len(row) in (1, 2) and type(row[0]) is int and row[0] >= 0
 
 
 def _client(options: WatchOptions, kv: KeyValue) -> WatchClient:
@@ -210,4 +229,5 @@ WATCH = Workload(
     client=WatchClient,
     client_by_options=_client,
     needs=frozenset({"put", "txn", "watch"}),
+    also_checked=lambda options: [Answers()],
 )

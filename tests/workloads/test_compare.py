@@ -1,5 +1,6 @@
 """The compare workload: its statements find databases that are slightly wrong."""
 
+from decimal import Decimal
 from typing import Any
 
 import pytest
@@ -7,8 +8,9 @@ from tests.workloads.stores import WatchedStore, whole_run
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
+from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
-from labrys.workloads.client import DefiniteError
+from labrys.workloads.client import DefiniteError, IndefiniteError
 from labrys.workloads.compare import COMPARE
 from labrys.workloads.workload import parse_options
 
@@ -39,6 +41,31 @@ def test_difference_from_sqlite_is_found(store: type[WatchedStore]) -> None:
     result = COMPARE.checker(COMPARE.options()).check(history, Evidence())
     assert result.verdict is Verdict.INVALID
     assert "Different answer in" in result.findings[0].message
+
+
+def test_every_answer_is_compared_although_many_outcomes_are_unknown() -> None:
+    history = History(whole_run(COMPARE, lost=0.2, seconds=2))
+    result = COMPARE.checker(COMPARE.options()).check(history, Evidence())
+    assert result.verdict is Verdict.VALID
+    assert "unjudged" not in result.data
+
+
+def queried(answer: Any) -> Any:
+    class Fixed(WatchedStore):
+        def sql(self, statement: str) -> Any:
+            return answer
+
+    return COMPARE.client(Fixed()).invoke(Op(OpType.INVOKE, 0, "query", value="SELECT")).value
+
+
+def test_rows_may_come_in_the_types_of_a_driver() -> None:
+    assert repr(queried(((Decimal(7), None, "a"),))) == "[[7, None, 'a']]"
+
+
+@pytest.mark.parametrize("answer", [[[True]], [7], "rows", {"id": 1}])
+def test_response_of_another_type_is_a_wrong_answer(answer: Any) -> None:
+    with pytest.raises(IndefiniteError, match="wrong-answer: a query must return rows"):
+        queried(answer)
 
 
 def test_option_out_of_range_is_refused() -> None:

@@ -10,6 +10,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.workloads.client import IndefiniteError
 from labrys.workloads.log import GROUPS, LOG, LogClient, LogOptions
 
 Messages = list[list[Any]]
@@ -118,6 +119,28 @@ def test_a_store_that_is_wrong_now_and_then_is_found(wrong: str, kind: str) -> N
         assert kind in {finding.data["anomaly"] for finding in result.findings}, result.summary
 
 
+@pytest.mark.parametrize(("is_lost", "verdict"), [(True, Verdict.INVALID), (False, Verdict.VALID)])
+def test_last_message_that_is_lost_is_told_from_a_late_one(is_lost: bool, verdict: Verdict) -> None:
+    before = whole_run(LOG, seconds=0.2, lost=0, has_end=False)
+    sent = sum(op.f == "send" and op.type is OpType.OK for op in before)
+
+    class AtTheEnd(WatchedStore):
+        sent_at = 0
+
+        def send(self, key: str, value: Any) -> int:
+            offset = super().send(key, value)
+            self.sent_at = len(self.calls)
+            if is_lost and self.calls.count("send") == sent + 1:
+                self.logs[key].pop()
+            return offset
+
+        def read(self, key: str, offset: int) -> Messages:
+            messages = super().read(key, offset)
+            return messages if is_lost or len(self.calls) > self.sent_at + 100 else []
+
+    assert judge(whole_run(LOG, store=AtTheEnd(), seconds=0.2, lost=0)).verdict is verdict
+
+
 def test_other_ops_are_refused() -> None:
     op = Op(type=OpType.INVOKE, process=0, f="seek")
     with pytest.raises(ValueError, match="unknown operation 'seek'"):
@@ -134,5 +157,5 @@ def test_what_is_no_answer_is_named(f: str, answer: Any) -> None:
 
     setattr(Broken, f, lambda self, *asked: answer)
     op = Op(type=OpType.INVOKE, process=0, f=f, value=0)
-    with pytest.raises(TypeError, match=f"{f} must return"):
+    with pytest.raises(IndefiniteError, match=f"wrong-answer: {f} must return"):
         LogClient(Broken()).invoke(op)

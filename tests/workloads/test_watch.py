@@ -128,6 +128,27 @@ def test_a_store_that_loses_a_write_is_found() -> None:
     assert "1 lost" in judge(whole_run(WATCH, store=Careless())).summary
 
 
+@pytest.mark.parametrize(("is_lost", "verdict"), [(True, Verdict.INVALID), (False, Verdict.VALID)])
+def test_last_write_that_is_lost_is_told_from_a_late_one(is_lost: bool, verdict: Verdict) -> None:
+    honest = WatchedStore()
+    whole_run(WATCH, store=honest, seconds=0.2, lost=0)
+
+    class AtTheEnd(WatchedStore):
+        written_at = 0
+
+        def put(self, key: str, value: Any) -> None:
+            super().put(key, value)
+            self.written_at = len(self.calls)
+            if is_lost and self.calls.count("put") == honest.calls.count("put"):
+                self.changes.pop()
+
+        def watch(self, prefix: str, after: int | None, *, bookmark: bool) -> Answer:
+            told = super().watch(prefix, after, bookmark=bookmark)
+            return told if is_lost or len(self.calls) > self.written_at + 50 else []
+
+    assert judge(whole_run(WATCH, store=AtTheEnd(), seconds=0.2, lost=0)).verdict is verdict
+
+
 def op(f: str, value: Any) -> Op:
     return Op(type=OpType.INVOKE, process=0, f=f, key="k", value=value)
 
