@@ -76,6 +76,9 @@ class Workload(msgspec.Struct, Generic[OptionsT], frozen=True):
     any operation begins."""
     check_operation: Callable[[Op], None] = lambda op: None
     """Raises ValueError, with advice, for a listed operation that its client cannot perform."""
+    final_write: Callable[[str | None, int], Op | None] = lambda key, number: None
+    """`(key, number)`: a write to this key that a correct store accepts, for the final phase. No
+    earlier write has used `number`. If it returns None, the write is chosen by the model."""
 
     def has_no_effect(self, op: Op) -> bool:
         """Whether `op` never changes the data."""
