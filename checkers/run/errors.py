@@ -1,6 +1,7 @@
 """The errors checker: what went wrong for the clients, by kind, the most frequent kind first."""
 
 import builtins
+from collections.abc import Collection
 from typing import Any, Final
 
 from labrys.checkers._support.reads import reads_run
@@ -8,18 +9,31 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import Operation, Phases
 from labrys.checkers.models import json_text
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.run._facts.calm import Calm
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.wording import ended, place
 
-ANSWERS: Final = frozenset({"mismatch", "not-found", "held", "fenced"})
+ANSWERS: Final = frozenset({"mismatch", "not-found", "held", "fenced", "conflict"})
 """Codes of failures that are answers: the object was reached and said no."""
+_REFUSED: Final = "refused by the service"
+"""Begins the message of a failure that is an answer too, but has a code of the user's own."""
+_BAD_ANSWER: Final = "bad-answer"
+"""The code of a response that the client could not read."""
+_COMPLETE: Final = "a complete response"
+"""Begins the message of that error if no fault can have cut the response short."""
 _BAD_COMPLETION: Final = "bad-completion"
 """The code of an answer that came, but cannot stand in a history."""
 _CLIENT_ENDED: Final = "client-ended"
 """The code of an operation during which the program of the client has ended."""
 _EXAMPLE_CHARS_MAX: Final = 200
-_UNREADABLE: Final = frozenset({"JSONDecodeError", "DecodeError", "ValidationError"})
+_UNREADABLE: Final = frozenset(
+    {"JSONDecodeError", "DecodeError", "ValidationError", "ParseError", "UnpicklingError"}
+    | {"BadStatusLine", "InvalidResponse", "struct.error", "binascii.Error"}
+)
+_ON_PURPOSE: Final = frozenset({"Exception", "RuntimeError"})
+"""Clients raise these in place of IndefiniteError, after they have read an error response."""
 _KINDS_NAMED: Final = 3
 _CODE_CHARS_MAX: Final = 40
 _KINDS_MAX: Final = 50
@@ -30,13 +44,22 @@ _KINDS_KEPT_MAX: Final = 20_000
 
 @reads_run
 class UnhandledErrors(Measuring):
-    """Groups the errors of the clients' operations by code. No violation in them: always valid."""
+    """Groups the errors of the clients' operations by code.
+
+    The result is unknown if a response went unchecked, because it was unreadable or the client
+    failed by itself, and no fault accounts for that.
+    """
 
     name = "errors"
+    _harmless: Collection[str] = ()
+
+    def __init__(self, _harmless: Collection[str] = ()) -> None:
+        """`_harmless` has the error codes that the system declares as its normal behaviour."""
+        self._harmless = _harmless
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Group the errors of the clients' operations."""
-        return _Errors()
+        return _Errors(Calm(evidence.faults), self._harmless)
 
 
 class _Kind:
@@ -58,7 +81,11 @@ class _Kind:
 
 
 class _Errors:
-    def __init__(self) -> None:
+    def __init__(self, calm: Calm, harmless: Collection[str]) -> None:
+        self._calm = calm
+        self._harmless = harmless
+        self._unchecked = 0
+        self._first_unchecked: Operation | None = None
         self._kinds: dict[str, _Kind] = {}
         self._total = 0
         self._has_success = False
@@ -66,10 +93,14 @@ class _Errors:
     def see(self, operation: Operation, phase: str) -> None:
         op = operation.completion
         self._has_success |= operation.is_ok
+        is_undisturbed = self._calm.is_undisturbed(operation, phase)
         if op is None or op.type is OpType.OK:
             return
         self._total += 1
         code = error_code(op)
+        if self._hides_response(code) and (is_undisturbed or _message(op).startswith(_COMPLETE)):
+            self._unchecked += 1
+            self._first_unchecked = self._first_unchecked or operation
         kind = self._kinds.get(code)
         if kind is None:
             if len(self._kinds) >= _KINDS_KEPT_MAX:
@@ -80,13 +111,37 @@ class _Errors:
         kind.fail += op.type is OpType.FAIL
         kind.info += op.type is OpType.INFO
 
+    def _hides_response(self, code: str) -> bool:
+        is_unreadable = code == _BAD_ANSWER or (_is_mistake(code) and code not in _ON_PURPOSE)
+        return is_unreadable and code not in self._harmless
+
     def result(self) -> CheckResult:
+        listed, first = self._listed(), self._first_unchecked
+        if first is None:
+            return listed
+        end = ended(first)
+        code = error_code(end)
+        return CheckResult(
+            Verdict.UNKNOWN,
+            f"{counted(self._unchecked, 'response')} could not be checked, the first in op "
+            f"{end.index} ({first.f}{place(first)}): {code}{_example(end)}",
+            hint="no fault accounts for this error, so either the response is corrupt or the "
+            "client has a mistake; if the system may behave like this, declare it with "
+            f'harmless_errors = ["{code}"]',
+            findings=tuple(
+                each for each in listed.findings if self._hides_response(each.data["code"])
+            ),
+            data={**listed.data, "unchecked": self._unchecked},
+        )
+
+    def _listed(self) -> CheckResult:
         if not self._kinds:
             return CheckResult(Verdict.VALID, "no errors", data={"kinds": {}})
         ranked = sorted(self._kinds.items(), key=lambda kind: (-kind[1].count, kind[0]))
         more = "at least " if len(ranked) == _KINDS_KEPT_MAX else ""
         most = ", ".join(f"{_short(code)} {kind.count}" for code, kind in ranked[:_KINDS_NAMED])
-        mistake = next((kind.first for code, kind in ranked if _is_mistake(code)), None)
+        mistakes = ((code, kind.first) for code, kind in ranked if _is_mistake(code))
+        mistake = next((first for code, first in mistakes if code not in self._harmless), None)
         return CheckResult(
             Verdict.VALID,
             f"{counted(self._total, 'operation')} without success, "
@@ -138,10 +193,21 @@ def error_code(op: Op) -> str:
 
 def was_answered(operation: Operation) -> bool:
     """Whether the object answered: with success, or with a definite no such as a cas mismatch."""
-    if operation.is_ok:
-        return True
-    completion = operation.completion
-    return operation.is_fail and completion is not None and error_code(completion) in ANSWERS
+    return operation.completion is not None and _is_answer(operation.completion)
+
+
+def _is_answer(completion: Op) -> bool:
+    if completion.type is not OpType.FAIL:
+        return completion.type is OpType.OK
+    return error_code(completion) in ANSWERS or _message(completion).startswith(_REFUSED)
+
+
+def _message(op: Op) -> str:
+    """Return the message of an error of the form `[code, message]`, or an empty string."""
+    match op.error:
+        case [_, str(message)]:
+            return message
+    return ""
 
 
 def _example(op: Op) -> str:

@@ -1,33 +1,96 @@
 """The perf checker: how long operations took, and how many got through."""
 
+from collections.abc import Sequence
 from typing import Any, Final
 
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
+from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import MAIN, Operation, Phases
+from labrys.checkers.run._facts.calm import FaultPeriods
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.run.quantiles import Sample
 from labrys.checkers.verdict import CheckResult, Verdict
 
 _SECOND_NS: Final = 1_000_000_000
+_SLOWDOWN_FACTOR: Final = 10
+_SLOW_NS: Final = 100_000_000
+"""A median below this is never called slow: a busy machine can cause that much."""
+_TIMED_MIN: Final = 5
+"""The number of operations that a median needs."""
 
 
 @reads_run
 class Perf(Measuring):
     """Latencies by function and outcome, and throughput, in the main phase.
 
-    Figures, not demands: no latency is wrong, so it is always valid.
+    Figures, not demands: no latency is wrong, so it is always valid. A slowdown that outlasts the
+    faults is named.
     """
 
     name = "perf"
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Measure how long the clients' operations took."""
-        return _Latencies()
+        return _Latencies(evidence.faults)
+
+
+class _Slowdown:
+    """Compares the latency of successes before the first fault with that between later faults."""
+
+    def __init__(self, faults: Sequence[FaultEvent]) -> None:
+        self._periods = FaultPeriods(faults)
+        self._periods_over = 0
+        self._took: dict[str, Sample] = {}
+        """By function: the latencies since the last period of faults."""
+        self._usual_ns: dict[str, int] = {}
+        """By function: the median before the first fault."""
+        self._slow: dict[str, tuple[int, int]] = {}
+        """By function that has stayed slow: the period that it began after, and the last median."""
+
+    def see(self, operation: Operation, took_ns: int) -> None:
+        count = self._periods.count_before(operation)
+        if count is None or not self._periods.ends_ns:
+            return
+        if count != self._periods_over:
+            self._compare()
+            self._periods_over = count
+        if operation.f not in self._took:
+            self._took[operation.f] = Sample()
+        self._took[operation.f].add(took_ns)
+
+    def _compare(self) -> None:
+        took, self._took = self._took, {}
+        medians = {f: its.quantiles()["p50"] for f, its in took.items() if its.count >= _TIMED_MIN}
+        if not self._periods_over:
+            self._usual_ns |= medians
+        for f in medians.keys() & self._usual_ns.keys():
+            if medians[f] >= max(_SLOWDOWN_FACTOR * self._usual_ns[f], _SLOW_NS):
+                since, _ = self._slow.get(f, (self._periods_over - 1, 0))
+                self._slow[f] = since, medians[f]
+            else:
+                self._slow.pop(f, None)
+
+    def found(self) -> dict[str, Any] | None:
+        """Return the facts of the earliest slowdown that lasted to the end, if there is one."""
+        self._compare()
+        if not self._slow:
+            return None
+        f = min(sorted(self._slow), key=lambda f: self._slow[f][0])
+        since, median_ns = self._slow[f]
+        fault = self._periods.first_faults[since]
+        return {
+            "f": f,
+            "before_ms": round(self._usual_ns[f] / 1e6, 3),
+            "after_ms": round(median_ns / 1e6, 3),
+            "fault": " of ".join(filter(None, (fault.kind, ", ".join(fault.targets)))),
+            "from_s": round(self._periods.ends_ns[since] / _SECOND_NS, 3),
+        }
 
 
 class _Latencies:
-    def __init__(self) -> None:
+    def __init__(self, faults: Sequence[FaultEvent]) -> None:
+        self._slowdown = _Slowdown(faults)
         self._took: dict[str, dict[str, Sample]] = {}
         self._first_ns: int | None = None
         self._last_ns = 0
@@ -35,7 +98,11 @@ class _Latencies:
 
     def see(self, operation: Operation, phase: str) -> None:
         completion, began = operation.completion, operation.invoke.time
-        if completion is None or began < 0 or phase != MAIN:
+        if completion is None or began < 0:
+            return
+        if operation.is_ok:
+            self._slowdown.see(operation, completion.time - began)
+        if phase != MAIN:
             return
         of_function = self._took.setdefault(operation.f, {})
         outcome = completion.type.value
@@ -63,11 +130,17 @@ class _Latencies:
             for f, outcomes in figures.items()
             if "ok" in outcomes
         )
-        return CheckResult(
-            Verdict.VALID,
-            f"{rate:.0f} ok/s; median and 99 % of those: {told}" if told else "nothing succeeded",
-            data={"latency_ms": figures, "ok_per_s": round(rate, 1), "seconds": round(seconds, 3)},
-        )
+        summary = f"{rate:.0f} ok/s; median and 99 % of those: {told}"
+        data = {"latency_ms": figures, "ok_per_s": round(rate, 1), "seconds": round(seconds, 3)}
+        hint = None
+        if slow := self._slowdown.found():
+            data["slowdown"] = slow
+            hint = (
+                f"the system has been slower since the {slow['fault']} ended at "
+                f"{slow['from_s']:.1f} s: the median {slow['f']} took {slow['before_ms']:g} ms "
+                f"before the first fault, and now takes {slow['after_ms']:g} ms without any fault"
+            )
+        return CheckResult(Verdict.VALID, summary if told else "nothing succeeded", hint, data=data)
 
 
 def _in_ms(took: Sample) -> dict[str, float]:

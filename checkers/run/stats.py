@@ -1,12 +1,16 @@
 """The stats checker: did enough happen, where it counts, for a verdict to mean anything?"""
 
+from collections import Counter
+from collections.abc import Callable, Collection, Sequence
 from typing import Any, Final
 
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
-from labrys.checkers.fault import FaultStage
+from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import MAIN, Operation, Phases
-from labrys.checkers.run.errors import was_answered
+from labrys.checkers.op import Op
+from labrys.checkers.run._facts.calm import Calm
+from labrys.checkers.run.errors import ANSWERS, error_code, was_answered
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.verdict import (
     HINTS,
@@ -19,6 +23,10 @@ from labrys.checkers.verdict import (
 
 OK_MIN: Final = 10
 """With fewer successful operations in the main phase a run has shown nothing."""
+_RARE: Final = frozenset({"delete"})
+"""Workloads send so few of these that all of them may meet a fault."""
+_REFUSALS_MAX: Final = 30
+"""A write that was refused this often and never succeeded is not just unlucky."""
 
 
 @reads_run
@@ -32,19 +40,36 @@ class Stats(Measuring):
 
     name = "stats"
 
+    def __init__(
+        self, _is_read: Callable[[Op], bool] = lambda op: False, _harmless: Collection[str] = ()
+    ) -> None:
+        """`_harmless` has the codes with which the system may always refuse an operation."""
+        self._is_read = _is_read
+        self._harmless = _harmless
+
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Count the clients' operations."""
-        applied = [event.time for event in evidence.faults if event.stage is FaultStage.APPLIED]
-        return _Counts(min(applied, default=None))
+        return _Counts(evidence.faults, self._is_read, self._harmless)
 
 
 class _Counts:
-    def __init__(self, first_fault_ns: int | None) -> None:
-        self._first_fault_ns = first_fault_ns
+    def __init__(
+        self, faults: Sequence[FaultEvent], is_read: Callable[[Op], bool], harmless: Collection[str]
+    ) -> None:
+        applied = [event.time for event in faults if event.stage is FaultStage.APPLIED]
+        self._first_fault_ns = min(applied, default=None)
+        self._calm = Calm(faults)
+        self._is_read = is_read
+        self._harmless = harmless
         self._ok_since = 0
         """How many operations of the main phase began after the first fault, and succeeded."""
         self._phases: dict[str, dict[str, dict[str, int]]] = {}
         self._answered: dict[str, int] = {}
+        self._refused: Counter[str] = Counter()
+        """By function: the answers that were refusals, unless they may be all that it gets."""
+        self._last_refusal: dict[str, str] = {}
+        self._failed_undisturbed: Counter[str] = Counter()
+        """By function: the operations without an answer that no fault accounts for."""
 
     def see(self, operation: Operation, phase: str) -> None:
         counts = self._phases.setdefault(phase, {}).setdefault(
@@ -52,10 +77,22 @@ class _Counts:
         )
         counts[_outcome(operation)] += 1
         if phase == MAIN:
-            self._answered.setdefault(operation.f, 0)
-            self._answered[operation.f] += was_answered(operation)
+            self._see_main(operation)
             if self._first_fault_ns is not None and operation.invoke.time >= self._first_fault_ns:
                 self._ok_since += operation.is_ok
+
+    def _see_main(self, operation: Operation) -> None:
+        f, end, is_answered = operation.f, operation.completion, was_answered(operation)
+        self._answered[f] = self._answered.get(f, 0) + is_answered
+        is_undisturbed = self._calm.is_undisturbed(operation, MAIN)
+        if end is None or operation.is_ok:
+            return
+        code = error_code(end)
+        if not is_answered:
+            self._failed_undisturbed[f] += is_undisturbed
+        elif not (code in self._harmless or (code in ANSWERS and self._is_read(operation.invoke))):
+            self._refused[f] += 1
+            self._last_refusal[f] = code
 
     def result(self) -> CheckResult:
         main = self._phases.get(MAIN, {})
@@ -67,19 +104,33 @@ class _Counts:
         summary = f"{total['ok']} ok, {total['fail']} fail, {total['info']} info in the main phase"
         is_cut_off = self._first_fault_ns is not None and not self._ok_since
         never = [f for f, count in self._answered.items() if count == 0]
+        never = [f for f in never if f not in _RARE or sum(main[f].values()) >= OK_MIN]
         missing = [f"no {f} succeeded ({sum(main[f].values())} tried)" for f in never]
         if always_failed := [f for f in never if sum(main[f].values()) >= OK_MIN]:
             data["always_failed"] = always_failed
+        refused = [f for f, n in self._refused.items() if n >= _REFUSALS_MAX and not main[f]["ok"]]
+        missing += [
+            f"no {f} succeeded ({self._refused[f]} refused, the last with {self._last_refusal[f]})"
+            for f in refused
+        ]
+        if broken := [*refused, *(f for f in never if self._failed_undisturbed[f] >= OK_MIN)]:
+            data["never_works"] = broken  # neither a longer run nor fewer faults would help
         if total["ok"] < OK_MIN:
             missing.append(f"only {total['ok']} operations succeeded, fewer than {OK_MIN}")
         elif is_cut_off:
             missing.append("no operation succeeded after the first fault")
         if not missing:
             return CheckResult(Verdict.VALID, summary, data=data)
+        hint = _hint(total, is_cut_off=is_cut_off)
+        if refused:
+            hint = (
+                f"a service that refuses every {refused[0]} would pass the other checks; if that "
+                f'is intended, declare harmless_errors = ["{self._last_refusal[refused[0]]}"]'
+            )
         return CheckResult(
             Verdict.UNKNOWN,
             f"vacuous: {'; '.join(missing)} in the main phase",
-            hint=_hint(total, is_cut_off=is_cut_off),
+            hint=hint,
             findings=tuple(Finding(what, kind="too-few") for what in missing),
             data=data,
             saw_too_little=True,

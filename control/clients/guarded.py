@@ -3,14 +3,33 @@
 Clients are written by users. After any error but DefiniteError and IndefiniteError, and after
 sys.exit(), the outcome of the operation is unknown. The run continues, and the error is reported at
 once, so that the author of the client sees it.
+
+Two things are known only here, and are passed on to the checkers in the error of the operation:
+that an assertion of the user's own failed, and that a refusal with a code of the user's own is an
+answer of the service.
 """
 
+import re
+import sysconfig
+import traceback
 from collections.abc import Callable, Iterable
+from pathlib import Path
+from types import FrameType
+from typing import Final
 
 from labrys.checkers.op import Op
+from labrys.checkers.run.assertions import FAILED_ASSERT
+from labrys.checkers.run.errors import _REFUSED, ANSWERS
 from labrys.control.errors import UsageError
-from labrys.control.systems.own_file import in_words, place, place_of
-from labrys.workloads.client import Client, DefiniteError, IndefiniteError
+from labrys.control.systems._clients.http_answer import NotServedError
+from labrys.control.systems.own_file import _loaded, _shown, in_words, place, place_of
+from labrys.workloads.client import (
+    REFUSALS,
+    Client,
+    DefiniteError,
+    IndefiniteError,
+    UnavailableError,
+)
 
 _EXPECTED = (DefiniteError, IndefiniteError)
 
@@ -21,6 +40,19 @@ _INVOKE = (
     "that it had no effect"
 )
 _CLOSE = "close() must not raise, not even after open() has failed"
+_ASSERT = "a failed assertion makes the run invalid"
+
+_WORDS_CHARS_MAX: Final = 1_000
+_LIBRARY_FOLDERS: Final = frozenset({"site-packages", "dist-packages"})
+_STANDARD_LIBRARY: Final = sysconfig.get_path("stdlib")
+_CANNOT_SERVE: Final = re.compile(
+    r"unavailable|unreachable|time.?d?.?out|deadline|conn(ect|\b)|network|leader|primary|master"
+    r"|quorum|follower|redirect|read.?only|busy|overload|throttl|rate.?limit|too.?many.?requests"
+    r"|retry|try.?again|temporar|maintenance|\b(loading|starting|down|moved|internal)\b"
+    r"|not.?(ready|serving|sent|supported)|server.?error|disk|open-failed|\b(5\d\d|429)\b",
+    re.IGNORECASE,
+)
+"""Matches codes that describe the node rather than the data, even in a plain DefiniteError."""
 
 
 class GuardedClient:
@@ -32,10 +64,13 @@ class GuardedClient:
         tell: Callable[[str], None],
         address: Callable[[], str] = lambda: "",
         begin: Callable[[], None] = lambda: None,
+        _may_refuse: Callable[[Op], bool] = lambda op: False,
     ) -> None:
         """`make` creates the client when this one is opened; `tell` gets the errors and what they
         mean, some repeatedly; `address` returns the address of its node, which may change; `begin`
-        is called before each operation."""
+        is called before each operation; `_may_refuse` returns whether the service can answer an
+        operation with a refusal that labrys has no code for."""
+        self._may_refuse = _may_refuse
         self._make = make
         self._tell = tell
         self._address = address
@@ -56,6 +91,8 @@ class GuardedClient:
         except _EXPECTED:
             raise
         except (Exception, SystemExit) as error:
+            if assertion := self._failed_assertion(error):
+                raise DefiniteError(FAILED_ASSERT, assertion) from error
             self._tell(f"{in_words(error)}; {_OPEN}")
             raise DefiniteError("open-failed", in_words(error)) from error
 
@@ -69,16 +106,22 @@ class GuardedClient:
         self._begin()
         try:
             return client.invoke(op)
-        except _EXPECTED:
+        except DefiniteError as error:
+            if self._may_refuse(op) and _is_own_refusal(error):
+                said = f"{_REFUSED}: {error.message}" if error.message else _REFUSED
+                raise DefiniteError(error.code, said) from error
+            raise
+        except IndefiniteError:
             raise
         except (Exception, SystemExit) as error:
-            if (
-                self._client is client
-            ):  # else it was closed from outside, which may end in any error
+            # A client that was closed from outside may end in any error.
+            if self._client is client:
+                if assertion := self._failed_assertion(error):
+                    raise IndefiniteError(FAILED_ASSERT, assertion) from error
                 self._tell(f"{in_words(error)}; {_INVOKE}")
             where = place(error)
             message = f"{error} ({where})" if where else str(error)
-            raise IndefiniteError(type(error).__name__, message) from error
+            raise IndefiniteError(_name_of(type(error)), message) from error
 
     def close(self) -> None:
         """Disconnect; also from another thread, while an operation is given up. Never raises."""
@@ -89,6 +132,20 @@ class GuardedClient:
             client.close()
         except (Exception, SystemExit) as error:
             self._tell(f"{in_words(error)}; {_CLOSE}")
+
+    def _failed_assertion(self, error: BaseException) -> str | None:
+        """Report a failed assertion in the user's code, and return it as `FILE:LINE: WORDS`."""
+        if not isinstance(error, AssertionError):
+            return None
+        frames = [*traceback.walk_tb(error.__traceback__)]
+        frame, line = next(each for each in reversed(frames) if not _asserts_for_caller(each[0]))
+        if not _is_users(frame):
+            return None
+        file = frame.f_code.co_filename
+        words = str(error).strip() or traceback.FrameSummary(file, line, "").line or "no message"
+        where = f"{_shown(Path(file))}:{line}"
+        self._tell(f"{where}: {_ASSERT}")
+        return f"{where}: {words[:_WORDS_CHARS_MAX]}"
 
 
 def assert_has(connection: object, operations: Iterable[str], workload: str) -> None:
@@ -102,3 +159,42 @@ def assert_has(connection: object, operations: Iterable[str], workload: str) -> 
             f"{place_of(kind)}: {kind.__name__} has no {', '.join(missing)}, which workload "
             f"{workload} calls"
         )
+
+
+def _asserts_for_caller(frame: FrameType) -> bool:
+    """Whether it is a helper such as `assertEqual`, by the conventions of unittest and pytest."""
+    return "__unittest" in frame.f_globals or bool(frame.f_locals.get("__tracebackhide__"))
+
+
+def _is_users(frame: FrameType) -> bool:
+    """Whether the code is not part of labrys, of Python or of an installed package."""
+    file = frame.f_code.co_filename
+    if file in _loaded:
+        return True
+    if str(frame.f_globals.get("__name__")).startswith("labrys.") or file.startswith("<"):
+        return False
+    path = Path(file)
+    return _LIBRARY_FOLDERS.isdisjoint(path.parts) and not path.is_relative_to(_STANDARD_LIBRARY)
+
+
+def _is_own_refusal(error: DefiniteError) -> bool:
+    """Whether the service looked at the request and refused it, with a code of the user's own."""
+    code = str(error.code)
+    if code in ANSWERS | REFUSALS or _CANNOT_SERVE.search(code.replace("_", "-")):
+        return False
+    link: BaseException | None = error
+    while link is not None:
+        # The errors of HTTP libraries for a status are OSErrors too, but they have a response.
+        has_response = getattr(link, "response", None) is not None or hasattr(link, "headers")
+        is_broken = isinstance(link, OSError | EOFError) and not has_response
+        if is_broken or isinstance(link, UnavailableError | NotServedError | IndefiniteError):
+            return False
+        link = link.__context__
+    return True
+
+
+def _name_of(kind: type[BaseException]) -> str:
+    """Return the name of an exception; with its module if it says nothing alone: `struct.error`."""
+    return (
+        f"{kind.__module__}.{kind.__name__}" if kind.__name__.lower() == "error" else kind.__name__
+    )

@@ -330,6 +330,7 @@ def _of_scenario(
     scenario: "Scenario", main: DataChecker | None, *, is_scripted: bool
 ) -> list[Checker]:
     """Return the checkers that are known before the run; `main` is None if it has no history."""
+    from labrys.checkers.run.assertions import Assertions
     from labrys.checkers.run.availability import Availability
     from labrys.checkers.run.coverage import FaultCoverage
     from labrys.checkers.run.errors import UnhandledErrors
@@ -342,7 +343,11 @@ def _of_scenario(
         *system._checkers_with(spec.system_options),
         *(() if spec.no_invariants else system.checkers()),
     ]
-    availability = Availability(spec._least_ok)
+    of_data.append(Assertions())
+    # Maelstrom counts only successes.
+    availability = Availability(spec._least_ok, _counts_answers=spec.system != "maelstrom")
+    errors = UnhandledErrors(system.harmless_errors)
     if is_scripted:  # its author decides how much load and which faults are enough
-        return [*of_data, *of_nodes, *([] if spec.availability is None else [availability])]
-    return [*of_data, Stats(), FaultCoverage(), availability, *of_nodes, UnhandledErrors(), Perf()]
+        return [*of_data, *of_nodes, *([] if spec.availability is None else [availability]), errors]
+    stats = Stats(scenario.workload.has_no_effect, system.harmless_errors)
+    return [*of_data, stats, FaultCoverage(), availability, *of_nodes, errors, Perf()]

@@ -23,6 +23,7 @@ from labrys.checkers.live.register import Unfit, Violated
 from labrys.checkers.live.stream import Stream, stream_of
 from labrys.checkers.op import Op
 from labrys.checkers.run.answers import Answers, is_wrong_answer
+from labrys.checkers.run.assertions import assertion_headline, is_failed_assert
 from labrys.checkers.verdict import Finding
 from labrys.checkers.wording import key_name
 from labrys.control.environments.namespaces import end_with_parent
@@ -76,6 +77,7 @@ class Onlooker:
         """Whether final reads could tell more about it."""
         checker = workload.checker(options)
         self._checks_form = any(isinstance(one, Answers) for one in workload.also_checked(options))
+        self._is_looking = True
         self._monitor = _monitor(checker, may_pause=run is None)
         self._beside: Beside | None = None
 
@@ -86,7 +88,7 @@ class Onlooker:
 
     def close(self) -> None:
         """Stop looking."""
-        self._checks_form = False
+        self._checks_form = self._is_looking = False
         self._monitor = None
         if self._beside is not None:
             self._beside.close()
@@ -96,6 +98,9 @@ class Onlooker:
         if self._checks_form and self.violation is None and is_wrong_answer(op):
             self._calls_for_reads, self._monitor = False, None
             self._convict(f"Wrong answer: {op.error[-1]}")
+        if self._is_looking and self.violation is None and is_failed_assert(op):
+            self._monitor = None
+            self._convict(assertion_headline(op))
         if self._monitor is None:
             return
         try:

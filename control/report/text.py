@@ -183,7 +183,10 @@ def reason(results: Mapping[str, Any]) -> str:
     said = reasons(run.verdict, run.checkers, run.errors)
     errors = run.checkers.get(UnhandledErrors.name)
     if run.verdict is Verdict.UNKNOWN and errors is not None and errors.hint:
-        said.insert(0, one_line(errors.hint))
+        if errors.verdict is Verdict.UNKNOWN:
+            said.sort(key=lambda line: not line.startswith(f"{UnhandledErrors.name}: "))
+        else:
+            said.insert(0, one_line(errors.hint))
     return "; ".join(said)
 
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run._logs.marks import without_time
 from labrys.checkers.run.coverage import _GUESSED
-from labrys.checkers.run.errors import ANSWERS, error_code
+from labrys.checkers.run.errors import _is_answer
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import supervisor_of
 from labrys.control.errors import ClusterError
@@ -81,7 +81,7 @@ class ObservedLeader:
         if completion.type is OpType.OK:
             latencies_ns = (completion.time - began_ns, *earlier)[:_LATENCIES_KEPT]
             writes[node] = _Writes(max(last_ns, began_ns), latencies_ns)
-        elif error_code(completion) not in ANSWERS and last_ns <= began_ns:
+        elif not _is_answer(completion) and last_ns <= began_ns:
             writes.pop(node, None)
         self._writes = writes
         if not self._had_fault:

@@ -359,6 +359,12 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
             _is_codes(system.harmless_exit_codes),
             "a list of numbers from 0 to 255, e.g. [0, 3]",
         ),
+        (
+            "harmless_errors",
+            system.harmless_errors,
+            is_words(system.harmless_errors),
+            "a list of error codes, e.g. ['bad-answer']",
+        ),
         ("port", system.port, _is_port(system.port), "a whole number from 1 to 65535"),
         ("health_path", system.health_path, _is_page(system.health_path), "a string such as '/ok'"),
         (

@@ -140,11 +140,12 @@ def test_nemesis_is_no_client_of_the_stats() -> None:
     assert stats(run) == plain
 
 
-def test_what_the_client_could_not_read_is_told() -> None:
+def test_what_the_client_could_not_read_during_a_fault_is_told() -> None:
     run = Recorder()
     run.op("read", FAIL, ["ConnectionResetError", "reset"])
     run.op("read", FAIL, ["JSONDecodeError", "Extra data (kv.py:7)"])
-    result = UnhandledErrors().check(run.history(), Evidence())
+    kill = FaultEvent(1, FaultStage.APPLIED, 0, "kill")
+    result = UnhandledErrors().check(run.history(), Evidence([kill]))
     assert result.verdict is Verdict.VALID
     assert result.hint == (
         "the client failed at op 3 with JSONDecodeError: Extra data (kv.py:7): what the database "

@@ -5,8 +5,10 @@ import msgspec
 from labrys.checkers import kinds
 from labrys.checkers.run import evidence as _evidence
 from labrys.checkers.run import liveness as _liveness
+from labrys.checkers.run.assertions import Assertions
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.damage import damage_hint
+from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.power import power_hint
 from labrys.checkers.run.stats import Stats
@@ -21,13 +23,24 @@ def complete_evidence(results: Results, facts: Facts) -> Results:
     return results | {_evidence.NAME: _evidence.completed(results, facts.of_history)}
 
 
-def drop_quiet_liveness(results: Results, facts: Facts) -> Results:
-    """Leave out the result of the liveness checker if it has nothing to say."""
+def drop_quiet_checkers(results: Results, facts: Facts) -> Results:
+    """Leave out the results of checkers that are only worth a line if they have found something."""
+    quiet = (_liveness.NAME, Assertions.name)
+    if facts.is_scripted and results[UnhandledErrors.name].verdict is Verdict.VALID:
+        results = {name: each for name, each in results.items() if name != UnhandledErrors.name}
     return {
         name: result
         for name, result in results.items()
-        if name != _liveness.NAME or result.verdict is not Verdict.VALID or result.data
+        if name not in quiet or result.verdict is not Verdict.VALID or result.data
     }
+
+
+def lead_with_assertions(results: Results, facts: Facts) -> Results:
+    """Put failed assertions first: they say what is wrong in the user's own words."""
+    found = results.get(Assertions.name)
+    if found is None or found.verdict is not Verdict.INVALID:
+        return results
+    return {Assertions.name: found} | results
 
 
 def name_unproven_losses(results: Results, facts: Facts) -> Results:

@@ -36,7 +36,7 @@ VERDICT_RULES: Final[tuple[Rule, ...]] = (
 """Only these rules may change a verdict."""
 
 EXPLANATIONS: Final[tuple[Rule, ...]] = (
-    causes.drop_quiet_liveness,
+    causes.drop_quiet_checkers,
     simulation.add_notes,
     causes.name_unproven_losses,
     causes.hint_at_failed_operations,
@@ -45,6 +45,7 @@ EXPLANATIONS: Final[tuple[Rule, ...]] = (
     _add_evidence,
     _add_active_faults,
     _add_time_of_loss,
+    causes.lead_with_assertions,
 )
 """These change only words and findings. A result that they add or remove is valid."""
 

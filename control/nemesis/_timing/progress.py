@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import ANSWERS, error_code
+from labrys.checkers.run.errors import _is_answer
 
 
 class Progress:
@@ -47,7 +47,7 @@ class Progress:
         self.oks += is_ok
         self.ended += 1
         self.asked.add(op.node)
-        if is_ok or error_code(op) in ANSWERS:
+        if _is_answer(op):
             self.is_answered[op.f], self.answered_ns, self.unanswered = True, op.time, 0
         if is_ok and op.process in self._writing:
             self.writes.append(op.time)

@@ -13,6 +13,7 @@ import msgspec
 from labrys.checkers import kinds
 from labrys.checkers.catalogue import names
 from labrys.checkers.history import encode_op
+from labrys.checkers.run.assertions import FAILED_ASSERT
 from labrys.checkers.verdict import Finding, Verdict
 from labrys.control.report.anomaly import Anomaly, Cycle, Fact
 from labrys.control.report.data import _witness
@@ -32,6 +33,7 @@ WINDOW_OPS_MAX: Final = 200
 
 
 _STRONGEST: Final = (
+    (FAILED_ASSERT,),
     (kinds.LOST, kinds.DIVERGENCE, kinds.STATES_DIFFER, kinds.TWO_LEADERS, kinds.VIOLATION),
     (),  # whatever is named nowhere here
     (kinds.STALE, kinds.TOO_EARLY, kinds.CRASH, kinds.ASSERTION),
@@ -129,7 +131,7 @@ def _order(
 
 def _weakness(finding: Finding) -> int:
     """Return how little a finding says against the system: what is lost weighs most."""
-    return next((rank for rank, alike in enumerate(_STRONGEST) if finding.kind in alike), 1)
+    return next((rank for rank, alike in enumerate(_STRONGEST) if finding.kind in alike), 2)
 
 
 def _rows_by_key(drawn: Sequence[Operation]) -> dict[str | None, list[int]]:

@@ -10,9 +10,11 @@ from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.worker import Crew
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
+from labrys.control.systems.file_names import is_file
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads import run_keys
 from labrys.workloads.client import Client
+from labrys.workloads.registry import WORKLOADS
 
 
 class Clients:
@@ -51,7 +53,20 @@ class Clients:
                 of(connection) if of else scenario.workload.client_of(scenario.options, connection)
             )
 
-        return GuardedClient(make, self._report, lambda: self._address(node), access.begin)
+        return GuardedClient(
+            make, self._report, lambda: self._address(node), access.begin, self._may_refuse
+        )
+
+    def _may_refuse(self, op: Op) -> bool:
+        """Whether a refusal of `op` with an unknown code can be an answer about the data.
+
+        A correct store has no reason in its data to refuse a plain read or write.
+        """
+        workload = self._scenario.workload
+        is_built_in = WORKLOADS.get(workload.name) is workload
+        if is_built_in and not is_file(self._scenario.spec.system):
+            return False  # the built-in clients use the codes of labrys for their answers
+        return op.f == "cas" or not is_built_in
 
 
 def interpreter_for(

@@ -18,6 +18,7 @@ from labrys.control.stored_file import read_stored
 from labrys.control.systems._programs.run_code import stand_ins
 from labrys.control.systems.file_names import is_file, split
 from labrys.control.systems.own_file import _is_codes, _is_patterns, _is_seconds
+from labrys.control.systems.own_results import is_words
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.registry import find_workload
 from labrys.workloads.registry import WORKLOADS
@@ -28,6 +29,7 @@ _SETTINGS: Final = {
     "harmless_logs": _is_patterns,
     "harmless_exit_logs": _is_patterns,
     "harmless_exit_codes": _is_codes,
+    "harmless_errors": is_words,
     "progress_within_s": _is_seconds,
 }
 """The attributes of a system that bear on a verdict, each with the test of a valid value."""

@@ -2,11 +2,22 @@
 
 from http import HTTPStatus
 from io import BufferedIOBase
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from labrys.checkers.run.errors import _BAD_ANSWER, _COMPLETE
+from labrys.workloads.client import DefiniteError, IndefiniteError
 
 _LINE_BYTES_MAX: Final = 1 << 16
 _CHUNK_BYTES: Final = 1 << 20
 _WITHOUT_CONTENT: Final = (HTTPStatus.NO_CONTENT, HTTPStatus.NOT_MODIFIED)
+_NOT_NOW: Final = (408, 421, 425, 429)
+"""The statuses from 400 to 499 that are about the server rather than the request."""
+
+
+class NotServedError(DefiniteError):
+    """A refusal whose status says that the server did not look at the data."""
 
 
 class Answer(NamedTuple):
@@ -16,6 +27,23 @@ class Answer(NamedTuple):
     content: bytes
     is_last: bool
     """Whether the server closes the connection after it."""
+    has_length: bool = True
+    """False if the content ends with the connection, so that it may have been cut short."""
+
+    def refusal(self, code: str) -> DefiniteError:
+        """Return the error for a status that certainly had no effect."""
+        is_about_data = 400 <= self.status < 500 and self.status not in _NOT_NOW
+        kind = DefiniteError if is_about_data else NotServedError
+        return kind(code, self.content[:200].decode(errors="replace"))
+
+    def decoded(self) -> Any:
+        """Return the content of a success as a JSON value. Raises IndefiniteError."""
+        try:
+            return msgspec.json.decode(self.content) if self.content else None
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+            what = _COMPLETE if self.has_length else "the response"
+            problem = f"{what} is not JSON ({error}): {self.content[:200]!r}"
+            raise IndefiniteError(_BAD_ANSWER, problem) from error
 
 
 def read_answer(stream: BufferedIOBase) -> Answer:
@@ -34,7 +62,7 @@ def read_answer(stream: BufferedIOBase) -> Answer:
         return Answer(status, _chunks(stream), is_last)
     if b"content-length" in fields:
         return Answer(status, _exactly(stream, int(fields[b"content-length"])), is_last)
-    return Answer(status, stream.read(), is_last=True)
+    return Answer(status, stream.read(), is_last=True, has_length=False)
 
 
 def _fields(stream: BufferedIOBase) -> dict[bytes, bytes]:

@@ -49,6 +49,7 @@ def all_results():
     keys = {"holds": False, "read": 0, "unread": ["k"]}
     templates = {
         "main": CheckResult(Verdict.VALID, "", findings=findings, data={LOST_AT: [2]}),
+        "assertions": CheckResult(Verdict.VALID, ""),
         "stats": CheckResult(Verdict.VALID, "", data={"always_failed": ["cas"]}),
         "liveness": CheckResult(Verdict.VALID, ""),
         "evidence": CheckResult(Verdict.VALID, "", data={"keys": keys}),
@@ -76,7 +77,7 @@ def test_an_explanation_never_changes_a_verdict(explain):
     for before in all_results():
         after = explain(dict(before), facts)
         assert not_valid(after) == not_valid(before)
-        has_explained |= after != before
+        has_explained |= [*after.items()] != [*before.items()]
     assert has_explained, "add a case that gives this explanation something to do"
 
 
