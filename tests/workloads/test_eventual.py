@@ -1,5 +1,6 @@
 """`level=eventual`, from the generators to the verdict, on replicas that lag or are broken."""
 
+import itertools
 import random
 from collections.abc import Collection
 from pathlib import Path
@@ -38,6 +39,8 @@ class Replicas:
         """By key: version, value, and when each node has it."""
         self.began = 0
         self.down: Collection[str] = ()
+        self.cache: dict[str | None, Any] = {}
+        self.turns = itertools.count(1)
 
     def __call__(self, op: Op) -> tuple[Op, int]:
         node, now = node_of(op), self.began + op.time
@@ -46,6 +49,9 @@ class Replicas:
         kind, value = OpType.OK, op.value
         if op.f == "read":
             value = self._value(here)
+            if self.flaw == "cache" and node == "n2":
+                cached = self.cache.setdefault(op.key, value)
+                value = value if next(self.turns) % 4 else cached
             is_broken = self.flaw == "unreadable" and op.key == "k1"
             if node in self.down or is_broken or self.rng.random() < 0.05:
                 kind, value = OpType.FAIL, None
@@ -126,13 +132,18 @@ class TestEvery:
         assert result.verdict is INVALID
         assert {finding.kind for finding in result.findings} == {"lost"}
 
+    def test_a_cache_that_serves_some_of_the_reads_for_good_is_found(self, name: str) -> None:
+        for seed in range(2):
+            assert judge(name, run(Replicas(name, seed, 0, "cache"))).verdict is INVALID, seed
+
     def test_the_limit_decides_how_long_replicas_may_lag(self, name: str) -> None:
         assert judge(name, run(Replicas(name, lag_s=4.9))).verdict is VALID
         assert judge(name, run(Replicas(name, lag_s=20))).verdict is INVALID
 
     def test_a_run_that_is_cut_short_is_unknown(self, name: str) -> None:
-        ops = run(Replicas(name))
-        for end in range(50, len(ops) - 50, len(ops) // 15):
+        store = Replicas(name)
+        ops = [op for op in run(store) if op.time < store.began + S]  # the replicas lag for 3 s
+        for end in range(50, len(ops), len(ops) // 15):
             assert judge(name, ops[:end]).verdict is UNKNOWN, end
 
     def test_a_node_that_answers_no_final_read_is_unknown_but_hides_no_loss(
@@ -183,6 +194,16 @@ class TestEvery:
     ) -> None:
         with pytest.raises(ValueError, match=words):
             parse_options(WORKLOADS[name], options, concurrency=3)
+
+
+def test_a_counter_that_returns_no_integer_is_convicted_in_a_run_and_refused_in_a_file() -> None:
+    ops = run(Replicas("counter", lag_s=0))
+    place = next(op.index for op in ops if op.f == "read" and op.type is OpType.OK)
+    for at in (place, max(op.index for op in ops if op.type is OpType.OK)):
+        garbled = [*ops]
+        garbled[at] = msgspec.structs.replace(ops[at], value=str(ops[at].value))
+        assert "Not a number" in judge("counter", garbled).reason
+    assert judge("counter", [op for op in garbled if op.is_client]).verdict is Verdict.ERROR
 
 
 def test_registers_need_distinct_values() -> None:

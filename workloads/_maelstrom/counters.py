@@ -5,7 +5,6 @@ from typing import Any
 
 from labrys.checkers.counting._eventual.final_reads import EVENTUAL
 from labrys.checkers.op import Op
-from labrys.workloads._eventual.owed import OwedSum
 from labrys.workloads._lines.envelope import Messenger
 from labrys.workloads._maelstrom import eventual
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of, is_whole
@@ -41,7 +40,7 @@ def _counter(name: str, description: str, deltas: range) -> Workload[eventual.Ev
         options=eventual.EventualOptions,
         validate=eventual.validate,
         generator=lambda options, concurrency: ops,
-        final_generator=partial(eventual.final_reads, OwedSum()),
+        final_generator=eventual.final_reads,
         client=client_of(_perform),
         needs=NEEDS,
         level=lambda options: EVENTUAL,

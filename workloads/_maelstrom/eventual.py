@@ -2,14 +2,12 @@
 
 import math
 from collections.abc import Iterable
-from functools import reduce
 
 import msgspec
 
 from labrys.checkers.counting._eventual.final_reads import ANNOUNCEMENT
 from labrys.checkers.op import Op
-from labrys.workloads._eventual.converging import ConvergingReads
-from labrys.workloads._eventual.owed import Owed
+from labrys.workloads._eventual.converging import quiet_reads
 from labrys.workloads.generator import Source, mark
 
 
@@ -17,8 +15,7 @@ class EventualOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Options of every such workload."""
 
     converge_s: float = 10.0
-    """For how many seconds the final reads are repeated while the nodes differ or lack
-    something."""
+    """For how many seconds the nodes get no request before the one final read at each node."""
 
 
 def validate(options: EventualOptions, concurrency: int) -> None:
@@ -32,9 +29,9 @@ def announced(ops: Source) -> Source:
     return [mark("log", ANNOUNCEMENT), ops]
 
 
-def final_reads(
-    nothing: Owed, options: EventualOptions, concurrency: int, recorded: Iterable[Op]
-) -> Source:
-    """Return reads at every node until they agree. At first the object is owed `nothing`."""
-    owed = reduce(lambda owed, op: owed.after(op), (op for op in recorded if op.is_client), nothing)
-    return ConvergingReads(((None, owed),), round(options.converge_s * 1e9))
+def final_reads(options: EventualOptions, concurrency: int, recorded: Iterable[Op]) -> Source:
+    """Return one read at every node after a quiet time, as in Maelstrom.
+
+    Repeated reads would help a node to catch up: each read of `seq-kv` shows it a newer state.
+    """
+    return quiet_reads(options.converge_s)

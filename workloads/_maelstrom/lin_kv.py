@@ -1,21 +1,28 @@
 """The lin-kv workload: our register workload, with whole numbers as keys.
 
-A read of a key that does not exist is an observation, so a store that forgets a key is found. A cas
-expects a value that was seen, so it never goes to a key that does not exist yet: whether it would
-create one does not matter.
+A read of a key that does not exist is an observation, so a store that forgets a key is found.
+Maelstrom also sends a cas to such keys, and writes the value 0. Each key begins with both, and its
+values are still distinct.
 """
 
-from typing import Any
+from typing import Any, Final
 
-from labrys.checkers.op import Op
+from msgspec.structs import replace
+
+from labrys.checkers.op import Op, OpType
 from labrys.workloads._lines.envelope import Messenger
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of
 from labrys.workloads._maelstrom.workload import form_of_answers, number_of
 from labrys.workloads.client import RefusedError
-from labrys.workloads.generator import Source
+from labrys.workloads.generator import PENDING, Generator, Source, Step, template
+from labrys.workloads.generator.context import Context
 from labrys.workloads.keyed_workload import KeyedOptions, final_reads, keyed_ops, validate
 from labrys.workloads.register import RegisterOps
 from labrys.workloads.workload import Workload
+
+_OPENING: Final = (template("cas", [0, 1]), template("write", 0), template("read"))
+"""A program that takes a missing key for 0 accepts this cas."""
+_LATER: Final = RegisterOps(fresh=2)
 
 
 class LinKvOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):
@@ -24,6 +31,34 @@ class LinKvOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):
     threads_per_key: int | None = None
     """How many workers share a key; must divide the concurrency. The default is all of them, so
     that every key is used at every node."""
+
+
+class _Opening(Generator, frozen=True):
+    """The first ops of a key, one after the other, and then those of the register workload.
+
+    The other workers read meanwhile. Each op is sent once, so that a node which is down or cut off
+    does not hold up the key for long.
+    """
+
+    done: int = 0
+    running: int | None = None
+    """The process that performs the current op."""
+    later: Generator = _LATER
+
+    def op(self, ctx: Context) -> Step | None:
+        process = ctx.free_process()
+        if not isinstance(process, int):
+            return PENDING, self
+        if self.running is not None:
+            return replace(template("read"), process=process, time=ctx.time), self
+        op = replace(_OPENING[self.done], process=process, time=ctx.time)
+        return op, replace(self, running=process)
+
+    def update(self, ctx: Context, event: Op) -> Generator:
+        later = self.later.update(ctx, event)
+        if event.type is OpType.INVOKE or event.process != self.running:
+            return replace(self, later=later)
+        return later if self.done + 1 == len(_OPENING) else _Opening(self.done + 1, None, later)
 
 
 def _perform(messenger: Messenger, op: Op) -> Any:
@@ -49,7 +84,7 @@ def _read(messenger: Messenger, key: int) -> Any:
 
 def _main_ops(options: LinKvOptions, concurrency: int) -> Source:
     shared = KeyedOptions(options.ops_per_key, options.threads_per_key or concurrency)
-    return keyed_ops(shared, concurrency, lambda key: RegisterOps())
+    return keyed_ops(shared, concurrency, lambda key: _Opening())
 
 
 def _check_operation(op: Op) -> None:

@@ -15,11 +15,11 @@ from labrys.checkers.checker import Checker
 from labrys.checkers.counting._eventual.stable_latency import StableLatency
 from labrys.checkers.op import Op
 from labrys.checkers.text import as_key
-from labrys.workloads._eventual.owed import OwedElements
 from labrys.workloads._lines.envelope import Body, Messenger
 from labrys.workloads._maelstrom import eventual
 from labrys.workloads._maelstrom.client import NEEDS, ask, client_of, is_list
 from labrys.workloads._maelstrom.workload import assert_no_key, form_of_answers
+from labrys.workloads.generator import Source
 from labrys.workloads.set import DistinctOps
 from labrys.workloads.workload import Workload
 
@@ -68,6 +68,11 @@ def _perform(added: str, listed: str, messenger: Messenger, op: Op) -> Any:
     if set(map(type, elements)) <= {int}:  # the list stands for a set, and may repeat an element
         return list(dict.fromkeys(elements))
     return list({as_key(element): element for element in elements}.values())
+
+
+def _main_ops(f: str, options: GSetOptions, concurrency: int) -> Source:
+    """The first element is 0, as in Maelstrom: a program may mistake it for no element."""
+    return eventual.announced(DistinctOps(f, _READ_SHARE, fresh=0))
 
 
 def _validate(options: GSetOptions, concurrency: int) -> None:
@@ -122,8 +127,8 @@ G_SET: Workload[Any] = Workload(
     writes=frozenset({"add"}),
     options=GSetOptions,
     validate=_validate,
-    generator=lambda options, concurrency: eventual.announced(DistinctOps("add", _READ_SHARE)),
-    final_generator=partial(eventual.final_reads, OwedElements()),
+    generator=partial(_main_ops, "add"),
+    final_generator=eventual.final_reads,
     client=client_of(partial(_perform, "element", "value")),
     needs=NEEDS,
     also_checked=_also_checked,
@@ -136,9 +141,7 @@ BROADCAST = replace(
     description="messages are broadcast; in the end every node has all of them",
     writes=frozenset({"broadcast"}),
     options=BroadcastOptions,
-    generator=lambda options, concurrency: eventual.announced(
-        DistinctOps("broadcast", _READ_SHARE)
-    ),
+    generator=partial(_main_ops, "broadcast"),
     client=client_of(partial(_perform, "message", "messages")),
     first_requests=_topology,
 )

@@ -12,7 +12,7 @@ from typing import Final, Protocol
 from labrys.checkers import kinds
 from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget, BudgetSpent
-from labrys.checkers.by_key import LOST_AT, UNJUDGED, Tally
+from labrys.checkers.by_key import LOST_AT, UNJUDGED, Tally, seen_since_changed
 from labrys.checkers.counting._eventual.final_reads import FinalReads, final_reads
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.proof import ended
@@ -77,6 +77,14 @@ def judge_end(
         f"converged in {counted(len(end.reads), 'final read')}",
         data={UNJUDGED: {"unread_nodes": [unread, unread + len(end.reads)]}},
     )
+
+
+def missing(operations: Sequence[Operation]) -> str | None:
+    """Say why a key proves nothing; see `ByKey.missing`."""
+    last_write = max((one.call for one in operations if one.f != "read"), default=-1)
+    if any(one.is_ok and (one.f != "read" or one.call > last_write) for one in operations):
+        return seen_since_changed(operations)
+    return seen_since_changed(operations) or "no write and no final read succeeded"
 
 
 def with_end(during: CheckResult, end: CheckResult) -> CheckResult:

@@ -6,7 +6,7 @@ from typing import Any, ClassVar, Final
 from labrys.checkers import kinds
 from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget
-from labrys.checkers.by_key import ByKey, Tally, seen_since_changed
+from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.counting._eventual import convergence
 from labrys.checkers.counting._eventual.final_reads import final_phase
 from labrys.checkers.history import History, Operation
@@ -38,17 +38,25 @@ class EventualCounter(ByKey):
         self._model = Counter(initial)
         self._start: int = initial or 0
 
+    def assert_fits(self, history: History) -> None:
+        """See `ByKey`. In a run, a read that returns no integer is the fault of the store."""
+        if final_phase(history) is None:
+            super().assert_fits(history)
+            return
+        for operation in _without_garbled(history.operations):
+            self.assert_sound(operation)
+
     def assert_sound(self, operation: Operation) -> None:
         self._model.action(operation)
 
     def missing(self, operations: Sequence[Operation]) -> str | None:
-        return seen_since_changed(operations)
+        return convergence.missing(operations)
 
     def _judge_in(self, history: History) -> Callable[[Sequence[Operation], Tally], CheckResult]:
         since = final_phase(history)
         return lambda operations, tally: convergence.with_end(
             self._judge_key(operations, tally),
-            convergence.judge_end(self, operations, since, tally.budget),
+            convergence.judge_end(self, _without_garbled(operations), since, tally.budget),
         )
 
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
@@ -60,7 +68,16 @@ class EventualCounter(ByKey):
             while changes and changes[-1][0].call < _ret(read):
                 _, by = changes.pop()
                 low, high = low + min(by, 0), high + max(by, 0)
-            if not low <= read.value <= high:
+            if _is_garbled(read):
+                tally.tell(
+                    "out-of-bounds",
+                    f"Not a number: {answered(read, shown(read.value))}, but only integers were "
+                    "added.",
+                    [read.call],
+                    [ended(read, f"read {shown(read.value)}")],
+                    moment=read.ret,
+                )
+            elif not low <= read.value <= high:
                 kind, bound = ("Too low", low) if read.value < low else ("Too high", high)
                 says = f"the changes that had begun by then lead no further than to {bound}"
                 tally.tell(
@@ -142,6 +159,14 @@ class EventualCounter(ByKey):
             for action in [self._model.action(one)]
             if action is not None and isinstance(action.arg, int)
         ]
+
+
+def _is_garbled(operation: Operation) -> bool:
+    return operation.f == "read" and operation.is_ok and type(operation.value) is not int
+
+
+def _without_garbled(operations: Sequence[Operation]) -> list[Operation]:
+    return [one for one in operations if not _is_garbled(one)]
 
 
 def _ret(read: Operation) -> int:

@@ -11,11 +11,10 @@ from typing import Any, ClassVar
 from labrys.checkers import kinds
 from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget
-from labrys.checkers.by_key import UNJUDGED, ByKey, Tally, seen_since_changed
+from labrys.checkers.by_key import UNJUDGED, ByKey, Tally
 from labrys.checkers.counting._eventual import convergence
 from labrys.checkers.counting._eventual.final_reads import final_phase
 from labrys.checkers.history import FOREVER, History, Operation
-from labrys.checkers.models.registers import Register
 from labrys.checkers.proof import began, ended
 from labrys.checkers.text import as_key, counted
 from labrys.checkers.verdict import CheckResult
@@ -39,7 +38,7 @@ class EventualRegister(ByKey):
 
     name = "convergence"
     has_start = True
-    functions: ClassVar[Mapping[str, str]] = Register.functions
+    functions: ClassVar[Mapping[str, str]] = {"read": "read", "write": "write"}
     repairable = convergence.REPAIRABLE
     _gaps: ClassVar[Mapping[str, str]] = {
         **convergence.GAPS,
@@ -53,7 +52,7 @@ class EventualRegister(ByKey):
         self._nil_says_nothing = nil_says_nothing
 
     def missing(self, operations: Sequence[Operation]) -> str | None:
-        return seen_since_changed(self._telling(operations))
+        return convergence.missing(self._telling(operations))
 
     def _judge_in(self, history: History) -> Callable[[Sequence[Operation], Tally], CheckResult]:
         since = final_phase(history)
