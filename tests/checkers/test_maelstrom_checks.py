@@ -7,6 +7,7 @@ from functools import reduce
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Checker, Evidence
@@ -56,6 +57,16 @@ def test_a_counter_ends_with_the_acknowledged_sum_and_any_of_the_unknown_additio
         result = judged(checker_for("counter", level="eventual"), *done, *reads)
         assert result.verdict is (Verdict.VALID if value in sums else Verdict.INVALID)
         assert (owed.state(value) is not None) is (value in sums), "else the final reads stop"
+
+
+@pytest.mark.parametrize(("model", "f"), [("counter", "add"), ("register", "write")])
+@pytest.mark.parametrize("outcome", ["info", "fail"])
+def test_without_a_write_and_a_final_read_nothing_has_converged(model: str, f: str, outcome: str):
+    start = 0 if model == "counter" else None
+    done = [("n1", "read", None, start), ("n1", f, 3, 3, outcome)]
+    checker = checker_for(model, level="eventual")
+    assert judged(checker, *done, ("n2", "read", None, None, "info")).verdict is Verdict.UNKNOWN
+    assert judged(checker, *done, ("n2", "read", None, start)).verdict is Verdict.VALID
 
 
 def test_a_sum_between_the_possible_ones_is_explained() -> None:
@@ -171,12 +182,52 @@ def test_a_poll_begins_at_the_offset_that_it_names() -> None:
     assert kinds(*SENT, poll(5, [4, 1])) == {"not-ordered"}
 
 
-@pytest.mark.parametrize("outcome", ["ok", "info", "fail"])
-def test_a_listed_offset_may_not_pass_a_message_that_is_not_committed(outcome: str) -> None:
-    def listed(offset: int) -> Done:
-        return "n2", "list_committed_offsets", ["a"], {"a": offset}
+def listed(offset: int) -> Done:
+    return "n2", "list_committed_offsets", ["a"], {"a": offset}
 
-    commit = ("n3", "commit_offsets", {"a": 4}, {"a": 4}, outcome)
+
+def committed(offsets: dict[str, int], outcome: str = "ok") -> Done:
+    return "n3", "commit_offsets", offsets, offsets, outcome
+
+
+@pytest.mark.parametrize(
+    ("offsets", "error", "verdict"),
+    [
+        ({"a": 4}, "mismatch", "invalid"),
+        ({"a": 4, "b": 0}, "temporarily-unavailable", "invalid"),
+        ({"a": 4, "b": 0}, "mismatch", "valid"),
+    ],
+)
+def test_a_failed_commit_has_no_effect_unless_a_conflict_ended_it_halfway(
+    offsets: dict[str, int], error: str, verdict: str
+) -> None:
+    ops = events(*SENT, committed(offsets, "fail"), listed(9))
+    ops = [replace(op, error=error) if op.type is OpType.FAIL else op for op in ops]
+    assert checker_for("log").check(History(ops), Evidence()).verdict is Verdict(verdict)
+
+
+def test_a_store_lists_the_committed_offsets_or_the_following_ones_but_not_both() -> None:
+    first, second = committed({"a": 4}), committed({"a": 9})
+    assert kinds(*SENT, first, listed(5), second, listed(9), listed(10)) == set()
+    assert kinds(*SENT, listed(0), second, listed(9)) == set()
+    assert kinds(*SENT, second, listed(9), listed(10)) == {"skipped"}
+
+
+@pytest.mark.parametrize(
+    ("node", "mark", "verdict"),
+    [("n1", ["last"], "invalid"), ("n2", ["last"], "unknown"), ("n1", [], "unknown")],
+)
+def test_the_end_of_a_log_is_lost_if_the_last_poll_at_its_own_node_lacks_it(
+    node: str, mark: list[str], verdict: str
+) -> None:
+    last = (node, "poll", [["poll", None, {"a": 10}, *mark]], [["poll", {}, {"a": 10}, *mark]])
+    assert judged(checker_for("log"), *SENT, send("n1", 3, 10), last).verdict is Verdict(verdict)
+    assert kinds(*SENT, send("n1", 3, 10), last, poll(10, [10, 3])) == set()
+
+
+@pytest.mark.parametrize("outcome", ["ok", "info"])
+def test_a_listed_offset_may_not_pass_a_message_that_is_not_committed(outcome: str) -> None:
+    commit = committed({"a": 4}, outcome)
     assert kinds(*SENT, listed(4), commit, listed(9), listed(0)) == set()
     assert kinds(*SENT, listed(5), commit) == {"skipped"}
     assert kinds(*SENT, commit, listed(10)) == {"skipped"}

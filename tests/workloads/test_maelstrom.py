@@ -45,8 +45,8 @@ def run(name: str, node: MemoryNode, **given: Any) -> tuple[History, dict[str, C
 
     main = gen.limit(150, workload.generator(options, CLIENTS))
     ops = simulate(gen.clients(main), clients=CLIENTS, system=system)
-    final = gen.time_limit(11, workload.final_generator(options, CLIENTS, ops))
-    for op in simulate(gen.clients(final), clients=CLIENTS, system=system, ops_max=2000):
+    final = gen.time_limit(30, workload.final_generator(options, CLIENTS, ops))
+    for op in simulate(gen.clients(final), clients=CLIENTS, system=system, ops_max=5000):
         ops.append(replace(op, process=999 + op.process, time=10**9 + op.time, index=len(ops)))
     history = History(ops)
     checkers = [workload.checker(options), *workload.also_checked(options)]
@@ -89,7 +89,6 @@ def late_polls() -> Spoil:
     [
         *((name, lambda _, answer: {**answer, "msg_id": 7, "more": [1]}) for name in NAMES),
         ("unique-ids", changed("id", lambda number: {"n": [number / 2]})),
-        ("lin-kv", creates),
         ("broadcast", changed("messages", lambda messages: messages * 2 or None)),
         ("g-set", changed("value", lambda elements: elements[::-1] or None)),
         ("txn-list-append", in_micros(lambda f, key, value: [f, key, value or []])),
@@ -172,7 +171,11 @@ def forgets(request: Body, answer: Body) -> Body:
         ("broadcast", changed("messages", lambda messages: [*messages, "1"]), "unwritten"),
         ("g-set", changed("value", lambda elements: elements[1:]), "lost"),
         ("pn-counter", changed("value", lambda value: value - 1), "lost"),
+        ("g-set", changed("value", lambda elements: [*filter(None, elements)]), "lost"),
+        ("broadcast", changed("messages", lambda messages: [*filter(None, messages)]), "lost"),
         ("lin-kv", forgets, "stale"),
+        ("lin-kv", changed("value", lambda value: value or -1), "unwritten"),
+        ("lin-kv", creates, "too-early"),
         ("kafka", in_polls(lambda pairs: pairs[1:]), "lost"),
         ("kafka", in_polls(lambda pairs: pairs[:1] * 2), "not-ordered"),
         ("kafka", changed("offsets", lambda found: dict.fromkeys(found, 999)), "skipped"),
@@ -184,10 +187,30 @@ def test_wrong_data_convicts(name: str, spoil: Spoil, kind: str) -> None:
     assert kind in {finding.kind for finding in main.findings}
 
 
-def test_messages_that_no_poll_ever_returns_are_unknown() -> None:
+def test_messages_that_no_poll_ever_returns_are_lost() -> None:
     main, *_ = judged("kafka", in_polls(lambda pairs: [p for p in pairs if p[0] < 40])).values()
-    assert main.verdict is Verdict.UNKNOWN
-    assert "never polled" in main.summary
+    assert main.verdict is Verdict.INVALID
+    assert {finding.kind for finding in main.findings} == {"lost"}
+
+
+@pytest.mark.parametrize(("polls", "verdict"), [(100, Verdict.VALID), (10**6, Verdict.INVALID)])
+def test_the_last_message_of_a_log_may_be_late(polls: int, verdict: Verdict) -> None:
+    """Message 1 and all that follow it in its log are hidden from so many polls."""
+    hidden = itertools.count()
+
+    def hide(pairs: list[list[int]]) -> list[list[int]]:
+        return [] if pairs and pairs[0][1] == 1 and next(hidden) < polls else pairs
+
+    history, results = run("kafka", MemoryNode("kafka", in_polls(hide)))
+    assert verdict_of(results) is verdict, results
+    assert any(one.f == "send" and one.invoke.time > 10**9 for one in history.operations)
+
+
+@pytest.mark.parametrize("name", ["broadcast", "g-set", "g-counter", "pn-counter"])
+def test_one_final_read_after_a_quiet_time_decides(name: str) -> None:
+    history, _ = run(name, MemoryNode(name), converge_s=7)
+    final = [one.invoke for one in history.operations if one.invoke.time >= 10**9]
+    assert [(op.time, op.value["last"]) for op in final] == [(8 * 10**9, True)] * CLIENTS
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -13,7 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from labrys.checkers.guarantees._kafka.logs import PER_CLIENT
-from labrys.checkers.guarantees._kafka.steps import COMMIT, LIST
+from labrys.checkers.guarantees._kafka.steps import COMMIT, LAST, LIST
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.text import json_text
 from labrys.workloads._lines.envelope import Messenger
@@ -28,9 +28,12 @@ from labrys.workloads.generator import (
     Source,
     Step,
     assign,
+    phases,
+    relay,
     template,
 )
 from labrys.workloads.generator.context import Context, mask_of
+from labrys.workloads.keyed_workload import FINAL_RETRY_S
 from labrys.workloads.transactions import _newer_more_often
 from labrys.workloads.workload import Workload
 
@@ -42,7 +45,9 @@ _POLLED_MAX: Final = 3
 _FINAL_BATCH: Final = 8
 _PAUSE_NS: Final = 50_000_000
 _PATIENCE_NS: Final = 10_000_000_000
-"""The final polls end when no log was polled further for so long."""
+"""When no log was polled further for so long, the last polls are sent."""
+_SEND_AFTER_NS: Final = 1_000_000_000
+"""When no log was polled further for so long, one more message is sent to each unfinished one."""
 
 
 class KafkaOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -101,9 +106,9 @@ class _Ops(Generator, frozen=True):
         return send, replace(self, keys=tuple(keys), sent=self.sent + 1)
 
 
-def _poll_of(offsets: Mapping[str, int | None]) -> Op:
+def _poll_of(offsets: Mapping[str, int | None], *, is_last: bool = False) -> Op:
     """Return a poll of these logs; None stands for the client's own place in one."""
-    return template("poll", [["poll", None, dict(offsets)]])
+    return template("poll", [["poll", None, dict(offsets), *[LAST] * is_last]])
 
 
 class _Worker(NamedTuple):
@@ -121,17 +126,31 @@ class _FinalPolls(Generator, frozen=True):
 
     The workers begin with different logs. A node need not have new messages at once, so a worker
     puts a log aside when it gets nothing, and also takes those that others did not finish.
+
+    If the end of a log does not come, one more message is sent to it. The offset of that message,
+    or a poll that returns it, often proves the loss at once. Otherwise the last polls decide.
     """
 
     ends: Mapping[str, int]
-    """The last acknowledged offset of each log that nobody has polled that far."""
+    """The last acknowledged offset of each log that nobody has polled that far; NEVER during a
+    send."""
     workers: tuple[_Worker, ...]
+    sent: int
+    """The highest message so far."""
+    extended: Mapping[str, int] = {}
+    """The logs that were sent one more message, with their ends before that."""
+    sends_from: int = NEVER
     gives_up: int = NEVER
 
     def op(self, ctx: Context) -> Step | None:
-        state = self if self.gives_up != NEVER else replace(self, gives_up=ctx.time + _PATIENCE_NS)
-        left = [n for n, worker in enumerate(self.workers) if self.ends or worker.failed]
-        if not left or ctx.time > state.gives_up:
+        state = self if self.gives_up != NEVER else self._waiting_from(ctx.time)
+        is_last = ctx.time > state.gives_up
+        left = [
+            thread
+            for thread, (offsets, failed, _) in enumerate(self.workers)
+            if any(key in self.ends for key in offsets) or (failed and not is_last)
+        ]
+        if not left:
             return None
         free = [thread for thread in left if ctx.free & mask_of([thread])]
         if not free:
@@ -140,18 +159,39 @@ class _FinalPolls(Generator, frozen=True):
         offsets, failed, due = self.workers[thread]
         if due > ctx.time:
             return Pending(due), state
+        own = ctx.only(mask_of([thread]))
         wanted = ((key, offset) for key, offset in offsets.items() if key in self.ends)
-        poll = failed or _poll_of(dict(islice(wanted, _FINAL_BATCH)))
-        return assign(ctx.only(mask_of([thread])), poll), state
+        if is_last:
+            return assign(own, _poll_of(dict(islice(wanted, _FINAL_BATCH)), is_last=True)), state
+        if ctx.time > state.sends_from and failed is None:
+            key = next((key for key in self.ends if key not in self.extended), None)
+            if key is not None:
+                send = template("send", [["send", key, self.sent + 1]])
+                ends, extended = {**self.ends, key: NEVER}, {**self.extended, key: self.ends[key]}
+                return assign(own, send), replace(
+                    state, ends=ends, extended=extended, sent=self.sent + 1
+                )
+        return assign(own, failed or _poll_of(dict(islice(wanted, _FINAL_BATCH)))), state
 
     def update(self, ctx: Context, event: Op) -> Generator:
         thread = ctx.thread_of(event.process)
         if event.type is OpType.INVOKE or not isinstance(thread, int):
             return self
-        ((_, polled, asked),) = event.value
+        return self._after_send(event) if event.f == "send" else self._after_poll(event, thread)
+
+    def _after_send(self, event: Op) -> "_FinalPolls":
+        ((_, key, message),) = event.value
+        if event.type is not OpType.OK:
+            return replace(self, ends={**self.ends, key: self.extended[key]})
+        ends = {**self.ends, key: max(self.extended[key], message[0])}
+        return replace(self, ends=ends, gives_up=event.time + _PATIENCE_NS)
+
+    def _after_poll(self, event: Op, thread: int) -> "_FinalPolls":
+        ((_, polled, asked, *mark),) = event.value
         before = self.workers[thread].offsets
         if event.type is not OpType.OK:
-            return self._with(thread, _Worker(before, _poll_of(asked), event.time + _PAUSE_NS))
+            again = _Worker(before, _poll_of(asked), event.time + _PAUSE_NS)
+            return self._with(thread, _Worker({}) if mark else again)
         reached = {key: max(offset for offset, _ in pairs) for key, pairs in polled.items()}
         further = {key: last + 1 for key, last in reached.items() if last >= asked[key]}
         others = {key: at for key, at in before.items() if key not in asked and key in self.ends}
@@ -159,25 +199,45 @@ class _FinalPolls(Generator, frozen=True):
         now = further | others | aside
         ends = {key: end for key, end in self.ends.items() if key not in asked or now[key] <= end}
         state = replace(self, ends=ends)
-        if not further:
-            return state._with(thread, _Worker(now, due=event.time + _PAUSE_NS))
-        return replace(state, gives_up=event.time + _PATIENCE_NS)._with(thread, _Worker(now))
+        if further:
+            return state._waiting_from(event.time)._with(thread, _Worker(now))
+        if mark:
+            return state._with(thread, _Worker(others))
+        return state._with(thread, _Worker(now, due=event.time + _PAUSE_NS))
+
+    def _waiting_from(self, now: int) -> "_FinalPolls":
+        return replace(self, sends_from=now + _SEND_AFTER_NS, gives_up=now + _PATIENCE_NS)
 
     def _with(self, thread: int, worker: _Worker) -> "_FinalPolls":
         return replace(self, workers=(*self.workers[:thread], worker, *self.workers[thread + 1 :]))
 
 
-def _final_polls(options: KafkaOptions, concurrency: int, recorded: Iterable[Op]) -> Generator:
-    """Return the polls of all logs that have an acknowledged message in `recorded`."""
+def _final_ops(options: KafkaOptions, concurrency: int, recorded: Iterable[Op]) -> Source:
+    """Return the polls of all logs with an acknowledged message, then a commit and its listing.
+
+    The commit moves a few logs far ahead. So the listing shows whether the store lists committed
+    offsets or those that follow them, which is hard to tell from commits that are close together.
+    """
+    committed: dict[str, int] = {}
     ends: dict[str, int] = {}
+    sent = 0
     for op in recorded:
+        if op.f == COMMIT:
+            committed |= {key: max(at, committed.get(key, at)) for key, at in op.value.items()}
+        if op.f == "send" and op.type is OpType.INVOKE:
+            sent = max(sent, op.value[0][2])
         if op.f == "send" and op.type is OpType.OK:
             ((_, key, (offset, _)),) = op.value
             ends[key] = max(offset, ends.get(key, offset))
     keys = list(ends)
     starts = (len(keys) * thread // concurrency for thread in range(concurrency))
     workers = (_Worker(dict.fromkeys(keys[start:] + keys[:start], 0)) for start in starts)
-    return _FinalPolls(ends, tuple(workers))
+    polls = _FinalPolls(ends, tuple(workers), sent)
+    behind = sorted(ends, key=lambda key: committed.get(key, 0) - ends[key])[:_POLLED_MAX]
+    if not behind:
+        return polls
+    listing = relay([template(LIST, behind)], concurrency, by_all=0, pause_s=FINAL_RETRY_S)
+    return phases(polls, template(COMMIT, {key: ends[key] for key in behind}), listing)
 
 
 class _Consumer:
@@ -195,13 +255,15 @@ class _Consumer:
             offset = answer.field("offset", "a whole number, 0 or more", _is_offset)
             return [["send", key, [offset, message]]]
         if op.f == "poll":
-            return self._poll(messenger, op.value[0][2])
+            _, _, offsets, *mark = op.value[0]
+            return [["poll", *self._poll(messenger, offsets), *mark]]
         if op.f == LIST:
             return self._resume(messenger, op.value)
         ask(messenger, COMMIT, offsets=op.value)
         return op.value
 
     def _poll(self, messenger: Messenger, given: Mapping[str, int | None]) -> Any:
+        """Return the messages by log, and the offsets that were asked for."""
         offsets = {key: self._next.get(key, 0) if at is None else at for key, at in given.items()}
         answer = ask(messenger, "poll", offsets=offsets)
         found = answer.field("msgs", "a map from keys to lists of [offset, message]", _are_logs)
@@ -209,7 +271,7 @@ class _Consumer:
         if not polled.keys() <= offsets.keys():
             raise answer.wrong('"msgs" must have messages only for the keys that were sent')
         self._next |= {key: pairs[-1][0] + 1 for key, pairs in polled.items()}
-        return [["poll", polled, offsets]]
+        return polled, offsets
 
     def _resume(self, messenger: Messenger, keys: list[str]) -> dict[str, int]:
         """Go on from the committed offsets, as a new consumer would."""
@@ -280,7 +342,7 @@ KAFKA: Workload[KafkaOptions] = Workload(
     options=KafkaOptions,
     validate=lambda options, concurrency: assert_at_least_one(options, "keys", "updates_per_key"),
     generator=_main_ops,
-    final_generator=_final_polls,
+    final_generator=_final_ops,
     client=_client,
     needs=NEEDS,
     level=lambda options: PER_CLIENT,

@@ -5,7 +5,8 @@ logs. So these histories have no keys to be divided by: `logs` puts all logs tog
 `consumers` follows each process through them, and `_kafka_cycles` looks at transactions.
 
 How soon a message can be polled is not promised. It is lost only if no successful operation polled
-it, though one polled a later message of its log.
+it, though one polled a later message of its log, or though a last poll asked for it. Our workload
+sends those when it has waited as long as Maelstrom does.
 """
 
 from collections import defaultdict
@@ -28,6 +29,7 @@ from labrys.checkers.guarantees._kafka.steps import (
     WITH_STEPS,
     Record,
     Steps,
+    is_last_poll,
     keys_of,
     steps_of,
 )
@@ -122,6 +124,7 @@ def judge(
             budget.spend(len(consumer.keys))
             polls.latest |= dict.fromkeys(consumer.keys, steps.operation.call)
     _look_for_losses(done, logs, polls.lost, tally)
+    _look_at_last_polls(done, logs, polls.lost, tally)
     look_at_listings(operations, logs, tally)
     look_for_cycles(done, logs, tally)
     return _result(tally, done, logs, polls)
@@ -199,6 +202,7 @@ def _look_for_losses(
                 later = poll if later is None or poll.end < later.end else later
             elif later is not None and later.end < blind and record.message not in settled:
                 settled.add(record.message)
+                lost.add(record.message)
                 _tell_of_loss(record, later, logs, tally)
 
 
@@ -212,6 +216,33 @@ def _tell_of_loss(record: Record, later: Record, logs: Logs, tally: Tally) -> No
         moment=record.end,
         provisional=True,
     )
+
+
+def _look_at_last_polls(
+    done: Sequence[Steps], logs: Logs, lost: set[tuple[str, Any]], tally: Tally
+) -> None:
+    """Find messages at the end of a log that not even the node which acknowledged them returns."""
+    in_vain: dict[tuple[str, str | None], Steps] = {}
+    for steps in done:
+        if steps.operation.is_ok and is_last_poll(steps.operation):
+            for key in steps.asked.keys() - {record.key for record in steps.polled}:
+                in_vain[key, steps.operation.invoke.node] = steps
+    for send in paced(logs.sends.values() if in_vain else (), tally.budget):
+        last = in_vain.get((send.key, send.by.invoke.node))
+        if last is None or not send.by.is_ok or send.message in lost:
+            continue
+        poll, start = last.operation, last.asked[send.key]
+        is_asked = send.end < poll.call and start <= (send.offset or 0)
+        if is_asked and send.message not in logs.delivered:
+            tally.tell(
+                "lost",
+                f"Lost: {send.name}, {logs.source(send)}, is in no successful poll; "
+                f"{answered(poll, f'the last poll from offset {start} on with nothing')}.",
+                [send.by.call, poll.call],
+                [*logs.facts(send), ended(poll, f"polled nothing from offset {start} on")],
+                moment=send.end,
+                provisional=True,
+            )
 
 
 def _result(tally: Tally, done: Sequence[Steps], logs: Logs, shown: _Polls) -> CheckResult:
@@ -241,7 +272,7 @@ def _result(tally: Tally, done: Sequence[Steps], logs: Logs, shown: _Polls) -> C
         verdict,
         "; ".join(parts),
         hint=hint,
-        findings=tally.findings(_KINDS),
+        findings=tuple(sorted(tally.findings(_KINDS), key=lambda one: one.kind != "lost")),
         data={
             "messages": len(sent),
             "logs": keys,

@@ -5,6 +5,7 @@
     ["send", key, value]           completed as ["send", key, [offset, value]]
     ["poll"]                       completed as ["poll", {key: [[offset, value], ...]}]
     ["poll", null, {key: offset}]  the same, from these offsets on; completed with them, too
+    ["poll", null, {...}, "last"]  the same, after the time for late messages has passed
     ["rebalance", [key, ...]]      the consumer lost or was given these keys meanwhile; null: any
 
 An offset may be null. `assign` and `subscribe` hold the keys that a consumer polls from then on,
@@ -27,6 +28,7 @@ WITH_KEYS: Final = ("assign", "subscribe")
 COMMIT: Final = "commit_offsets"
 LIST: Final = "list_committed_offsets"
 """See `commits`."""
+LAST: Final = "last"
 IGNORED: Final = ("crash", "debug-topic-partitions")
 """A crash ends its process, and with that the consumer; the other one only asks the broker."""
 _STEPS: Final = 'a list of ["send", key, value] and ["poll", {key: [[offset, value], ...]}]'
@@ -122,6 +124,14 @@ def steps_of(operation: Operation, budget: Budget) -> Steps:
     return Steps(operation, sent, polled, rebalanced, is_answered, is_blind, asked)
 
 
+def is_last_poll(operation: Operation) -> bool:
+    """Whether a poll has to return every acknowledged message that it asks for."""
+    match operation.invoke.value:
+        case [[_, None, dict(), mark]]:
+            return bool(mark == LAST)
+    return False
+
+
 def keys_of(operation: Operation) -> tuple[set[str], bool]:
     """Return the keys of an `assign` or `subscribe`, and whether it went back to their beginning.
 
@@ -154,7 +164,7 @@ def _function(step: object) -> str | None:
 
 def _has_offsets(poll: list[Any]) -> bool:
     match poll:
-        case [_, None | dict(), dict(offsets)]:
+        case [_, None | dict(), dict(offsets), *more] if more in ([], [LAST]):
             return all(type(offset) in (int, type(None)) for offset in offsets.values())
     return False
 
