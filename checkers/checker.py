@@ -2,6 +2,7 @@
 
 import traceback
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 from typing import Any, Protocol, TypeVar, runtime_checkable
 
 import msgspec
@@ -50,6 +51,10 @@ class Evidence(msgspec.Struct, frozen=True):
     limits: Limits = Limits()
     spread: Spread | None = None
     """How to use all cores; None: one after the other."""
+    _started_at: datetime | None = None
+    """The wall clock time at time 0 of the history."""
+    _service_logs: Mapping[str, Sequence[str]] = {}
+    """The logs of the compose services that are not nodes."""
 
 
 class Checker(Protocol):

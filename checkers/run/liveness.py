@@ -24,6 +24,7 @@ NAME: Final = "liveness"
 _STALL_S: Final = 5.0
 """A stall of this length is named, whatever was promised."""
 _MEMBERSHIP: Final = "membership"
+_NEEDS_LONGER: Final = "a database that needs longer can say so with healthy_within_s"
 _SECOND_NS: Final = 1_000_000_000
 
 
@@ -149,7 +150,8 @@ def _stalled(stall: Stall, what: str, promised_s: float | None) -> CheckResult:
         data={"anomaly": kinds.STALL, **facts},
         moment=stall.failed[-1],
     )
-    return CheckResult(Verdict.INVALID, says, findings=(finding,), data=data)
+    hint = "if the database may stall for so long, raise progress_within_s or --progress-within"
+    return CheckResult(Verdict.INVALID, says, hint=hint, findings=(finding,), data=data)
 
 
 def is_down_by_itself(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> bool:
@@ -175,7 +177,8 @@ def judge_recovery(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> CheckRe
         return CheckResult(
             Verdict.UNKNOWN,
             f"{says}, but {'; '.join(doubts)}",
-            hint="run it again without that cause: then a cluster that does not recover is invalid",
+            hint="run it again without that cause: then a cluster that does not recover is "
+            f"invalid; {_NEEDS_LONGER}",
             findings=(with_notes(finding, notes),),
             data=data,
         )
@@ -186,8 +189,7 @@ def judge_recovery(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> CheckRe
         data={"anomaly": kinds.NOT_RECOVERED, "nodes": list(stuck.nodes)},
     )
     finding = with_notes(finding, notes)
-    hint = "a database that needs longer can say so with healthy_within_s"
-    return CheckResult(Verdict.INVALID, says, hint=hint, findings=(finding,), data=data)
+    return CheckResult(Verdict.INVALID, says, hint=_NEEDS_LONGER, findings=(finding,), data=data)
 
 
 def _in_force(faults: Sequence[FaultEvent]) -> list[FaultEvent]:

@@ -2,14 +2,15 @@
 
 labrys marks in the log where each process started, and how it ended if labrys did not end it
 (`_logs.marks`). Such an end is a crash unless something explains it. Lines that report a crash or a
-failed assertion count as well: they may be of a child, whose end labrys does not see.
+failed assertion count as well: they may be of a child, whose end labrys does not see. A line that
+only mentions a crash does not (`_logs.lives`).
 
 A stack trace alone is no crash: servers write one for each client that hung up. Those that a
 process survived are counted and shown. In a log without marks nobody can tell, and all count.
 """
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from signal import SIGBUS, SIGFPE, SIGINT, SIGKILL, SIGSEGV, SIGTERM
 from typing import Any, Final
 
@@ -18,14 +19,15 @@ from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.run._logs.excuses import Excuses
-from labrys.checkers.run._logs.lives import ASSERTION, Life, LogReader, Survived
+from labrys.checkers.run._logs.lives import ASSERTION, MEMORY_ERROR, Life, LogReader, Survived
 from labrys.checkers.run._logs.marks import ENDED as ENDED
-from labrys.checkers.run._logs.marks import OOM, OWN_FAULT, SET_UP, End
+from labrys.checkers.run._logs.marks import OOM, OWN_FAULT, SET_UP, End, read_end, simulated_time_ns
 from labrys.checkers.run._logs.marks import STARTED as STARTED
 from labrys.checkers.run._logs.marks import without_time as without_time
 from labrys.checkers.run._logs.traces import Entry
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.wording import shortened
 
 _ALWAYS_BUGS: Final = (SIGSEGV, SIGBUS, SIGFPE)
 """No wrong setting and no missing peer is a reason to end so."""
@@ -69,38 +71,47 @@ class LogPatterns:
         """Search the logs of `evidence`."""
         tally = _Tally()
         has_served = bool(history.operations)
+        by_others = self._by_others(history, evidence)
         for node, lines in evidence.logs.items():
             excuses = Excuses(evidence.faults, node)
             is_marked = any(without_time(line).startswith(STARTED) for line in lines)
             own = self._of_node(node)
             for life in own._reader.lives(lines, is_marked=is_marked):
-                bad_disk = own._bad_disk(life, excuses)
+                bad_disk = own._bad_disk(life, excuses, _report_times(life, lines, evidence))
                 explained = bad_disk or own._explained(life, excuses, has_served=has_served)
                 if explained is None and life.end is not None and not _is_always_bug(life):
-                    explained = self._by_others(node, life, evidence)
-                tally.add(node, life, explained, on_bad_disk=bad_disk is not None)
+                    explained = by_others(node, life)
+                is_found = tally.add(node, life, explained, on_bad_disk=bad_disk is not None)
+                if is_found and not own._must_survive:  # raftkv has no such settings
+                    tally.suggest(node, life, is_crash=explained is None)
+        for service, lines in evidence._service_logs.items():
+            tally.add_service(service, lines)
         return tally.result()
 
     def _of_node(self, node: str) -> "LogPatterns":
         return self
 
-    def _by_others(self, node: str, life: Life, evidence: Evidence) -> str | None:
-        """Return why the end of a process is no crash, if other nodes are the reason."""
-        return None
+    def _by_others(self, history: History, evidence: Evidence) -> Callable[[str, Life], str | None]:
+        """Return a function that says why other nodes excuse the end of a process, if they do."""
+        return lambda node, life: None
 
-    def _bad_disk(self, life: Life, excuses: Excuses) -> str | None:
+    def _bad_disk(self, life: Life, excuses: Excuses, reports_ns: Sequence[int]) -> str | None:
         """Return what was wrong with the disk, if that excuses all that this process did."""
         end = life.end or End()
         if self._must_survive and (life.reports or life.fatal or end.signal):
             return None
-        return excuses.bad_disk(life.number, end.age_ms)
+        # SIGBUS is excused: a mapped file reports the errors of its disk with it.
+        if end.signal is SIGSEGV or any(MEMORY_ERROR.search(one.text) for one in life.reports):
+            return None
+        return excuses.bad_disk(life.number, end.age_ms, reports_ns)
 
     def _explained(self, life: Life, excuses: Excuses, *, has_served: bool) -> str | None:
         """Return why the end of a process is no crash, if it has one."""
         end = life.end
         if end is None:
             return None
-        is_uncaught = end.code in _OF_UNCAUGHT_ERRORS and life.fatal is not None
+        has_trace = life.fatal or any(one.trace for one in life.reports if one in life.last_lines)
+        is_uncaught = end.code in _OF_UNCAUGHT_ERRORS and has_trace
         if end.code in self._exit_codes and not is_uncaught:
             return "the system leaves with this code on purpose"
         if _is_always_bug(life):
@@ -133,18 +144,26 @@ class _Tally:
         self._on_bad_disks: dict[str, None] = {}
         self._after_unknown_calls: dict[str, None] = {}
         self._unflushed: list[str] = []
+        self._mentions: dict[str, str] = {}
+        """By node: a line that only mentions a crash."""
+        self._services: dict[str, str] = {}
+        """By compose service that is not a node: how it failed."""
+        self._cures: dict[str, str] = {}
+        """By setting: the hint that names it."""
         self._survived = Survived()
         self._survivors: dict[object, dict[str, None]] = {}
         """By group of errors: the nodes."""
 
-    def add(self, node: str, life: Life, explained: str | None, *, on_bad_disk: bool) -> None:
-        """Count a life; `explained` says why its end is no crash."""
+    def add(self, node: str, life: Life, explained: str | None, *, on_bad_disk: bool) -> bool:
+        """Count a life, and return whether it has a finding. `explained` excuses its end."""
         self._counts.setdefault(node, 0)
         if life.end is not None:
             end = {"node": node, "line": life.end_line, "how": life.end.how}
             self._ends.append({**end, "explained": explained})
         for trace, count in life.survived.groups.values():
             self._survivors.setdefault(self._survived.add(trace, count), {})[node] = None
+        if life.mention is not None and life.end is None:
+            self._mentions.setdefault(node, life.mention.text.strip()[:_LINE_CHARS_MAX])
         if life.is_unflushed:
             self._unflushed.append(node)
         if on_bad_disk and (life.end or life.reports):
@@ -154,13 +173,37 @@ class _Tally:
             since = life.unknown_call_line
             if found and since is not None and all(one.data["line"] > since for one in found):
                 self._after_unknown_calls[node] = None
-                return
+                return False
             self._counts[node] += len(found) + life.report_count - len(life.reports)
             told = self._findings.setdefault(node, [])
             for one in found:  # a frequent crash must not hide another
                 is_new = _gist(one) not in map(_gist, told)
                 if len(told) < _TOLD_PER_NODE_MAX * (2 if is_new else 1):
                     told.append(one)
+            return bool(found)
+        return False
+
+    def suggest(self, node: str, life: Life, *, is_crash: bool) -> None:
+        """Note the setting that would accept a finding, if a correct system can have caused it."""
+        end = life.end if is_crash else None
+        if end is None:
+            hint = f"if {node} logs this line although nothing is wrong, match it in harmless_logs"
+            self._cures.setdefault("harmless_logs", hint)
+        elif end.code is not None and end.signal in (None, *_STOPS) and not _is_always_bug(life):
+            if life.fatal or life.reports:
+                cure = "match its last error in harmless_exit_logs"
+            else:
+                cure = (
+                    f"add {end.code} to harmless_exit_codes, or match its last line in "
+                    "harmless_exit_logs"
+                )
+            self._cures.setdefault("harmless_exit_logs", f"if {node} exits on purpose, {cure}")
+
+    def add_service(self, service: str, lines: Sequence[str]) -> None:
+        """Note the first failure of a compose service that is not a node."""
+        ends = (read_end(line) for line in lines if line.startswith(ENDED))
+        if how := next((end.how for end in ends if end.code), None):
+            self._services[service] = how
 
     def result(self) -> CheckResult:
         """Return the verdict."""
@@ -180,6 +223,8 @@ class _Tally:
             data["crashed_on_bad_disks"] = [*self._on_bad_disks]
         if self._after_unknown_calls:
             data[_AFTER_UNKNOWN_CALLS] = [*self._after_unknown_calls]
+        if self._services:
+            data["failed_services"] = self._services
         otherwise = Verdict.UNKNOWN if self._after_unknown_calls else Verdict.VALID
         return CheckResult(
             Verdict.INVALID if any(self._counts.values()) else otherwise,
@@ -208,6 +253,11 @@ class _Tally:
         if self._on_bad_disks:
             nodes = ", ".join(self._on_bad_disks)
             summary += f"; {nodes} crashed after the disk had failed, as it may"
+        for service, how in self._services.items():
+            summary += f"; the service {service}, which is not a node, ended with {how}"
+        if self._mentions:
+            nodes, line = ", ".join(self._mentions), next(iter(self._mentions.values()))
+            summary += f'; {nodes} kept running after a line such as "{shortened(line)}"'
         reasons: dict[str, dict[str, None]] = {}
         for end in self._ends:
             if end["explained"] and end["node"] not in self._on_bad_disks:
@@ -219,17 +269,37 @@ class _Tally:
     def _hint(self) -> str | None:
         if self._after_unknown_calls:
             return "the simulation may have caused that crash; test it on real processes"
-        if not self._unflushed:
-            return None
-        return (
-            f"{', '.join(self._unflushed)}: a file of assertions is empty or cut off, so a broken "
-            "one may be missing; the program has to flush each line, because labrys kills it"
-        )
+        hints = [*self._cures.values()]
+        if self._unflushed:
+            hints.append(
+                f"{', '.join(self._unflushed)}: a file of assertions is empty or cut off, so a "
+                "broken one may be missing; the program has to flush each line, because labrys "
+                "kills it"
+            )
+        if self._services:
+            hints.append(
+                f"services that are not nodes do not change the verdict; see services/"
+                f"{next(iter(self._services))}/log in the run directory"
+            )
+        return "; ".join(hints) or None
+
+
+def _report_times(life: Life, lines: Sequence[str], evidence: Evidence) -> list[int]:
+    """Return when a process reported crashes. Only the simulation dates every line reliably."""
+    if not life.reports or life.start_line is None:
+        return []
+    numbers = [life.start_line, *(one.line for one in life.reports)]
+    start, *times = (simulated_time_ns(lines[n - 1], evidence._started_at) for n in numbers)
+    return [] if start is None else [time for time in times if time is not None]
 
 
 def _is_always_bug(life: Life) -> bool:
     signal = life.end and life.end.signal
-    return signal in _ALWAYS_BUGS or any(ASSERTION.search(one.text) for one in life.reports)
+    return signal in _ALWAYS_BUGS or any(map(_proves_bug, life.reports))
+
+
+def _proves_bug(report: Entry) -> bool:
+    return bool(ASSERTION.search(report.text) or MEMORY_ERROR.search(report.text))
 
 
 def _gist(finding: Finding) -> str:
@@ -238,7 +308,7 @@ def _gist(finding: Finding) -> str:
 
 def _is_about_end(life: Life) -> bool:
     """Whether all reports of a crash belong to the end of the process itself."""
-    return all(one in life.last_lines and not ASSERTION.search(one.text) for one in life.reports)
+    return all(one in life.last_lines and not _proves_bug(one) for one in life.reports)
 
 
 def _findings(node: str, life: Life, *, is_crash: bool) -> Iterator[Finding]:

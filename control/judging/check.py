@@ -323,6 +323,7 @@ def _judged_again(
     checkers = by_evidence(
         faults=read_ledger(run.ledger),
         logs=logs_with_progress(run, partial(click.echo, err=True)),
+        _service_logs=run._service_logs(),
         end_states=results.end_states,
         budget=budget,
         started_at=wall_time(results.started_at or ""),

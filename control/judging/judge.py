@@ -83,6 +83,7 @@ def judge_run(
     not_recovered: "NotRecovered | None" = None,
     recorded: "Recorded | None" = None,
     losses: "Sequence[PowerLoss]" = (),
+    _service_logs: Mapping[str, Sequence[str]] | None = None,
 ) -> dict[str, CheckResult]:
     """Return the results of all checkers of this test by name, the main one first.
 
@@ -90,7 +91,8 @@ def judge_run(
     what a stored run said of itself. `losses` only explain findings.
     """
     scenario = _scenario_of(spec)
-    evidence = Evidence(faults, scenario.spec.fault_kinds, logs, end_states, budget, spread)
+    kinds, services = scenario.spec.fault_kinds, _service_logs or {}
+    evidence = Evidence(faults, kinds, logs, end_states, budget, spread, started_at, services)
     return _judge_whole(
         scenario,
         main_checker(scenario),
@@ -129,6 +131,7 @@ def judge_test(
     not_recovered: "NotRecovered | None" = None,
     recorded: "Recorded | None" = None,
     losses: "Sequence[PowerLoss]" = (),
+    _service_logs: Mapping[str, Sequence[str]] | None = None,
 ) -> dict[str, CheckResult]:
     """Check a scripted test, whose own code chose its operations and injected its faults.
 
@@ -139,7 +142,9 @@ def judge_test(
         _scenario_of(spec),
         main if history.operations else None,
         history,
-        Evidence(faults, (), logs, end_states or {}, budget, spread),
+        Evidence(
+            faults, (), logs, end_states or {}, budget, spread, started_at, _service_logs or {}
+        ),
         is_scripted=True,
         started_at=started_at,
         not_recovered=not_recovered,

@@ -1,5 +1,7 @@
 """The logs checker: which ends of a process are crashes, and which errors it survived."""
 
+from datetime import UTC, datetime
+
 import pytest
 
 from labrys.checkers.checker import Evidence
@@ -14,7 +16,7 @@ from labrys.control.store import log_lines
 
 SERVED = History([Op(OpType.INVOKE, 0, "read"), Op(OpType.OK, 0, "read", value=1)])
 S = 10**9
-SEGV, KILL = 139, 137
+SEGV, KILL, BUS, ABRT = 139, 137, 135, 134
 
 PYTHON = """\
 Traceback (most recent call last):
@@ -40,6 +42,8 @@ sort.Slice(...)
 \t/go/src/sort/slice.go:29
 main.get(...)
 \t/app/main.go:3 +0x31"""
+GO_CRASH = "panic: no room\n\ngoroutine 1 [running]:\nmain.main()\n\t/app/main.go:3 +0x31"
+NIL = "runtime error: invalid memory address or nil pointer dereference"
 JAVA = """\
 java.util.concurrent.ExecutionException: java.lang.NumberFormatException: "x"
 \tat java.base/java.util.concurrent.FutureTask.get(FutureTask.java:191)
@@ -111,7 +115,16 @@ LATE = ended(1, life=3, age_ms=20_000)
         ([ended(134, "set-up")], ["a.c:1: Assertion `x' failed.", ended(134, "set-up")], {}),
         ([ended(KILL, "oom")], [ended(KILL)], {"faults": fault("oom", {"oom_kills": 1})}),
         ([ended(KILL, "own-fault:x")], [ended(134, "own-fault:x")], {}),
-        ([ended(SEGV, life=2)], [ended(SEGV, life=1)], {"faults": fault("disk", ERRORS)}),
+        ([ended(BUS, life=2)], [ended(BUS, life=1)], {"faults": fault("disk", ERRORS)}),
+        ([ended(ABRT, life=2)], [ended(SEGV, life=2)], {"faults": fault("disk", ERRORS)}),
+        ([ended(ABRT)], [ended(SEGV)], {"faults": fault("corrupt", {"life": 1})}),
+        (
+            [GO_CRASH, ended(2, life=2)],
+            [GO_CRASH.replace("no room", NIL), ended(2, life=2)],
+            {"faults": fault("disk", ERRORS)},
+        ),
+        ([ended(2)], [GO_CRASH, ended(2)], {"harmless_exit_codes": [2]}),
+        (["panic: false", ended(1)], ["panic: false", ended(4)], {"harmless_exit_codes": [1]}),
         ([ended(1, life=3, age_ms=6000)], [LATE], {"faults": fault("disk", ERRORS)}),
         (
             [LATE],
@@ -205,9 +218,55 @@ def test_a_file_of_assertions_that_was_not_flushed_gets_a_hint(
         ("db.c:90:23: runtime error: index 4 out of bounds", "recovered: runtime error: index 4"),
         ("==1==ERROR: AddressSanitizer: heap-use-after-free", "built with AddressSanitizer: yes"),
         ("assertion failed: x", '{"antithesis_assert": {"message": "no assertion failed"}}'),
+        ("ERROR assertion failed at log.c:7", "login refused: SAML assertion failed validation"),
+        ("AssertionError: term", "AssertionError and KeyError are reported as 500"),
+        ("Worker (pid:7) was sent SIGSEGV!", "installed handlers for SIGTERM, SIGSEGV and SIGBUS"),
+        ("run.sh: line 3: 7 Segmentation fault      ./db", "Segmentation fault handler is on"),
+        ("worker: signal: segmentation fault", "worker: signal: killed"),
+        (GO_CRASH, "panic: false"),
+        (GO_CRASH, GO_CRASH.replace("main.main()", "runtime/debug.Stack()")),
+        ("fatal error: map writes\n\ngoroutine 7 [running]:", "fatal error: none"),
     ],
 )
 def test_a_line_can_show_a_bug_of_a_process_that_goes_on(crash, twin):
     for line, verdict in ((crash, Verdict.INVALID), (twin, Verdict.VALID)):
-        found = LogPatterns().check(History([]), Evidence(logs={"n1": [STARTED, line]}))
+        found = check(line, history=History([]))
         assert found.verdict is verdict
+        assert ("harmless_logs" in (found.hint or "")) is (line is crash)
+
+
+def test_a_line_that_only_mentions_a_crash_is_shown_and_is_not_blamed_for_a_later_end():
+    assert check("panic: false").summary.endswith('running after a line such as "panic: false"')
+    (finding,) = check("panic: false", "bye", ended(75)).findings
+    assert "exit code 75" in finding.message.partition("\n")[0]
+
+
+@pytest.mark.parametrize(
+    ("lines", "cure"),
+    [
+        (["bye", ended(75)], "add 75 to harmless_exit_codes"),
+        ([PYTHON, ended(1)], "match its last error in harmless_exit_logs"),
+        ([ended(SEGV)], None),
+    ],
+)
+def test_the_hint_names_the_setting_that_would_accept_an_exit(lines, cure):
+    hint = check(*lines).hint
+    assert hint is None if cure is None else cure in hint
+
+
+@pytest.mark.parametrize(
+    ("second", "verdict"), [(1, Verdict.INVALID), (4, Verdict.VALID), (30, Verdict.INVALID)]
+)
+def test_a_bad_disk_excuses_only_the_reports_of_its_own_time(second, verdict):
+    log = [f"2026-01-01T00:00:00.000Z {STARTED}", f"2026-01-01T00:00:{second:02}.500Z PANIC:  no"]
+    faults = fault("disk", {"failed": 1, "lives": [1, 1]})
+    evidence = Evidence(faults, logs={"n1": log}, _started_at=datetime(2026, 1, 1, tzinfo=UTC))
+    assert LogPatterns().check(SERVED, evidence).verdict is verdict
+
+
+def test_the_verdict_names_a_service_that_failed_beside_the_nodes():
+    services = {"mailer": [STARTED, ended(SEGV)], "job": [STARTED, ended(0)], "cache": [STARTED]}
+    result = LogPatterns().check(SERVED, Evidence(logs={"n1": [STARTED]}, _service_logs=services))
+    assert result.verdict is Verdict.VALID
+    assert result.data["failed_services"] == {"mailer": "signal SIGSEGV"}
+    assert "mailer" in result.summary

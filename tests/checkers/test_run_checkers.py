@@ -257,7 +257,7 @@ TRACEBACK = ["Traceback (most recent call last):", '  File "db.py"', "BrokenPipe
         ([START, *TRACEBACK, END], Verdict.INVALID),
         ([START, *TRACEBACK, END, START, "well"], Verdict.INVALID),
         ([START, "well", END], Verdict.VALID),
-        ([START, "panic: again", START], Verdict.INVALID),
+        ([START, "panic: again", END], Verdict.INVALID),
         ([START, *TRACEBACK[:2], "AssertionError: term", *TRACEBACK, "GET /"], Verdict.INVALID),
     ],
     ids=[

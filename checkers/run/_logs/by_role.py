@@ -9,11 +9,11 @@ from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Checker, Evidence
 from labrys.checkers.history import History
 from labrys.checkers.run._logs.lives import Life
+from labrys.checkers.run._logs.outages import Outages
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.verdict import CheckResult
 
 _STARTS_WITHIN_MS: Final = 10_000
-_CUTS: Final = frozenset({"partition", "flap", "loss", "reset"})
 
 
 @reads_run
@@ -38,7 +38,8 @@ class LogsByRole(LogPatterns):
     """Reads each log by the patterns of its program: what is harmless in one is not in another.
 
     Many applications refuse to start without their database, and faults start nodes in any order.
-    Such an end is no crash, unless it is also that of the last start, which follows the heal.
+    Such an end is not a crash if the database was away at that time, except after the last start,
+    which follows the heal.
     """
 
     def __init__(
@@ -53,31 +54,20 @@ class LogsByRole(LogPatterns):
         self._needs = needs
         self._role_of = role_of
 
-    def check(self, history: History, evidence: Evidence) -> CheckResult:
-        """See `LogPatterns`."""
-        result = super().check(history, evidence)
-        for end in result.data["ends"]:
-            if not end["explained"] and (away := self._away(end["node"], evidence)):
-                hint = (
-                    f"if {end['node']} leaves on purpose when {away} is away, name its last line "
-                    "in harmless_exit_logs"
-                )
-                return msgspec.structs.replace(result, hint=result.hint or hint)
-        return result
-
     def _of_node(self, node: str) -> LogPatterns:
         return self._patterns.get(self._role_of(node), self)
 
-    def _by_others(self, node: str, life: Life, evidence: Evidence) -> str | None:
-        age_ms = None if life.end is None else life.end.age_ms
-        if life.number == 1 or life.is_last or age_ms is None or age_ms > _STARTS_WITHIN_MS:
-            return None
-        away = self._away(node, evidence)
-        return away and f"it was started again when {away} may have been away"
+    def _by_others(self, history: History, evidence: Evidence) -> Callable[[str, Life], str | None]:
+        outages = Outages(history, evidence, self._role_of)
 
-    def _away(self, node: str, evidence: Evidence) -> str | None:
-        """Return a role that the node needs, and that a fault has hit or may have cut off."""
-        needed = self._needs.get(self._role_of(node), ())
-        hit = {self._role_of(target) for fault in evidence.faults for target in fault.targets}
-        is_cut = any(fault.kind in _CUTS for fault in evidence.faults)
-        return next((role for role in needed if is_cut or role in hit), None)
+        def excuse(node: str, life: Life) -> str | None:
+            age_ms = None if life.end is None else life.end.age_ms
+            if life.number == 1 or life.is_last or age_ms is None or age_ms > _STARTS_WITHIN_MS:
+                return None
+            begin_ns, latest_ns = outages.start_of(node, life.number)
+            for role in self._needs.get(self._role_of(node), ()):
+                if outages.was_away(role, begin_ns, latest_ns + age_ms * 10**6):
+                    return f"it was started again when {role} may have been away"
+            return None
+
+        return excuse

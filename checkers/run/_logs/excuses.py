@@ -9,9 +9,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.history import FOREVER
 
 AFTER_REPAIR_NS: Final = 10 * 10**9
 """How long after the repair of its disk a process may still end because of the errors."""
+_LOG_TICK_NS: Final = 10**6
+"""The times in a log are rounded down to milliseconds."""
 _WITHOUT_ERRORS: Final = frozenset({"slow", "hang"})
 _LOSES_DATA: Final = "lost-flush"
 _DELAYS: Final = frozenset({"pause", "freeze", "slow-cpu"})
@@ -39,8 +42,14 @@ class Excuses:
         failed = (event for event in self._events if event.kind == "corrupt" and event.error)
         self._bad_disks += [(event, {}) for event in failed if event.id not in known]
 
-    def bad_disk(self, life: int, age_ms: int | None) -> str | None:
-        """Return what was wrong with the disk of this life at that age, or at any if it is None."""
+    def bad_disk(self, life: int, age_ms: int | None, reports_ns: Sequence[int]) -> str | None:
+        """Return what was wrong with the disk of this life at that age, or at any if it is None.
+
+        `reports_ns` are the times at which the process reported a crash, if they are known.
+        """
+        spans = [self._span(event) for event, _ in self._bad_disks]
+        if not all(any(begin <= at <= end for begin, end in spans) for at in reports_ns):
+            return None
         for event, facts in self._bad_disks:
             if event.kind == "corrupt":
                 if life >= facts.get("life", 0):
@@ -82,6 +91,12 @@ class Excuses:
         if life != last or age_ms is None or facts.get("age_ms") is None:
             return first <= life <= last
         return bool(event.time + (age_ms - facts["age_ms"]) * 10**6 <= self._limit_ns(event))
+
+    def _span(self, repair: FaultEvent) -> tuple[int, float]:
+        """Return the time in which a process may report the damage of a fault."""
+        planned = self._plans.get(repair.id, repair)
+        is_lasting = repair.kind == "corrupt" or planned.plan.get("mode") == _LOSES_DATA
+        return planned.time - _LOG_TICK_NS, FOREVER if is_lasting else self._limit_ns(repair)
 
     def _limit_ns(self, repair: FaultEvent) -> float:
         """Return until when a process may end; a fault that delays it gives it more time."""

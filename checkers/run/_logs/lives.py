@@ -1,4 +1,9 @@
-"""Reads the log of a node life by life: what each process said, and how it ended."""
+"""Reads the log of a node life by life: what each process said, and how it ended.
+
+Some lines prove a bug wherever they appear, because a thread or a child process can die while the
+node keeps running. Others only use the words of a crash, such as `panic: false` in a list of
+settings. Such a mention counts only if a Go stack follows it, or if the process ends as Go does.
+"""
 
 import re
 from collections import deque
@@ -19,23 +24,42 @@ from labrys.checkers.run._logs.marks import (
 from labrys.checkers.run._logs.traces import Entry, Trace, entries
 
 ASSERTION: Final = re.compile(
-    r"\bAssertionError\b|\bassert(ion)? (`.*[`'] )?(failed|violated)\b", re.IGNORECASE
+    r"\bAssertionError(:|\(|$)|(?<!SAML )(?<!type )\bassert(ion)? (`.*[`'] )?"
+    r"(failed|violated)\b(?! (validation|verification|to)\b)",
+    re.IGNORECASE,
 )
+"""A SAML assertion and a type assertion in Go are not checks of the program itself."""
+MEMORY_ERROR: Final = re.compile(
+    r"(?i:\bsegmentation fault\b)|\bSIGSEGV\b|\bsignal 11\b|\bnil pointer dereference\b"
+    r"|\bERROR: AddressSanitizer: "
+)
+"""Matches the reports of a crash that no fault excuses."""
+_GO_GIVES_UP: Final = ("panic: ", "fatal error: ")
+"""A program that recovers from a panic usually logs it after other words."""
+_GO_STACK: Final = re.compile(r"goroutine \d+ .*\[.*\]:$|runtime stack:$")
+_GO_EXIT_CODE: Final = 2
+_MENTION: Final = re.compile(r"^panic: |^fatal error: |\bSegmentation fault\b|\bSIGSEGV\b")
 _CRASHES: Final = (
     ASSERTION,
-    # Go's runtime; a program that recovers from a panic logs it after other words.
-    re.compile(r"^panic: "),
-    re.compile(r"^fatal error: |^Fatal Python error: |\bSegmentation fault\b|\bSIGSEGV\b"),
+    re.compile(r"^Fatal Python error: |^panic: runtime error: "),
+    # Shells, and the runtimes of Go and Java.
+    re.compile(r"(^|\d |: )Segmentation fault( \(core dumped\)|  |\s*$)"),
+    re.compile(r"^SIGSEGV: |^\[signal SIGSEGV|\bSIGSEGV \((0xb|11)\)"),
     re.compile(r"=== REDIS BUG REPORT START"),
     # PostgreSQL. Signal 9 comes from outside: from the rig, or for the lack of memory.
     re.compile(r"\bPANIC:  |\bwas terminated by signal (?!9\b)"),
     # A child, as its parent tells: SIGILL, SIGABRT, SIGBUS, SIGFPE, SIGSEGV.
     re.compile(r"\b(exited|died|killed|crashed) (on|with|by|from) signal (4|6|7|8|11)\b"),
-    # Sanitizers, and Go's detector of races.
+    re.compile(
+        r"\b(exited|died|killed|crashed|terminated|received|caught|got|was sent|fatal|signal:)"
+        r"\W.{0,40}?\b(SIGSEGV|segmentation fault)\b",
+        re.IGNORECASE,
+    ),
+    # Sanitizers, and Go's race detector.
     re.compile(r":\d+:\d+: runtime error: |\b(ERROR|WARNING): \w+Sanitizer: |^WARNING: DATA RACE"),
 )
 _SIGNS: Final = re.compile("assert|panic|fatal|segmentation|sig|bug report|runtime|sanitizer|race")
-"""Each line that one of `_CRASHES` matches has one of these, which are much quicker to look for."""
+"""Each crash and each mention contains one of these, which are much quicker to look for."""
 _OF_SDK: Final = '"antithesis_assert"'
 """Such a line says itself whether it holds, whatever its message is; see `properties`."""
 _LAST_LINES: Final = 50
@@ -68,6 +92,7 @@ class Life:
 
     def __init__(self, number: int) -> None:
         self.number = number
+        self.start_line: int | None = None
         self.end: End | None = None
         """None: labrys ended it, or it still runs."""
         self.end_line = 0
@@ -75,6 +100,8 @@ class Life:
         self.reports: list[Entry] = []
         """The first lines that report a crash or a failed assertion."""
         self.report_count = 0
+        self.mention: Entry | None = None
+        """The last line that only uses the words of a crash."""
         self.fatal: Entry | None = None
         """The trace that it ended over."""
         self.survived = Survived()
@@ -107,7 +134,9 @@ class LogReader:
             if (is_start and starts > 1) or (life.end is not None and not is_marked):
                 yield self._closed(life, last)
                 life, last = Life(life.number + 1), None
-            if entry.text.startswith(ENDED):
+            if is_start:
+                life.start_line = entry.line
+            elif entry.text.startswith(ENDED):
                 life.end, life.end_line = read_end(entry.text), entry.line
                 life.number = life.end.life or life.number
             elif entry.text.startswith(UNFLUSHED):
@@ -115,13 +144,18 @@ class LogReader:
             elif entry.text.startswith(UNKNOWN_CALL):
                 if not entry.text.rstrip().endswith(OF_CLIENTS):
                     life.unknown_call_line = life.unknown_call_line or entry.line
-            elif entry.text and not is_start:
+            elif entry.text:
                 if life.end is None:
                     life.last_lines.append(entry)
                 is_report = self._is_report(entry) or (entry.trace is not None and not is_marked)
-                if is_report:
+                if is_report or (not is_marked and self._is_mention(entry)):
                     self._report(life, entry)
-                if entry.trace is not None:
+                elif self._is_mention(entry):
+                    life.mention = entry
+                elif entry.trace is None and _GO_STACK.match(entry.text):
+                    self._confirm_go_crash(life)
+                # Without a stack such a mention is not even an error that the process survived.
+                if entry.trace is not None and (entry is not life.mention or entry.trace.frame):
                     self._survive(life, last)
                     last = None if is_report else entry
         life.is_last = True
@@ -129,8 +163,22 @@ class LogReader:
 
     def _is_report(self, entry: Entry) -> bool:
         text = entry.text.strip()
+        if entry.trace and not entry.trace.is_unconfirmed and text.startswith(_GO_GIVES_UP):
+            return True
         crashes = (*_CRASHES, *self._crashes) if _SIGNS.search(text.lower()) else self._crashes
         return _OF_SDK not in text and any(crash.search(text) for crash in crashes)
+
+    def _is_mention(self, entry: Entry) -> bool:
+        text = entry.text.strip()
+        is_found = _SIGNS.search(text.lower()) and _MENTION.search(text)
+        return bool(is_found) and _OF_SDK not in text and not self.is_harmless(entry)
+
+    def _confirm_go_crash(self, life: Life) -> None:
+        """Count the last mention as a crash, if it is recent and begins as Go's reports do."""
+        mention = life.mention
+        if mention and mention in life.last_lines and mention.text.startswith(_GO_GIVES_UP):
+            self._report(life, mention)
+            life.mention = None
 
     def _report(self, life: Life, entry: Entry) -> None:
         if not self.is_harmless(entry):
@@ -145,6 +193,9 @@ class LogReader:
     def _closed(self, life: Life, last: Entry | None) -> Life:
         """Decide whether the process ended over its `last` trace."""
         end = life.end
+        if end and (end.code in (None, _GO_EXIT_CODE) or end.signal is SIGABRT):
+            last = None if last is life.mention else last
+            self._confirm_go_crash(life)
         if end and end.code != 0 and end.signal in (None, SIGABRT) and last in life.last_lines:
             life.fatal = last
         else:

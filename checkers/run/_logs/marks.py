@@ -10,6 +10,7 @@ releases wrote that line without fields.
 import re
 from collections.abc import Collection
 from contextlib import suppress
+from datetime import datetime
 from signal import Signals
 from typing import Final
 
@@ -81,3 +82,11 @@ def without_time(line: str) -> str:
     """Return a line as its program wrote it: the simulation puts the time before it."""
     time = _TIME.match(line)
     return line if time is None else line[time.end() :]
+
+
+def simulated_time_ns(line: str, started_at: datetime | None) -> int | None:
+    """Return when a line of a simulated program was written, on the clock of the history."""
+    time = _TIME.match(line)
+    if time is None or started_at is None:
+        return None
+    return round((datetime.fromisoformat(time[0].strip()) - started_at).total_seconds() * 1e9)

@@ -44,6 +44,8 @@ class Trace(NamedTuple):
 
     error: str
     frame: Frame | None
+    is_unconfirmed: bool = False
+    """Whether it is a Go panic without the stack that the runtime prints when it gives up."""
 
     @property
     def place(self) -> str | None:
@@ -171,9 +173,11 @@ def _go(first: str, log: _Log) -> Trace:
     error = f"panic: {(found[1] or found[2] or log.peek() or '').strip()}"
     before = log.distance(_GO_STACK.search)
     if before is None:
-        return Trace(error, None)
+        return Trace(error, None, is_unconfirmed=True)
     log.take(before + 1)
-    return Trace(error, _frames.of_go(_go_files(log)))
+    files = _go_files(log)
+    is_recovered = any(call.startswith("runtime/debug.Stack(") for call, _, _ in files)
+    return Trace(error, _frames.of_go(files), is_unconfirmed=is_recovered)
 
 
 def _go_stack(first: str, log: _Log) -> Trace | None:

@@ -2,6 +2,7 @@
 
 import json
 import shlex
+from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import create_autospec
@@ -12,6 +13,7 @@ from tests.control.nemesis.nemesis_fakes import FakeEnvironment
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
+from labrys.checkers.op import Op, OpType
 from labrys.checkers.run._logs.marks import STARTED, End
 from labrys.checkers.verdict import Verdict
 from labrys.control.environments.docker import compose
@@ -326,8 +328,47 @@ def test_an_application_may_refuse_to_start_without_its_database(node, fault, en
     (logs,) = find_system(TIERS).checkers()
     result = logs.check(History([]), Evidence(logs={node: log}, faults=faults))
     assert result.verdict is verdict
-    may_be_on_purpose = verdict is Verdict.INVALID and "database" in fault
+    may_be_on_purpose = verdict is Verdict.INVALID and end.signal is None
     assert ("harmless_exit_logs" in (result.hint or "")) is may_be_on_purpose
+
+
+def app_that_exits_at_6_s(away_s, *, is_dated=False, write_s=3, database=(STARTED,)):
+    """Check an application that is started again at 6 s, exits at once, and is started at 21 s."""
+    faults = []
+    for number, (node, *times_s) in enumerate(
+        [("app1", 5, 6), ("app1", 20, 21), ("database", *away_s)]
+    ):
+        planned_ns, undone_ns = (time_s * 10**9 for time_s in times_s)
+        faults.append(FaultEvent(number, FaultStage.PLANNED, planned_ns, "kill", (node,)))
+        faults.append(FaultEvent(number, FaultStage.UNDONE, undone_ns, "kill"))
+    lines = [(0, STARTED), (6, STARTED), (6, End(2, 1, 50).line()), (21, STARTED)]
+    log = [f"2026-01-01T00:00:{second:02}.000Z " * is_dated + text for second, text in lines]
+    write = [
+        Op(kind, 0, "write", value=1, time=write_s * 10**9) for kind in (OpType.INVOKE, OpType.OK)
+    ]
+    logs, zero = {"app1": log, "database": database}, datetime(2026, 1, 1, tzinfo=UTC)
+    (checker,) = find_system(TIERS).checkers()
+    return checker.check(History(write), Evidence(faults, logs=logs, _started_at=zero)).verdict
+
+
+@pytest.mark.parametrize("is_dated", [False, True])
+@pytest.mark.parametrize(
+    ("away_s", "write_s", "verdict"),
+    [
+        ((4, 8), 9, Verdict.VALID),
+        ((1, 2), 30, Verdict.VALID),  # the database was still starting
+        ((1, 2), 3, Verdict.INVALID),
+        ((9, 10), 3, Verdict.INVALID),
+        ((20, 21), 3, Verdict.INVALID),
+    ],
+)
+def test_the_database_has_to_be_away_when_the_application_exits(away_s, write_s, verdict, is_dated):
+    assert app_that_exits_at_6_s(away_s, is_dated=is_dated, write_s=write_s) is verdict
+
+
+def test_a_database_that_has_ended_by_itself_is_away_until_its_next_start():
+    database = [STARTED, End(1, 137, 4000, ("oom",)).line(), STARTED]
+    assert app_that_exits_at_6_s((9, 10), database=database) is Verdict.VALID
 
 
 def test_an_upgrade_changes_the_command_of_a_role(file_with):
