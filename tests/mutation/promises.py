@@ -1,0 +1,96 @@
+"""What each workload promises to find, stated as the lies that it allows and the reason for each.
+
+A workload that is not listed here allows no lie.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple
+
+from tests.mutation.model import BUILT_IN, Model
+from tests.mutation.store import Connection, Store
+
+from labrys.workloads.registry import WORKLOADS
+from labrys.workloads.workload import Workload
+
+
+class Promise(NamedTuple):
+    workload: Workload[Any]
+    allows: Mapping[str, str] = {}
+    """The reason for each allowed lie. `LIE:CALL` allows a lie for one kind of call only."""
+    options: Mapping[str, Any] = {}
+    is_eventual: bool = False
+    """Whether only the final reads have to be up to date."""
+    nodes: tuple[str, ...] = ("n1", "n2", "n3")
+    renamed: Mapping[str, str] = {}
+    """The calls of the model that stand for some methods of the connection."""
+    model: Model = BUILT_IN
+    connection: Callable[[Store, Workload[Any], Mapping[str, str]], Any] = Connection
+
+
+def _because(reason: str, *lies: str) -> dict[str, str]:
+    return dict.fromkeys(lies, reason)
+
+
+def _of(name: str, allows: Mapping[str, str], **more: Any) -> Promise:
+    return Promise(WORKLOADS[name], allows, **more)
+
+
+def _eventual(name: str, allows: Mapping[str, str], **more: Any) -> Promise:
+    options = {"converge_s": 2} | ({} if name.startswith("maelstrom") else {"level": "eventual"})
+    return _of(name, _BEHIND | allows, options=options, is_eventual=True, **more)
+
+
+_UNORDERED = _because("The elements have no order.", "reordered")
+_LATE = _because("Nothing says how soon a write can be read.", "stale", "empty")
+_BEHIND = _because(
+    "A replica may lack any write until the nodes have converged.",
+    *("stale", "empty", "hole", "reordered", "untrue-not-found"),
+)
+_NO_TYPES = _because(
+    "Maelstrom has no error for a wrong type, so the node only reports a failure.",
+    "untrue-wrong-type",
+)
+_AS_SET = _NO_TYPES | _because("Maelstrom reads the list as a set.", "duplicated", "write-twice")
+
+PROMISES = {name: Promise(workload) for name, workload in WORKLOADS.items()} | {
+    "set": _of("set", _UNORDERED, renamed={"append": "insert"}),
+    "bank": _of("bank", _because("A balance is a sum, in any order.", "reordered")),
+    "bookings": _of("bookings", _UNORDERED),
+    "messages": _of(
+        "messages",
+        _UNORDERED
+        | _because("A broker may have nothing to deliver at the moment.", "empty")
+        | _because("Delivery is at least once.", "write-lost:dequeue", "write-twice:enqueue"),
+    ),
+    "log": _of(
+        "log",
+        _LATE
+        | _because(
+            "The members of a group get its messages in any order, and at least once.",
+            *("hole:poll", "duplicated:poll", "reordered:poll"),
+        )
+        | _because("The group did receive these messages.", "failed-but-done:commit"),
+    ),
+    "watch": _of("watch", _LATE),
+    "set/eventual": _eventual("set", {}, renamed={"append": "insert"}),
+    "counter/eventual": _eventual("counter", {}, renamed={"add": "increase"}),
+    # With several nodes, any write may win. With one node, the last write has to.
+    "read-write/eventual": _eventual("read-write", {}, nodes=("n1",)),
+    "maelstrom-broadcast": _eventual("maelstrom-broadcast", _AS_SET),
+    "maelstrom-g-set": _eventual("maelstrom-g-set", _AS_SET),
+    "maelstrom-g-counter": _eventual("maelstrom-g-counter", _NO_TYPES),
+    "maelstrom-pn-counter": _eventual("maelstrom-pn-counter", _NO_TYPES),
+    "maelstrom-txn-list-append": _of("maelstrom-txn-list-append", _NO_TYPES),
+    "maelstrom-unique-ids": _of(
+        "maelstrom-unique-ids",
+        _NO_TYPES
+        | _because(
+            "An id may be any value that is not given out twice.",
+            *("invented", "miscounted", "garbled", "boolean", "write-twice", "failed-but-done"),
+        ),
+    ),
+    "maelstrom-kafka": _of(
+        "maelstrom-kafka",
+        _LATE | _because("A node may list an older committed offset.", "write-lost:mark"),
+    ),
+}
