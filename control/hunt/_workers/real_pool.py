@@ -8,6 +8,7 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers.verdict import Verdict
 from labrys.control.hunt.trial import FINDINGS, Hunted, RunAll, Trial
 from labrys.control.interruption import Interruption
 from labrys.control.run.attempt import Ended, Forked, wait_forked
@@ -31,7 +32,7 @@ def real_pool(
         while not interruption.count:
             for seed in itertools.islice(to_do, jobs - len(under_way)):
                 spec = trial.spec_of(seed)
-                run = Forked(spec, runs_dir, FINDINGS.__contains__, to_the_end=trial._goes_on)
+                run = Forked(spec, runs_dir, _may_be_kept, to_the_end=trial._goes_on)
                 under_way[run] = seed
             if not under_way:
                 return
@@ -44,8 +45,12 @@ def real_pool(
         _end([*under_way], interruption)
 
 
+def _may_be_kept(verdict: Verdict) -> bool:
+    return verdict is not Verdict.VALID
+
+
 def _hunted(trial: Trial, seed: int, ended: Ended) -> Hunted:
-    if ended.verdict not in FINDINGS:
+    if ended.verdict not in FINDINGS and ended.path is None:
         return Hunted(seed, ended.verdict, 0.0, ended.why)
     run = None if ended.path is None else RunDirectory(Path(ended.path))
     results = None if run is None else run.read_results()

@@ -1,0 +1,101 @@
+"""A hunt is not valid if one of its unknown runs points at the database."""
+
+import json
+from collections.abc import Iterator, Sequence
+from contextlib import nullcontext
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from labrys.checkers.verdict import CheckResult, Finding, Verdict, vacuous
+from labrys.control.hunt import command
+from labrys.control.hunt._search.suspects import suspect_checks
+from labrys.control.hunt._workers import real_pool
+from labrys.control.hunt.trial import Hunted, Trial
+from labrys.control.judging._deadline import out_of_time
+from labrys.control.run.attempt import Ended
+from labrys.control.spec.spec import resolve
+from labrys.control.store.run_directory import RunDirectory
+
+TRIAL = Trial(resolve({"env": "sim", "nodes": 3, "seed": 1}))
+
+
+def unknown(**data: Any) -> CheckResult:
+    return CheckResult(Verdict.UNKNOWN, "n2 is silent", "see its log", data=data)
+
+
+def evidence(*missing: str) -> CheckResult:
+    checkers = {"holds": False, "undecided": ["main"]}
+    return unknown(checkers=checkers, **{item: {"holds": False} for item in missing})
+
+
+def results(**checkers: CheckResult) -> dict[str, Any]:
+    return {
+        "seed": 1, "verdict": "unknown", "environment": "netns", "interrupted": False, "probes": {},
+        "first_seen_by": None, "rerun": "labrys test", "checkers": msgspec.to_builtins(checkers),
+    }  # fmt: skip
+
+
+UNPROVEN = CheckResult(Verdict.UNKNOWN, "", findings=(Finding("", kind="unproven"),))
+
+
+@pytest.mark.parametrize(
+    ("checkers", "suspects"),
+    [
+        ({"coverage": unknown(), "stats": unknown(), "evidence": evidence("faults")}, []),
+        ({"main": vacuous("no read succeeded"), "evidence": evidence()}, []),
+        ({"main": out_of_time(1), "evidence": evidence()}, []),
+        ({"main": UNPROVEN, "evidence": evidence()}, []),
+        ({"liveness": unknown(doubts=["files were damaged"]), "evidence": evidence("nodes")}, []),
+        ({"liveness": unknown(doubts=["the client raised KeyError"])}, ["liveness"]),
+        ({"liveness": unknown(doubts=["files were damaged"]), "errors": unknown()}, ["errors"]),
+        ({"coverage": unknown(), "evidence": evidence("faults", "nodes")}, ["evidence"]),
+        ({"evidence": evidence("an item of tomorrow")}, ["evidence"]),
+        ({"stats": unknown(never_works=["cas"])}, ["stats"]),
+        ({"main": unknown(), "evidence": evidence()}, ["main"]),
+        ({"of the user": vacuous("no node wrote")}, ["of the user"]),
+    ],
+)
+def test_reason_counts_unless_it_is_known_to_be_harmless(
+    checkers: dict[str, CheckResult], suspects: list[str]
+) -> None:
+    assert [*suspect_checks(results(**checkers))] == suspects
+
+
+def ended_on_real_nodes(folder: Path, seed: int, **checkers: CheckResult) -> Hunted:
+    path = folder / "test" / f"run-{seed}"
+    path.mkdir(parents=True)
+    RunDirectory(path).write_results(results(**checkers) | {"seed": seed})
+    return real_pool._hunted(TRIAL, seed, Ended(Verdict.UNKNOWN, path=str(path)))
+
+
+@pytest.mark.parametrize("as_json", [False, True])
+@pytest.mark.parametrize("missing", ["faults", "nodes"])
+def test_hunt_keeps_the_first_suspect_run_and_says_why(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    missing: str,
+    as_json: bool,
+) -> None:
+    def run_all(seeds: Sequence[int]) -> Iterator[Hunted]:
+        yield Hunted(seeds[0], Verdict.VALID, 0.0)
+        for seed in seeds[1:]:
+            yield ended_on_real_nodes(tmp_path, seed, evidence=evidence(missing))
+
+    monkeypatch.setattr(command, "_pool", lambda *_: nullcontext(run_all))
+    monkeypatch.setattr(command, "write_report", lambda path: None)
+    code = command.hunt_and_print(
+        TRIAL, tmp_path, seeds=3, jobs=1, cluster=None, findings_max=1, as_json=as_json
+    )
+    out, kept = capsys.readouterr().out, [path.name for path in tmp_path.glob("test/run-*")]
+    assert (code, kept) == ((3, ["run-2"]) if missing == "nodes" else (0, []))
+    if as_json:
+        *seeds, facts = map(json.loads, out.splitlines())
+        assert [Path(each["path"]).name for each in seeds if each["path"]] == kept
+        assert facts["suspect"] == 2 * len(kept)
+    elif kept:
+        assert "seed 2  UNKNOWN  evidence: n2 is silent\n  hint: see its log\n" in out
+        assert "the hunt cannot be valid: 2 of 3 seeds" in out
