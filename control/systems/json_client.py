@@ -13,8 +13,9 @@ from urllib.parse import quote, urlsplit
 
 import msgspec
 
-from labrys.control.systems._clients.http_answer import read_answer
-from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
+from labrys.control.systems._clients.http_answer import Answer, read_answer
+from labrys.control.systems._clients.operation import operation
+from labrys.workloads.client import IndefiniteError, UnavailableError
 from labrys.workloads.http_store import json_object
 
 CONNECT_TIMEOUT_S = 1.0
@@ -46,16 +47,18 @@ class JsonClient:
 
         `refusals` has the statuses that certainly had no effect, each with the code of its
         DefiniteError. Raises UnavailableError if there was no connection, and IndefiniteError for
-        everything else, also for 202, which says that the request is not done yet.
+        everything else, also for 202, which says that the request is not done yet. Once an
+        operation has sent a request that was not refused, a lack of connection is indefinite too.
         """
         content = b"" if body is None else msgspec.json.encode(body)
-        status, answer = self._exchange(method, path, content)
-        if status in (200, 201, 204):
-            return _decoded(answer) if answer else None
-        text = answer[:200].decode(errors="replace")
-        if refusals and status in refusals:
-            raise DefiniteError(refusals[status], text)
-        raise IndefiniteError(f"http-{status}", text)
+        answer = self._exchange(method, path, content)
+        if answer.status in (200, 201, 204):
+            return answer.decoded()
+        if refusals and answer.status in refusals:
+            operation.count(-1)
+            raise answer.refusal(refusals[answer.status])
+        text = answer.content[:200].decode(errors="replace")
+        raise IndefiniteError(f"http-{answer.status}", text)
 
     def ask(self, path: str, body: Any) -> tuple[int, dict[str, Any]]:
         """Post a JSON value and return the status and the JSON object of the answer.
@@ -71,15 +74,17 @@ class JsonClient:
 
         Raises the same errors.
         """
-        return self._exchange(method, path, msgspec.json.encode(body))
+        answer = self._exchange(method, path, msgspec.json.encode(body))
+        return answer.status, answer.content
 
-    def _exchange(self, method: str, path: str, content: bytes) -> tuple[int, bytes]:
+    def _exchange(self, method: str, path: str, content: bytes) -> Answer:
         head = (
             f"{method} {quote(self._place.path + path, _UNQUOTED)} HTTP/1.1\r\n"
             f"Host: {self._place.netloc}\r\n"
             f"Content-Type: application/json\r\nContent-Length: {len(content)}\r\n\r\n"
         )
         connected = self._connected()
+        operation.count(1)
         try:
             connected.sendall(head.encode() + content)
             with connected.makefile("rb") as stream:
@@ -90,7 +95,7 @@ class JsonClient:
             raise IndefiniteError(code, str(error)) from error
         if answer.is_last:
             self._connection.close()
-        return answer.status, answer.content
+        return answer
 
     def _connected(self) -> socket.socket:
         """Return the connection; a new one if the node has closed the last. Nothing is sent yet."""
@@ -106,17 +111,13 @@ class JsonClient:
         except OSError as error:
             self._connection.close()
             problem = f"{self._place.netloc}: {error}"
+            if operation.sent:
+                problem += "; an earlier request of the operation was sent"
+                raise IndefiniteError("no-connection", problem) from error
             raise UnavailableError("no-connection", problem, reconnects=True) from error
         connected: socket.socket = self._connection.sock
         connected.settimeout(self._timeout_s)
         return connected
-
-
-def _decoded(answer: bytes) -> Any:
-    try:
-        return msgspec.json.decode(answer)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise IndefiniteError("bad-answer", f"not JSON ({error}): {answer[:200]!r}") from error
 
 
 def _has_news(idle: socket.socket) -> bool:

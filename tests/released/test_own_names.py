@@ -18,6 +18,7 @@ from tests.released.test_names import members, parsed
 from labrys import system as for_users
 from labrys.control.commands.cli import main
 from labrys.control.sim.own import requirements
+from labrys.control.systems._clients.http_answer import Answer
 from labrys.control.systems.own_file import _unused_command
 from labrys.control.systems.registry import find_system
 from labrys.system import JsonClient, ProcessSystem
@@ -166,7 +167,7 @@ def test_a_client_keeps_its_connection_and_its_operation_send(monkeypatch):
         def send(self, key, value):
             return self.ask(f"/{key}", value)
 
-    monkeypatch.setattr(JsonClient, "_exchange", lambda *_: (200, b"{}"))
+    monkeypatch.setattr(JsonClient, "_exchange", lambda *_: Answer(200, b"{}", False))
     client = Log("http://127.0.0.1:1", 1)
     client.open()
     sent = eval("client.send('k', 1)", {"__name__": "labrys.workloads.log", "client": client})

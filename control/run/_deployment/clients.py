@@ -10,6 +10,7 @@ from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.worker import Crew
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
+from labrys.control.systems._clients.operation import operation
 from labrys.control.systems.file_names import is_file
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads import run_keys
@@ -47,6 +48,7 @@ class Clients:
         access = scenario.access(margin_s)
 
         def make() -> Client:
+            operation.sent = None  # opening is not part of the worker's previous operation
             system = self._system()
             connection = run_keys.of_run(system, system.client(node, access), self._run)
             return (

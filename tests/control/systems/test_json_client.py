@@ -8,6 +8,7 @@ from contextlib import suppress
 import pytest
 
 from labrys.control.systems.json_client import JsonClient
+from labrys.control.systems.process_system import Access
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
@@ -148,3 +149,29 @@ def test_call_takes_only_the_given_refusals_for_definite(server, client, status,
     with pytest.raises(kind) as caught:
         client.call("POST", "/x", {}, refusals={409: "mismatch"})
     assert caught.value.code == code
+
+
+@pytest.mark.parametrize(
+    ("first", "is_same_operation", "error"),
+    [
+        (OK, True, IndefiniteError),
+        (OK, False, UnavailableError),
+        (b"HTTP/1.1 503\r\ncontent-length:0\r\n\r\n", True, UnavailableError),
+    ],
+)
+def test_a_refused_connection_is_definite_only_if_the_operation_has_had_no_effect(
+    server, client, first, is_same_operation, error
+):
+    def write():
+        access = Access(30)
+        access.begin()
+        with suppress(DefiniteError):
+            client.call("PUT", "/k", 1, refusals={503: "unavailable"})
+        server.listener.close()
+        if not is_same_operation:
+            access.begin()
+        JsonClient(server.url, 30).call("GET", "/status")
+
+    server.serve(first)
+    with ThreadPoolExecutor(1) as worker, pytest.raises(error, match="no-connection"):
+        worker.submit(write).result()
