@@ -48,14 +48,13 @@ class Clients:
         access = scenario.access(margin_s)
 
         def make() -> Client:
-            operation.sent = None  # opening is not part of the worker's previous operation
             system = self._system()
             connection = run_keys.of_run(system, system.client(node, access), self._run)
             return (
                 of(connection) if of else scenario.workload.client_of(scenario.options, connection)
             )
 
-        return GuardedClient(
+        return _CountingClient(
             make, self._report, lambda: self._address(node), access.begin, self._may_refuse
         )
 
@@ -69,6 +68,14 @@ class Clients:
         if is_built_in and not is_file(self._scenario.spec.system):
             return False  # the built-in clients use the codes of labrys for their answers
         return op.f == "cas" or not is_built_in
+
+
+class _CountingClient(GuardedClient):
+    """Lets a `JsonClient` know which requests belong to the same operation."""
+
+    def invoke(self, op: Op) -> Op:
+        with operation.running():
+            return super().invoke(op)
 
 
 def interpreter_for(

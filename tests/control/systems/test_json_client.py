@@ -3,12 +3,12 @@
 import socket
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 import pytest
 
+from labrys.control.systems._clients.operation import operation
 from labrys.control.systems.json_client import JsonClient
-from labrys.control.systems.process_system import Access
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
@@ -162,16 +162,11 @@ def test_call_takes_only_the_given_refusals_for_definite(server, client, status,
 def test_a_refused_connection_is_definite_only_if_the_operation_has_had_no_effect(
     server, client, first, is_same_operation, error
 ):
-    def write():
-        access = Access(30)
-        access.begin()
+    server.serve(first)
+    with operation.running():
         with suppress(DefiniteError):
             client.call("PUT", "/k", 1, refusals={503: "unavailable"})
         server.listener.close()
-        if not is_same_operation:
-            access.begin()
-        JsonClient(server.url, 30).call("GET", "/status")
-
-    server.serve(first)
-    with ThreadPoolExecutor(1) as worker, pytest.raises(error, match="no-connection"):
-        worker.submit(write).result()
+        second = nullcontext() if is_same_operation else operation.running()
+        with second, pytest.raises(error, match="no-connection"):
+            JsonClient(server.url, 30).call("GET", "/status")
