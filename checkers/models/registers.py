@@ -20,14 +20,15 @@ from labrys.checkers.text import json_text
 
 
 class CasRegister(Model):
-    """A register: `read`, `write v`, and `cas [expected, new]`, which fails unless it applies.
+    """A register: `read`, `write v`, `delete`, and `cas [expected, new]`, which fails unless it
+    applies. A delete leaves null, whether or not there was a value.
 
     A cas that found another value is a `fail` and, as Knossos reads it, no part of the history.
     With `failed_cas` "asserted" (Porcupine's reading) it says that the value was not the expected
     one. With `nil_read` "any", a read of null says nothing (Knossos); with "absent", it saw none.
     """
 
-    functions: ClassVar[dict[str, str]] = {"read": "read", "write": "write", "cas": "cas"}
+    functions: ClassVar[dict[str, str]] = {f: f for f in ("read", "write", "cas", "delete")}
     pure = frozenset({"read", "failed-cas"})
     blind = frozenset({"write"})
     observers = frozenset({"read", "cas", "failed-cas"})
@@ -45,6 +46,9 @@ class CasRegister(Model):
         f = known_function(operation, self.functions)
         if operation.is_fail and f != "cas":
             return None
+        if f == "delete":
+            assert_had_effect(operation)
+            return Action("write", ABSENT)
         if f == "read":
             text = json_text(operation.value)
             return None if self._nil_says_nothing and text == ABSENT else Action(f, result=text)
@@ -114,16 +118,15 @@ class CasRegister(Model):
 
 
 class Register(CasRegister):
-    """A register with `read` and `write v` only."""
+    """A register with `read`, `write v` and `delete` only."""
 
-    functions: ClassVar[dict[str, str]] = {"read": "read", "write": "write"}
+    functions: ClassVar[dict[str, str]] = {f: f for f in ("read", "write", "delete")}
 
 
 class Kv(CasRegister):
     """The value under one key: a register that also knows `append s`, which joins strings.
 
-    Nothing written yet counts as "" for an append. `get` is `read`, `put` is `write`, and `delete`
-    leaves null.
+    Nothing written yet counts as "" for an append. `get` is `read`, and `put` is `write`.
     """
 
     functions: ClassVar[dict[str, str]] = {
@@ -137,16 +140,7 @@ class Kv(CasRegister):
     def action(self, operation: Operation) -> Action | None:
         if operation.f == "append" and not isinstance(operation.invoke.value, str):
             raise wanted(operation, "a string", operation.invoke.value)
-        if operation.f == "delete":
-            assert_had_effect(operation)
-            return None if operation.is_fail else Action("write", ABSENT)
         return super().action(operation)
-
-    def distinct(self, operations: Sequence[Operation]) -> Outcome:
-        for operation in operations:
-            if operation.invoke.f == "delete":
-                assert_had_effect(operation)
-        return super().distinct(operations)
 
     def step(self, state: Hashable, action: Action) -> Hashable | Illegal:
         if action.f != "append":

@@ -174,6 +174,8 @@ def _collect(
             if expected < 0:
                 expected = _new(clusters, expected_value)
         elif f == "delete":
+            if completion is not None and completion.value is False:
+                return NotApplicable(f"op {invoke.index} ended ok with false")
             value = None
         if type(value) is not int:
             value = as_key(value)
