@@ -48,6 +48,9 @@ GROUPS: Final = (
 
 SHAPES: Final = tuple(shape for group in GROUPS for shape in group)
 
+_ISOLATE_LEADER: Final = "isolate-leader"
+_ISOLATED_BY_TURN: Final = 2
+"""The leader is isolated in this turn at the latest, counted from 0: in 30 s by default."""
 _ISOLATE_ONE: Final = "isolate-one"
 _OF_THREE: Final = ("majorities-ring", "bridge")
 """Shapes that cut nothing among fewer nodes."""
@@ -102,7 +105,7 @@ class Partition(RuleFault):
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return `{"shape":..., "grudge":...}`, or with a `fallback` for shapes around a leader."""
-        word = deal(self._groups, turn, seed)
+        word = self._shape_of(turn, seed)
         rng, nodes = random.Random(f"{seed}/{turn}"), self.env.nodes
         if not _is_shape(word):
             return {"shape": word, **_sides.choose(word, nodes, rng)}
@@ -116,6 +119,16 @@ class Partition(RuleFault):
         else:
             grudge = RANDOM_SHAPES[shape](among, rng)
         return {"shape": word, "grudge": grudges.to_json(grudge)}
+
+    def _shape_of(self, turn: int, seed: str) -> str:
+        """Deal a shape. A short run must also isolate the leader, so that turn is moved forward."""
+        words = [deal(self._groups, each, seed) for each in range(len(self._groups))]
+        if turn >= len(words):
+            return deal(self._groups, turn, seed)
+        first = next((n for n, word in enumerate(words) if split(word)[1] == _ISOLATE_LEADER), 0)
+        if first > _ISOLATED_BY_TURN:
+            words.insert(_ISOLATED_BY_TURN, words.pop(first))
+        return words[turn]
 
     def settle(self, plan: Mapping[str, Any]) -> Planned:
         """Look up the leader if the shape needs it, and compute the grudge."""
