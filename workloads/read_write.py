@@ -15,6 +15,7 @@ import msgspec
 from labrys.checkers.op import Op
 from labrys.workloads._eventual import workload
 from labrys.workloads._eventual.owed import OwedValue
+from labrys.workloads._exposure.exposing import Exposing
 from labrys.workloads.generator import (
     Generator,
     Pending,
@@ -26,7 +27,8 @@ from labrys.workloads.generator import (
     template,
 )
 from labrys.workloads.generator.context import Context
-from labrys.workloads.register import REGISTER, RegisterOptions, Values
+from labrys.workloads.keyed_workload import keyed_ops
+from labrys.workloads.register import REGISTER, RegisterOps, RegisterOptions, Values
 from labrys.workloads.set import Level
 from labrys.workloads.workload import Workload
 
@@ -55,9 +57,10 @@ class _WritesOnce(Generator, frozen=True):
 
 def main_ops(options: RegisterOptions, concurrency: int) -> Source:
     """Return the ops of the register workload, with each cas as a write of its new value."""
-    ops = map_ops(_without_cas, REGISTER.generator(options, concurrency))
+    of_key = map_ops(_without_cas, RegisterOps(options.values))
+    ops = keyed_ops(options, concurrency, lambda key: of_key)
     if workload.level(options) is None:
-        return ops
+        return ops if options.values is Values.SMALL else Exposing.of(ops)
     ops = mix(ops, _WritesOnce(), weights=[1 - _WRITE_ONCE_SHARE, _WRITE_ONCE_SHARE])
     return workload.announced(options, ops)
 
@@ -77,7 +80,7 @@ READ_WRITE: Final[Workload[RegisterOptions]] = msgspec.structs.replace(
     name="read-write",
     description="reads and writes on many independent registers; linearizable per key",
     model="register",
-    writes=frozenset({"write"}),
+    writes=frozenset({"write", "delete"}),
     needs=frozenset({"get", "put"}),
     options=ReadWriteOptions,
     validate=_validate,

@@ -5,6 +5,8 @@ cas expects the value that its worker saw last, which is probably still current,
 new value: if no two writes of a key have the same value, each read shows exactly which write it
 saw. In a measurement with planted stale reads, distinct values revealed 97 to 100 % of them, and
 five values 4 to 58 %.
+
+`_exposure` keeps writes from hiding losses, and adds unusual operations on keys of their own.
 """
 
 from enum import StrEnum
@@ -13,6 +15,8 @@ from typing import Any
 import msgspec
 
 from labrys.checkers.op import Op, OpType
+from labrys.workloads._exposure.exposing import Exposing
+from labrys.workloads._exposure.unusual import Unusual
 from labrys.workloads.generator import PENDING, Generator, Source, Step
 from labrys.workloads.generator.context import Context
 from labrys.workloads.keyed_workload import ReadOptions, final_reads, keyed_ops, validate
@@ -35,7 +39,13 @@ class Values(StrEnum):
     """0 to 4 at random: cas succeeds by chance, and many histories are ambiguous."""
 
 
-class RegisterOptions(ReadOptions, frozen=True, forbid_unknown_fields=True):
+class _TextOptions(ReadOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    texts: bool = True
+    """Whether empty, long and non-ASCII texts are written, if a probe shows that the system accepts
+    them."""
+
+
+class RegisterOptions(_TextOptions, frozen=True, forbid_unknown_fields=True):
     """Options of the register workload."""
 
     values: Values = Values.DISTINCT
@@ -82,7 +92,7 @@ class RegisterClient(KeyValueClient):
     """Performs the ops of the register workload on a key-value store."""
 
     def perform(self, op: Op) -> Any:
-        """Perform a read, a write or a cas; a cas that does not match raises `mismatch`."""
+        """Perform a read, write, delete or cas; a cas that does not match raises `mismatch`."""
         key = op.key if op.key is not None else "register"
         match op.f:
             case "read":
@@ -91,6 +101,8 @@ class RegisterClient(KeyValueClient):
                 self.kv.put(key, op.value)
             case "cas":
                 self.kv.cas(key, *op.value)
+            case "delete":
+                self.kv.delete(key)
             case f:
                 raise ValueError(f"register: unknown operation {f!r}")
         return op.value
@@ -98,7 +110,8 @@ class RegisterClient(KeyValueClient):
 
 def main_ops(options: RegisterOptions, concurrency: int) -> Source:
     """Return the ops of the main phase."""
-    return keyed_ops(options, concurrency, lambda key: RegisterOps(options.values))
+    ops = keyed_ops(options, concurrency, lambda key: RegisterOps(options.values))
+    return ops if options.values is Values.SMALL else Exposing.of(ops, {Unusual.CAS_ON_MISSING})
 
 
 REGISTER = Workload(
@@ -106,7 +119,7 @@ REGISTER = Workload(
     description="reads, writes and cas on many independent registers; linearizable per key",
     model="cas-register",
     reads=frozenset({"read"}),
-    writes=frozenset({"write", "cas"}),
+    writes=frozenset({"write", "cas", "delete"}),
     options=RegisterOptions,
     validate=validate,
     generator=main_ops,

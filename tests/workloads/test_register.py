@@ -39,7 +39,7 @@ def registers(seed: int = 0, *, lost: float = 0.0) -> System:
         elif values.get(op.key) == op.value[0]:
             values[op.key] = op.value[1]
         else:
-            done = msgspec.structs.replace(done, type=OpType.FAIL)
+            done = msgspec.structs.replace(done, type=OpType.FAIL, error="mismatch")
         if rng.random() < lost:
             kind = OpType.FAIL if op.f == "read" else OpType.INFO
             done = msgspec.structs.replace(op, type=kind)
@@ -57,8 +57,14 @@ def run(
     return simulate(source, clients=10, system=registers(seed, lost=0.02), seed=seed)
 
 
+def on_ordinary_keys(history: list[Op]) -> list[Op]:
+    """Leave out the spare keys, which have only a few operations each."""
+    events = Counter(op.key for op in history)
+    return [op for op in history if events[op.key] >= 40]
+
+
 def test_half_of_the_ops_are_reads_and_the_rest_writes_and_cas() -> None:
-    count = Counter(op.f for op in run() if op.type is OpType.INVOKE)
+    count = Counter(op.f for op in on_ordinary_keys(run()) if op.type is OpType.INVOKE)
     total = count.total()
     assert 0.45 < count["read"] / total < 0.55
     assert 0.2 < count["write"] / total < 0.32
@@ -78,7 +84,7 @@ def test_no_value_is_written_twice_to_a_key() -> None:
 def test_a_cas_expects_what_its_worker_saw_last() -> None:
     seen: dict[tuple[int, str | None], int] = {}
     checked = 0
-    for op in run():
+    for op in on_ordinary_keys(run()):
         assert isinstance(op.process, int)
         worker = (op.process % 10, op.key)
         if op.type is OpType.INVOKE and op.f == "cas":
@@ -287,6 +293,8 @@ def test_crashed_workers_remember_what_they_saw() -> None:
             registers()(op) if op.f == "write" and op.value == 1 else always(OpType.INFO)(op)
         ),
     )
-    later = [op.value for op in history if op.type is OpType.INVOKE and op.f == "cas"]
+    later = [
+        op.value for op in history if op.type is OpType.INVOKE and (op.f, op.key) == ("cas", "k0")
+    ]
     assert len(later) > 20
     assert {expected for expected, _ in later} == {1}

@@ -44,8 +44,10 @@ class TestEvery:
 
     def test_its_ops_are_those_it_names(self, workload: Workload[Any]) -> None:
         made = {operation.f for operation in run(workload, seed=1).operations}
-        assert made == workload.reads | workload.writes
-        assert functions_made(workload) in (frozenset(), workload.reads | workload.writes)
+        where_offered = {"delete"} - workload.needs
+        named = (workload.reads | workload.writes) - where_offered
+        assert made == named
+        assert functions_made(workload) in (frozenset(), named)
 
     def test_one_seed_gives_one_history(self, workload: Workload[Any]) -> None:
         assert run(workload, seed=1).ops == new_run(workload, seed=1).ops

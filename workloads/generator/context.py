@@ -62,6 +62,8 @@ class Context(msgspec.Struct, frozen=True):
     rng: random.Random
     """The only source of randomness. Every returned step is used, so one seed gives one
     sequence."""
+    _fault_steps: int = 0
+    """How often an op of the nemesis has begun or ended. Every view can see this number change."""
 
     @property
     def clients(self) -> int:
@@ -100,23 +102,28 @@ class Context(msgspec.Struct, frozen=True):
         threads = self.threads & mask
         if threads == self.threads:
             return self
-        return Context(self.time, threads, self.free & mask, self.processes, self.rng)
+        free = self.free & mask
+        return Context(self.time, threads, free, self.processes, self.rng, self._fault_steps)
 
     def at(self, time: int) -> "Context":
         """Return this context at another time."""
-        return Context(time, self.threads, self.free, self.processes, self.rng)
+        return Context(time, self.threads, self.free, self.processes, self.rng, self._fault_steps)
 
     def busy(self, time: int, process: int | str) -> "Context":
         """Return the context after `process` began an op."""
         bit = self.bit_of(process)
         assert self.free & bit, f"process {process} began an op while it was busy"
-        return Context(time, self.threads, self.free ^ bit, self.processes, self.rng)
+        return self._flipped(time, bit)
 
     def freed(self, time: int, process: int | str) -> "Context":
         """Return the context after `process` ended its op, with the same process numbers."""
         bit = self.bit_of(process)
         assert not self.free & bit, f"process {process} ended an op while it was free"
-        return Context(time, self.threads, self.free | bit, self.processes, self.rng)
+        return self._flipped(time, bit)
+
+    def _flipped(self, time: int, bit: Mask) -> "Context":
+        steps = self._fault_steps + (bit == NEMESIS_MASK)
+        return Context(time, self.threads, self.free ^ bit, self.processes, self.rng, steps)
 
     def retired(self, process: int) -> "Context":
         """Return the context in which the thread of `process` has a new process number."""
@@ -124,7 +131,7 @@ class Context(msgspec.Struct, frozen=True):
         assert self.processes[place] == process, f"process {process} was retired before"
         fresh = process + self.clients
         processes = (*self.processes[:place], fresh, *self.processes[place + 1 :])
-        return Context(self.time, self.threads, self.free, processes, self.rng)
+        return Context(self.time, self.threads, self.free, processes, self.rng, self._fault_steps)
 
     def afresh(self) -> "Context":
         """Return the context in which all threads are free and have new process numbers."""

@@ -86,6 +86,10 @@ class _Keys(Generator, frozen=True):
                 return self._with(place, key, gen.update(ctx.only(mask), event))
         return self
 
+    def spare_key(self) -> "tuple[str, _Keys]":
+        """Return a new key that no group will use."""
+        return f"k{self.begun}", msgspec.structs.replace(self, begun=self.begun + 1)
+
     def _divided(self, ctx: Context) -> "_Keys":
         bits = bits_of(ctx.threads & CLIENTS_MASK)
         groups = divide_threads(len(bits), self.threads_per_key)

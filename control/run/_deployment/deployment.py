@@ -16,6 +16,7 @@ from labrys.control.environments.base import on_nodes
 from labrys.control.heal.leftovers import remove_leftovers
 from labrys.control.nemesis.ledger import Ledger
 from labrys.control.nemesis.nemesis import Nemesis
+from labrys.control.run._deployment.probing import HarmedError, accepted_by_system
 from labrys.control.run._deployment.recovery import Recovery
 from labrys.control.run._diagnostics.data import DataCopies
 from labrys.control.run._diagnostics.leaders import LeaderWatch
@@ -60,6 +61,7 @@ class Deployment:
         self.leaders = LeaderWatch(scenario.spec.system, stage, directory.path)
         self._ledger = Ledger(directory.ledger, stage.clock_ns, is_durable=stage.is_real)
         self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"))
+        self._is_harmed_by_text = False
         self.has_nodes = False
         self.started_ns = 0
         """When the system was started."""
@@ -69,8 +71,8 @@ class Deployment:
     def start(self, timeout_s: float, access: Access, needs: Collection[str] = ()) -> bool:
         """Create the nodes, install and start the system, and wait until it is healthy.
 
-        Returns False if it gave up. Clients made during the set-up get `access`. Raises UsageError
-        if they lack an operation that the test `needs`.
+        Returns False if it gave up, or has to begin again `without_texts`. Clients made during the
+        set-up get `access`. Raises UsageError if they lack an operation that the test `needs`.
         """
         scenario, system, env = self.scenario, self.system, self.stage.env
         if unused := _unused_command(scenario.system):
@@ -94,7 +96,19 @@ class Deployment:
             first = system.client(scenario.client_nodes[0], access)
             assert_has(first, sorted(needs), scenario.spec.workload)
         send_first_requests(scenario, lambda node: system.client(node, access))
-        return True
+        return not needs or self._probe(access)
+
+    def _probe(self, access: Access) -> bool:
+        """Find out which unusual operations the system takes, and return whether it survived."""
+        scenario = self.scenario
+        try:
+            scenario.accepted = accepted_by_system(
+                scenario, self.stage, self._directory.path.name, access._margin_s or 0.0
+            )
+        except HarmedError:
+            self._say("a node crashed or stopped serving after it was sent a text as a value")
+            self._is_harmed_by_text = True
+        return not self._is_harmed_by_text
 
     def record_tested(self) -> None:
         """Record which files and programs are being tested."""
@@ -105,6 +119,14 @@ class Deployment:
         if not self.stage._needs_native():
             return None
         return msgspec.structs.replace(self.scenario.spec, native=True)
+
+    def without_texts(self) -> Spec | None:
+        """Return the test with which to begin again, if a text has harmed the system."""
+        if not self._is_harmed_by_text:
+            return None
+        spec = self.scenario.spec
+        options = {**spec.workload_options, "texts": False}
+        return msgspec.structs.replace(spec, workload_options=options)
 
     def recovery(self) -> Recovery:
         """Begin a recovery. Call it when the faults have just been undone."""

@@ -15,6 +15,10 @@ from labrys.control.spec._scenario.timing import Timing, timing_of
 from labrys.control.systems._roles.stack import classes_of
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.registry import find_system, find_workload
+from labrys.workloads._exposure.exposing import Exposing
+from labrys.workloads._exposure.unusual import Unusual
+from labrys.workloads.read_write import READ_WRITE
+from labrys.workloads.register import REGISTER
 from labrys.workloads.workload import Workload, parse_options
 
 if TYPE_CHECKING:
@@ -32,6 +36,8 @@ class Scenario:
 
     def __init__(self, spec: Spec) -> None:
         self.spec = spec
+        self.accepted: frozenset[Unusual] = frozenset()
+        """The unusual operations that the system takes. They are known once it has started."""
 
     @classmethod
     def of(cls, test: Spec | Scenario) -> Scenario:
@@ -53,6 +59,17 @@ class Scenario:
         """The parsed options of the workload. Raises ValueError for invalid ones."""
         spec = self.spec
         return parse_options(self.workload, spec.workload_options, concurrency=spec.concurrency)
+
+    @cached_property
+    def exposing(self) -> Exposing | None:
+        """The generator of the workload, if it can send unusual operations.
+
+        A user's workload may reuse that generator with a client that cannot perform them.
+        """
+        if self.workload is not REGISTER and self.workload is not READ_WRITE:
+            return None
+        ops = self.workload.generator(self.options, self.spec.concurrency)
+        return ops if isinstance(ops, Exposing) else None
 
     @cached_property
     def backend(self) -> Backend:

@@ -137,6 +137,8 @@ def repeats_lists(spec: Spec) -> bool:
 
 
 def _workload_operations(scenario: Scenario) -> Generator:
+    if (exposing := scenario.exposing) is not None:
+        return generator.clients(exposing.sending(scenario.accepted))
     return generator.clients(
         scenario.workload.generator(scenario.options, scenario.spec.concurrency)
     )
