@@ -10,6 +10,7 @@ csv, tsv      a table with an event or a whole operation in each row (_table.py)
 """
 
 import re
+import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -135,13 +136,28 @@ def _detect_all(paths: Sequence[str | Path]) -> str:
 
 def _read_text(text: bytes, form: str, layout: Layout = USUAL) -> Events:
     """Return the events of a text, or of some whole lines of it. Raises `LineError`."""
-    if form == "jsonl":
-        return read_json(text, layout)
-    if form in ("csv", "tsv"):
-        from labrys.checkers.formats._records.table import read_table
+    with _long_numbers_refused(text):
+        if form == "jsonl":
+            return read_json(text, layout)
+        if form in ("csv", "tsv"):
+            from labrys.checkers.formats._records.table import read_table
 
-        return read_table(text, form, layout)
-    return _FIXED[form](text) if form in _FIXED else _read_edn(text, layout)
+            return read_table(text, form, layout)
+        return _FIXED[form](text) if form in _FIXED else _read_edn(text, layout)
+
+
+@contextmanager
+def _long_numbers_refused(text: bytes) -> Iterator[None]:
+    """Raise `LineError` where Python refuses to convert a number of `text` for its length."""
+    try:
+        yield
+    except ValueError as error:
+        if "integer string conversion" not in str(error):
+            raise
+        digits_max = sys.get_int_max_str_digits()
+        number = re.search(rb"(?<!\d)\d{%d}" % (digits_max + 1), text)
+        line = getattr(error, "line", text.count(b"\n", 0, number.start() if number else 0) + 1)
+        raise LineError(f"a number has more than {digits_max} digits", line) from None
 
 
 def _read_pairs(text: bytes, form: str, layout: Layout = USUAL) -> "tuple[_Pairs, Events] | None":
@@ -156,7 +172,8 @@ def _read_pairs(text: bytes, form: str, layout: Layout = USUAL) -> "tuple[_Pairs
     if form == "jsonl":
         values, torn = _json_values(text)
     else:
-        values, torn, guesses = table_values(text, form, layout)
+        with _long_numbers_refused(text):
+            values, torn, guesses = table_values(text, form, layout)
     records = Records(values, layout)
     if not _are_whole(records):
         return None

@@ -151,9 +151,9 @@ def _translated(lines: Sequence[str], events: Events) -> Iterator[tuple[int, Map
 
 
 def _number(facts: Mapping[str, str], name: str) -> int | None:
-    """Return a fact as a number; None if it is not there, or torn with its line."""
+    """Return a fact as a number; None if it is not there, torn with its line, or beyond 64 bits."""
     text = facts.get(name, "")
-    return int(text) if text.isdecimal() else None
+    return int(text) if text.isdecimal() and len(text) <= 20 else None
 
 
 def _read(

@@ -68,9 +68,9 @@ def parse_reading(
         raise UsageError(f"--check-memory {memory}: must be at least 1")
     try:
         start = None if initial is None else msgspec.json.decode(initial)
-    except msgspec.DecodeError as error:
+    except (msgspec.DecodeError, RecursionError) as error:
         raise UsageError(
-            f"--initial {initial}: not JSON: {error}; write 0, null or '\"text\"'"
+            f"--initial {initial!s:.200}: not JSON: {error}; write 0, null or '\"text\"'"
         ) from error
     if kind is not None:
         try:

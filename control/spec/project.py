@@ -23,6 +23,8 @@ def project_defaults() -> tuple[str, dict[str, Any]]:
         content = tomllib.loads(read_utf8(TOML).decode())
     except (OSError, ValueError) as error:
         raise UsageError(f"{TOML}: cannot be read: {error}") from error
+    except RecursionError as error:
+        raise UsageError(f"{TOML}: nested too deeply") from error
     fields = content.get("tool", {}).get("labrys")
     if fields is None:
         return str(YAML), _in_yaml()

@@ -94,6 +94,8 @@ _VALUES_MIN: Final = 10_000
 """This number of values is always allowed."""
 _DEPTH_MAX: Final = 100
 """How deeply values may be nested, so that all that handles them can."""
+_DIGITS_MAX: Final = 300
+"""A longer whole number may not fit into a float."""
 _BOOL: Final = re.compile("(?:true|True|TRUE|false|False|FALSE)$")
 _INT: Final = re.compile(r"[-+]?(?:0|[1-9][0-9_]*|0[0-7_]+|0x[0-9a-fA-F_]+|0b[01_]+)$")
 _FLOAT: Final = re.compile(
@@ -127,6 +129,8 @@ class _Loader(_SafeLoader):  # type: ignore[misc]
     def construct_yaml_int(self, node: yaml.ScalarNode) -> int:
         """Return a whole number, ignoring leading zeros."""
         text = node.value.replace("_", "")
+        if len(text) > _DIGITS_MAX:
+            raise _problem(f"a number has more than {_DIGITS_MAX} digits", node)
         return int(text, 0 if "x" in text or "b" in text else 10)
 
 

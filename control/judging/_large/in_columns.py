@@ -81,7 +81,10 @@ class _InColumns(msgspec.Struct, frozen=True):
 
 def _read_columns(events: EventFile, model: Model, *, any_values: bool = False) -> Columns:
     columns = Columns(model)
-    columns._read(events, any_values=any_values)
+    try:
+        columns._read(events, any_values=any_values)
+    except RecursionError:  # read as a whole, the file is refused with its name
+        raise Unfit("its values are nested too deeply") from None
     return columns
 
 

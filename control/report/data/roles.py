@@ -8,7 +8,7 @@ import msgspec
 
 from labrys.control.store.run_files import NodeLog
 
-_ROLE: Final = re.compile(r" role=(\S+) term=(\d+) ")
+_ROLE: Final = re.compile(r" role=(\S+) term=(\d{1,18}) ")
 """A blank ends the term: that of a torn line may be only the beginning of it."""
 _BEGINS: Final = " event=boot "
 _ENDS: Final = (" event=stop ", " event=fatal ")

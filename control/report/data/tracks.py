@@ -16,8 +16,8 @@ from labrys.control.report.data.roles import role_spans
 from labrys.control.report.schema import Clash, Mark, Reign, RoleData, Track
 from labrys.control.store.run_files import NodeLog
 
-_COMMIT: Final = re.compile(r" event=commit commit=(\d+) applied=(\d+) ")
-_STATE: Final = re.compile(r" event=state index=(\d+) ")
+_COMMIT: Final = re.compile(r" event=commit commit=(\d{1,18}) applied=(\d{1,18}) ")
+_STATE: Final = re.compile(r" event=state index=(\d{1,18}) ")
 _MARK: Final = re.compile(r"event=(boot|stop|fatal|snapshot|installed) (.*)")
 _ENDS: Final = ("boot", "stop", "fatal")
 UNTOLD: Final = -1

@@ -85,12 +85,20 @@ def _members(run_dir: Path) -> list[tuple[str, bytes, bool]]:
             if sum(member.file_size for member in members) > _BYTES_MAX:
                 return []
             return [
-                (member.filename, archive.read(member), bool(member.external_attr >> 16 & 0o100))
+                (member.filename, _read(archive, member), bool(member.external_attr >> 16 & 0o100))
                 for member in members
                 if _stays_inside(member.filename)
             ]
     except _DAMAGED:
         return []
+
+
+def _read(archive: zipfile.ZipFile, member: zipfile.ZipInfo) -> bytes:
+    """Unpack no more than a member claims to have. Raises BadZipFile if it has something else."""
+    if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
+        raise zipfile.BadZipFile("zipfile cannot limit the output of other methods")
+    with archive.open(member) as file:
+        return file.read(member.file_size + 1)
 
 
 def _stays_inside(name: str) -> bool:

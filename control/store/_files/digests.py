@@ -48,7 +48,7 @@ def read_digests(run_dir: Path) -> list[Life]:
         return msgspec.json.Decoder(Life).decode_lines(path.read_bytes())
     except FileNotFoundError:
         return []
-    except (OSError, msgspec.DecodeError) as error:
+    except (OSError, ValueError, RecursionError) as error:
         raise UsageError(
             f"{path}: cannot be read: {error}; remove it to compare only the histories"
         ) from error
