@@ -6,6 +6,8 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import force_setattr
 
+from labrys.checkers._responses.calls import Call
+
 NEMESIS: Final = "nemesis"
 """The process of every op that is not a client's: faults and phase marks."""
 
@@ -40,6 +42,9 @@ class Op(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=
     """On completions that are not ok: a short code or `[code, message]`."""
     node: str | None = None
     """The node that the client of this process talks to."""
+    _calls: tuple[Call, ...] | None = None
+    """On completions: the calls that the client made to the store, if they were recorded. They are
+    stored beside the history, not in it."""
 
     @property
     def is_client(self) -> bool:

@@ -10,7 +10,11 @@ Each key is a separate bank, which is replaced by a new one while its lists are 
 
 from typing import Any, Final
 
+from labrys.checkers.checker import Checker
+from labrys.checkers.counting._transfers import Transfers
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.transactions.level_names import _level_named
+from labrys.checkers.transactions.levels import STRONGEST
 from labrys.workloads.generator import PENDING, Generator, Source, Step
 from labrys.workloads.generator.context import Context
 from labrys.workloads.keyed_workload import KeyedOptions, final_reads, keyed_ops, validate
@@ -30,6 +34,14 @@ class BankOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):
 
     sessions: bool = False
     """Whether each client has a session, and repeats a transfer until it knows the outcome."""
+    level: str | None = None
+    """The consistency level of the transactions. The default is the level that the system declares,
+    or else strict-serializable. Below strong-snapshot-isolation, reads may be stale."""
+
+
+def reads_may_lag(options: BankOptions) -> bool:
+    """Return whether a read may miss a transfer that was acknowledged before it began."""
+    return _level_named(options.level or STRONGEST) not in (STRONGEST, "strong-snapshot-isolation")
 
 
 class BankOps(Generator, frozen=True):
@@ -81,15 +93,24 @@ def main_ops(options: BankOptions, concurrency: int) -> Source:
     return keyed_ops(options, concurrency, lambda key: BankOps())
 
 
+def _validate(options: BankOptions, concurrency: int) -> None:
+    validate(options, concurrency)
+    _level_named(options.level or STRONGEST)
+
+
+def _transfers(options: BankOptions) -> list[Checker]:
+    return [Transfers(dict.fromkeys(ACCOUNTS, BALANCE), reads_may_lag=reads_may_lag(options))]
+
+
 BANK = Workload(
     name="bank",
     description="transfers between the accounts of many banks, by transactions; the total must "
-    "stay the same",
+    "stay the same, and no transfer may be lost",
     model="bank",
     reads=frozenset({"read"}),
     writes=frozenset({"transfer"}),
     options=BankOptions,
-    validate=validate,
+    validate=_validate,
     generator=main_ops,
     final_generator=final_reads,
     client=BankClient,
@@ -97,4 +118,5 @@ BANK = Workload(
     sessions=lambda options: options.sessions,
     level=lambda options: "overdrafts",
     initial=lambda options: dict.fromkeys(ACCOUNTS, BALANCE),
+    also_checked=_transfers,
 )

@@ -81,7 +81,8 @@ def completion_of_error(op: Op, error: Exception, *, only_reads: bool) -> Op:
     else:
         described = [type(error).__name__, _storable(str(error))]
     kind = OpType.FAIL if definite or only_reads else OpType.INFO
-    return msgspec.structs.replace(op, type=kind, error=described)
+    calls = getattr(error, "_calls", getattr(error.__cause__, "_calls", None))
+    return msgspec.structs.replace(op, type=kind, error=described, _calls=calls)
 
 
 def _storable(text: str) -> str:

@@ -3,6 +3,7 @@
 from typing import Any, Final
 
 from labrys.workloads._maelstrom.registry import MAELSTROM
+from labrys.workloads._responses import with_responses
 from labrys.workloads.append import APPEND
 from labrys.workloads.bank import BANK
 from labrys.workloads.bookings import BOOKINGS
@@ -22,7 +23,7 @@ from labrys.workloads.watch import WATCH
 from labrys.workloads.workload import Workload
 
 WORKLOADS: Final[dict[str, Workload[Any]]] = {
-    workload.name: workload
+    workload.name: with_responses(workload)
     for workload in (
         REGISTER,
         READ_WRITE,
@@ -42,4 +43,4 @@ WORKLOADS: Final[dict[str, Workload[Any]]] = {
         COMPARE,
         BOOKINGS,
     )
-} | {workload.name: workload for workload in MAELSTROM}
+} | {workload.name: with_responses(workload) for workload in MAELSTROM}

@@ -7,14 +7,18 @@ them by name.
 
 import difflib
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from typing import Any, Generic, TypeVar
 
 import msgspec
 
+from labrys.checkers._responses.checker import Responses
+from labrys.checkers._responses.wrong_types import WrongTypes
 from labrys.checkers.catalogue import Kind, checker_for
 from labrys.checkers.checker import Checker, DataChecker
 from labrys.checkers.op import Op
 from labrys.workloads import option_error
+from labrys.workloads._recording import RecordingClient
 from labrys.workloads.booleans import with_booleans
 from labrys.workloads.client import Client
 from labrys.workloads.generator import Source
@@ -86,9 +90,13 @@ class Workload(msgspec.Struct, Generic[OptionsT], frozen=True):
 
     def client_of(self, options: OptionsT, connection: KeyValue) -> Client:
         """Return the client of one worker."""
-        if self.client_by_options is None:
-            return self.client(connection)
-        return self.client_by_options(options, connection)
+        by_options = self.client_by_options
+        make = self.client if by_options is None else partial(by_options, options)
+        for checker in self.also_checked(options):
+            if isinstance(checker, Responses | WrongTypes):
+                keeps_all = isinstance(checker, Responses) and not checker.of_registers
+                return RecordingClient(make, connection, keeps_all=keeps_all)
+        return make(connection)
 
     def checker(self, options: OptionsT) -> DataChecker:
         """Return the checker of the histories."""

@@ -11,6 +11,7 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers._responses.calls_file import CALLS, read_with_calls, with_calls
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.json_events import decode_event
 from labrys.checkers.history import (
@@ -18,7 +19,6 @@ from labrys.checkers.history import (
     HistoryError,
     Operation,
     Phases,
-    read_history,
 )
 from labrys.checkers.live._large.pairing import in_order, numbered, pairs
 from labrys.checkers.live._large.portions import portions
@@ -37,8 +37,17 @@ _PIECE_BYTES: Final = 1 << 18
 
 def is_long(path: Path) -> bool:
     """Whether a history is so long that it should not be held in memory. Raises OSError."""
+    return _bytes_of_file(path) + _bytes_of_calls(path) > LONG_BYTES
+
+
+def _bytes_of_file(path: Path) -> int:
     with path.open("rb") as file:
-        return sum(map(_bytes_in_memory, iter(partial(file.read, _PIECE_BYTES), b""))) > LONG_BYTES
+        return sum(map(_bytes_in_memory, iter(partial(file.read, _PIECE_BYTES), b"")))
+
+
+def _bytes_of_calls(history: Path) -> int:
+    calls = history.with_name(CALLS)
+    return _bytes_of_file(calls) if calls.is_file() else 0
 
 
 def _bytes_in_memory(lines: bytes) -> int:
@@ -51,7 +60,7 @@ def stored_history(path: Path) -> "History | LongHistory":
 
     Raises HistoryError and OSError.
     """
-    return LongHistory(path) if is_long(path) else read_history(path)
+    return LongHistory(path) if is_long(path) else read_with_calls(path)
 
 
 class LongHistory:
@@ -132,14 +141,17 @@ class LongHistory:
                 found += events
         return History(sorted(found, key=lambda op: op.index))
 
-    def portions(self) -> Iterator[History]:
+    def portions(self, *, _with_calls: bool = False) -> Iterator[History]:
         """Yield all operations of some keys at a time.
 
         Raises HistoryError, and Unfit if one key alone has too many.
         """
-        count = max(1, -(-self.memory_bytes // _PORTION_BYTES))
-        events_max = self.events * LONG_BYTES / max(1, self.memory_bytes)
-        return portions(numbered(self), count, events_max=events_max, folder=self.path.parent)
+        ops, size = numbered(self), self.memory_bytes
+        if _with_calls:
+            ops, size = with_calls(ops, self.path), size + _bytes_of_calls(self.path)
+        count = max(1, -(-size // _PORTION_BYTES))
+        events_max = self.events * LONG_BYTES / max(1, size)
+        return portions(ops, count, events_max=events_max, folder=self.path.parent)
 
     def _one_by_one(self, lines: bytes, number: int, broken: dict[int, str] | None) -> list[Op]:
         """Return the events of a text; its first line has this `number`."""

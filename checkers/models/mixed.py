@@ -57,7 +57,7 @@ class Mixed(Model):
         result = operation.value
         if not isinstance(result, dict) or len(result) != 1:
             raise wanted(operation, '{"ok": value} or a refusal as its result', result)
-        return Action(f if "ok" in result else f"{_REFUSED}{f}", call, json_text(result))
+        return Action(f if "ok" in result else self._refused(f), call, json_text(result))
 
     def observes(self, action: Action) -> bool:
         if action.f == "txn":
@@ -67,14 +67,24 @@ class Mixed(Model):
 
     def step(self, state: Hashable, action: Action) -> Hashable | Illegal:
         assert isinstance(state, frozenset), f"no state of a store: {state}"
-        assert isinstance(action.arg, str), f"no call: {action.arg}"
         held = dict(state)
-        do = _DO[action.f.removeprefix(_REFUSED)]
-        code, value = do(held, *_parts(action.arg))
-        result = f'{{"{code}":{value}}}'
-        if action.result not in (None, result):
-            return Illegal(f"the result would be {result}")
+        code, value = self._outcome(held, action)
+        if not self._agrees(action.result, code, value):
+            return Illegal(f'the result would be {{"{code}":{value}}}')
         return frozenset(held.items())
+
+    def _outcome(self, held: _Held, action: Action) -> _Outcome:
+        """Apply an action to the values, and return how it ends."""
+        assert isinstance(action.arg, str), f"no call: {action.arg}"
+        return _DO[action.f.removeprefix(_REFUSED)](held, *_parts(action.arg))
+
+    def _agrees(self, response: Hashable, code: str, value: str) -> bool:
+        """Return whether the recorded response is the one that a correct store gives."""
+        return response is None or response == f'{{"{code}":{value}}}'
+
+    def _refused(self, f: str) -> str:
+        """Return the name of a function for the calls of it that changed nothing."""
+        return f"{_REFUSED}{f}"
 
     def blurred(
         self, certain: Iterable[Action], crashed: Iterable[Action]

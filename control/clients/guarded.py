@@ -17,6 +17,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
+from labrys.checkers._responses.calls import Call
 from labrys.checkers.op import Op
 from labrys.checkers.run.assertions import FAILED_ASSERT
 from labrys.checkers.run.errors import _REFUSED, ANSWERS
@@ -122,6 +123,10 @@ class GuardedClient:
             where = place(error)
             message = f"{error} ({where})" if where else str(error)
             raise IndefiniteError(_name_of(type(error)), message) from error
+
+    def _abandon(self) -> tuple[Call, ...] | None:
+        """See `RecordingClient`."""
+        return getattr(self._client, "_abandon", lambda: None)()
 
     def close(self) -> None:
         """Disconnect; also from another thread, while an operation is given up. Never raises."""

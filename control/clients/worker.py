@@ -15,6 +15,7 @@ from typing import Any, Final, Protocol
 
 import msgspec
 
+from labrys.checkers._responses.calls import Call
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _BAD_COMPLETION, ANSWERS
 from labrys.control.systems.own_file import in_words
@@ -164,6 +165,7 @@ class ByClient(CarryOut):
         self._process: int | str | None = None
         self._failed = 0
         """How many ops in a row failed, but not because of the data."""
+        self._is_abandoned = False
 
     def __call__(self, op: Op) -> tuple[Op, str | None]:
         if op.process != self._process:
@@ -173,6 +175,8 @@ class ByClient(CarryOut):
         try:
             if self._client is None:
                 self._client = _opened(self._make)
+            if self._is_abandoned:
+                raise DefiniteError("abandoned")
             completion = _checked(op, self._client.invoke(op), only_reads)
         except Exception as error:  # a client may raise anything; no error may end the worker
             if isinstance(error, UnavailableError):
@@ -182,6 +186,12 @@ class ByClient(CarryOut):
             return completion_of_error(op, error, only_reads=only_reads), None
         self._failed = 0
         return completion, None
+
+    def _abandon(self) -> tuple[Call, ...] | None:
+        """Return the recorded calls of an op that is past its deadline, and allow no more."""
+        self._is_abandoned = True
+        client = self._client
+        return () if client is None else getattr(client, "_abandon", lambda: None)()
 
     def _needs_new_client(self, error: Exception) -> bool:
         """Whether the connection may be dead, or may still bring the answer to this op, which would

@@ -5,13 +5,14 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from labrys.checkers._support.supplements import Supplement
 from labrys.checkers.catalogue import (
     Kind,
     checker_for,
     name_of,
     names,
 )
-from labrys.checkers.checker import Limits
+from labrys.checkers.checker import Checker, Limits
 from labrys.checkers.formats._records.layout import layout_of
 from labrys.checkers.formats.read import AUTO, FORMATS
 from labrys.checkers.text import json_text
@@ -46,9 +47,12 @@ def parse_reading(
     if model is not None and workload is not None:
         raise UsageError("--model, --workload: use only one of them; a workload implies its model")
     kind: Kind | None = model
+    also_checked: Sequence[Checker] = ()
     if workload is not None:
         judged = _workload(workload)
         usual = judged.options()
+        if level is None and failed_cas is None and nil_read != "any":
+            also_checked = judged.also_checked(usual)
         kind = judged.model
         level = judged.level(usual) if level is None else level
         if initial is None and judged.initial(usual) is not None:
@@ -99,6 +103,11 @@ def parse_reading(
         moves,
         layout,
         starts_with_null=initial is not None and start is None,
+        _supplements=tuple(
+            for_file
+            for checker in also_checked
+            if isinstance(checker, Supplement) and (for_file := checker.for_file(start))
+        ),
     )
 
 

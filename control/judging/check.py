@@ -316,7 +316,7 @@ def _judged_again(
 
     main = judge.main_checker(spec, results.model)
     by_evidence = (
-        partial(judge.judge_test, spec, main, run.read_history())
+        partial(judge.judge_test, spec, main, run._history_with_calls())
         if run.is_of_cluster
         else partial(judge.judge_run, spec, run.stored_history(), losses=_read_losses(run.ledger))
     )

@@ -7,6 +7,7 @@ from typing import Any
 
 import msgspec
 
+from labrys.checkers._support.supplements import is_needless
 from labrys.checkers.catalogue import (
     Kind,
     checker_for,
@@ -60,6 +61,8 @@ class Reading(msgspec.Struct, frozen=True):
     layout: Layout = USUAL
     starts_with_null: bool = False
     """Whether `--initial null` was given, which `initial` cannot tell from no flag."""
+    _supplements: tuple[DataChecker, ...] = ()
+    """What else the workload checks in a file of labrys' own format."""
 
     def _limits(self) -> Limits:
         """Return the limits of a check that begins now."""
@@ -130,8 +133,13 @@ def _check(events: EventFile, reading: Reading, limits: Limits) -> Checked:
     )
     main = _checker(how)
     with judge.no_collection():
-        result = judge_events(main, events, Evidence(limits=limits, spread=spread))
-    return _checked(events.name, how, events.readings, {main.name: result})
+        evidence = Evidence(limits=limits, spread=spread)
+        results = {main.name: judge_events(main, events, evidence)}
+        readings, events.more = dict(events.readings), None
+        for other in how._supplements if events.form == "jsonl" else ():
+            if not is_needless(other, results.values()):
+                results[other.name] = judge_events(other, events, evidence)
+    return _checked(events.name, how, readings, results)
 
 
 def _checker(how: Reading) -> DataChecker:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from labrys.checkers._support.reads import is_of_run
+from labrys.checkers._support.supplements import Supplement, is_needless
 from labrys.checkers.budget import _Overdue
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Checker, DataChecker, Evidence, Limits, run_checker
@@ -192,7 +193,7 @@ def _judge_whole(
         spec,
         history,
         evidence,
-        of_history=[checker.name for checker in checkers if not is_of_run(checker)],
+        of_history=[one.name for one in checkers if one.name in results and not is_of_run(one)],
         main=None if main is None else main.name,
         is_scripted=is_scripted,
         losses=losses,
@@ -288,8 +289,12 @@ def ended_early(
 def _judge(
     checkers: Sequence[Checker], history: History, evidence: Evidence
 ) -> dict[str, CheckResult]:
+    results: dict[str, CheckResult] = {}
     with no_collection():
-        return {checker.name: _run_in_time(checker, history, evidence) for checker in checkers}
+        for checker in checkers:
+            if not is_needless(checker, results.values()):
+                results[checker.name] = _run_in_time(checker, history, evidence)
+    return results
 
 
 def _run_in_time(checker: Checker, history: History, evidence: Evidence) -> CheckResult:
@@ -335,6 +340,7 @@ def _of_scenario(
     scenario: "Scenario", main: DataChecker | None, *, is_scripted: bool
 ) -> list[Checker]:
     """Return the checkers that are known before the run; `main` is None if it has no history."""
+    from labrys.checkers._responses.wrong_types import WrongTypes
     from labrys.checkers.run.assertions import Assertions
     from labrys.checkers.run.availability import Availability
     from labrys.checkers.run.coverage import FaultCoverage
@@ -344,6 +350,9 @@ def _of_scenario(
 
     spec, system = scenario.spec, scenario.system
     of_data = [] if main is None else [main, *scenario.workload.also_checked(scenario.options)]
+    if is_scripted and main is not None and _model_of(main) != _model_of(main_checker(scenario)):
+        # The test has a model of its own, so the workload's promise does not apply.
+        of_data = [one for one in of_data if not isinstance(one, Supplement | WrongTypes)]
     of_nodes = [
         *system._checkers_with(spec.system_options),
         *(() if spec.no_invariants else system.checkers()),
@@ -356,3 +365,7 @@ def _of_scenario(
         return [*of_data, *of_nodes, *([] if spec.availability is None else [availability]), errors]
     stats = Stats(scenario.workload.has_no_effect, system.harmless_errors)
     return [*of_data, stats, FaultCoverage(), availability, *of_nodes, errors, Perf()]
+
+
+def _model_of(checker: DataChecker) -> tuple[str, object]:
+    return checker.name, getattr(checker, "how", None)

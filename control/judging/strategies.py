@@ -23,7 +23,7 @@ from labrys.checkers.checker import (
 )
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.read import with_line
-from labrys.checkers.history import History, HistoryError, read_history
+from labrys.checkers.history import History, HistoryError
 from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live._large.pairing import numbered
 from labrys.checkers.live.register import Unfit
@@ -207,13 +207,15 @@ class _WholeApart(msgspec.Struct, frozen=True):
 
 def _judge_apart(checker: Checker, path: Path, evidence: Evidence) -> CheckResult:
     """Give a checker the whole history, in another process; unknown if it does not fit there."""
+    from labrys.checkers._responses.calls_file import read_with_calls
+
     alone = msgspec.structs.replace(evidence, spread=None)
 
     def judge_here() -> CheckResult:
         try:
             with memory.limited(evidence.limits.memory_mib):
                 memory.assert_fits(path)
-                return run_checker(checker, read_history(path), alone)
+                return run_checker(checker, read_with_calls(path), alone)
         except memory.OutOfMemory as error:
             return CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint)
 

@@ -14,6 +14,7 @@ from labrys.control.systems._roles.stack import stacked
 from labrys.control.systems.file_names import is_file, short_name, split
 from labrys.control.systems.own_fault import Fault
 from labrys.control.systems.process_system import ProcessSystem
+from labrys.workloads._responses import as_its_original
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
 
@@ -98,7 +99,7 @@ def find_workload(name: str, system: str) -> Workload[Any]:
     """
     if is_file(name):
         path, inside = split(name)
-        return own_file.load(path).workload(inside)
+        return as_its_original(own_file.load(path).workload(inside), WORKLOADS)
     workloads = workloads_for(system)
     if name not in workloads and (meant := f"maelstrom-{name}") in workloads:
         raise UsageError(f"--workload: unknown workload {name!r}; did you mean {meant!r}?")
@@ -124,7 +125,7 @@ def workloads_for(system: str) -> Mapping[str, Workload[Any]]:
             f"{system}: workload {twice[0]!r}: labrys has a workload of this name; choose "
             "another name"
         )
-    return {**WORKLOADS, **own}
+    return WORKLOADS | {name: as_its_original(each, WORKLOADS) for name, each in own.items()}
 
 
 def faults_in_file_of(system: str) -> Mapping[str, type[Fault]]:

@@ -207,7 +207,7 @@ def test_more_workers_than_keys_are_fine() -> None:
 
 
 def test_the_registry_knows_the_workload_by_its_name() -> None:
-    assert WORKLOADS["register"] is REGISTER
+    assert WORKLOADS["register"].client is REGISTER.client
 
 
 def test_options_have_defaults() -> None:

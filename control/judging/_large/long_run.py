@@ -10,10 +10,12 @@ from contextlib import suppress
 from typing import Final
 
 from labrys.checkers._support.reads import is_of_run
+from labrys.checkers._support.supplements import Supplement, is_needless
 from labrys.checkers.checker import (
     Checker,
     DataChecker,
     Evidence,
+    KeyChecker,
     Limits,
     run_checker,
 )
@@ -63,9 +65,17 @@ def judge_long(
             results[checker.name] = measures[checker.name].result()
         elif is_of_run(checker):  # it looks at other evidence
             results[checker.name] = run_checker(checker, beginning, evidence)
-        else:
-            results[checker.name] = _judge_apart(checker, history.path, evidence)
+        elif not is_needless(checker, results.values()):
+            results[checker.name] = _judge_other(checker, history, evidence)
     return results
+
+
+def _judge_other(checker: Checker, history: LongHistory, evidence: Evidence) -> CheckResult:
+    """Run one more checker of the clients' data: a supplement in portions, if it can be."""
+    if isinstance(checker, Supplement) and isinstance(checker, KeyChecker):
+        with suppress(Unfit):
+            return checker.check_portions(history.portions(_with_calls=True), evidence)
+    return _judge_apart(checker, history.path, evidence)
 
 
 def with_named(results: Mapping[str, CheckResult], history: LongHistory) -> History:

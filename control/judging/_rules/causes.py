@@ -3,6 +3,7 @@
 import msgspec
 
 from labrys.checkers import kinds
+from labrys.checkers._responses.checker import Responses
 from labrys.checkers.run import evidence as _evidence
 from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.assertions import Assertions
@@ -25,7 +26,7 @@ def complete_evidence(results: Results, facts: Facts) -> Results:
 
 def drop_quiet_checkers(results: Results, facts: Facts) -> Results:
     """Leave out the results of checkers that are only worth a line if they have found something."""
-    quiet = (_liveness.NAME, Assertions.name)
+    quiet = (_liveness.NAME, Responses.name, Assertions.name)
     if facts.is_scripted and results[UnhandledErrors.name].verdict is Verdict.VALID:
         results = {name: each for name, each in results.items() if name != UnhandledErrors.name}
     return {

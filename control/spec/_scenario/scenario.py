@@ -17,6 +17,7 @@ from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.registry import find_system, find_workload
 from labrys.workloads._exposure.exposing import Exposing
 from labrys.workloads._exposure.unusual import Unusual
+from labrys.workloads.bank import BankOptions
 from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.register import REGISTER
 from labrys.workloads.workload import Workload, parse_options
@@ -57,8 +58,11 @@ class Scenario:
     @cached_property
     def options(self) -> Any:
         """The parsed options of the workload. Raises ValueError for invalid ones."""
-        spec = self.spec
-        return parse_options(self.workload, spec.workload_options, concurrency=spec.concurrency)
+        spec, given = self.spec, self.spec.workload_options
+        if self.workload.options is BankOptions:
+            of_system = {**self.system.option_defaults, **spec.system_options}
+            given = {"level": self.system.transaction_level(of_system), **given}
+        return parse_options(self.workload, given, concurrency=spec.concurrency)
 
     @cached_property
     def exposing(self) -> Exposing | None:
@@ -66,7 +70,7 @@ class Scenario:
 
         A user's workload may reuse that generator with a client that cannot perform them.
         """
-        if self.workload is not REGISTER and self.workload is not READ_WRITE:
+        if self.spec.workload not in (REGISTER.name, READ_WRITE.name):
             return None
         ops = self.workload.generator(self.options, self.spec.concurrency)
         return ops if isinstance(ops, Exposing) else None

@@ -1,0 +1,1 @@
+"""Checks every response of a key-value store against a model of a correct one."""
