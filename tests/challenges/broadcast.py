@@ -2,7 +2,7 @@
 
 With more than five nodes the first one is the only neighbour of all others. The flaws:
 
-invents    now and then a read has a 0 that nobody sent
+invents    now and then a read has a -1 that nobody sent
 one-hop    what comes from a neighbour is not passed on
 once       a batch is not sent again
 grid       it keeps the topology that it is told, so messages take many hops
@@ -38,7 +38,8 @@ def broadcast(src, body):
 
 @node.on
 def read(src, body):
-    return {"messages": [*messages, *([0] if FLAW == "invents" and len(messages) % 7 == 6 else [])]}
+    invented = [-1] if FLAW == "invents" and len(messages) % 7 == 6 else []
+    return {"messages": [*messages, *invented]}
 
 
 @node.on
