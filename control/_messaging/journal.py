@@ -110,7 +110,7 @@ def _lines(path: Path) -> Iterator[_Line]:
                     line = decode(text)
                     if line.event != _FULL:
                         Kind(line.event)
-                except ValueError as error:
+                except (ValueError, RecursionError) as error:
                     raise UsageError(f"{path}:{number}: is damaged: {error}") from error
                 yield line
     except OSError as error:

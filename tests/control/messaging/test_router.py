@@ -316,8 +316,10 @@ def test_a_journal_says_when_it_was_full(tmp_path, monkeypatch):
     assert recorded(tmp_path)[1] == MS_NS
 
 
-def test_a_damaged_journal_is_named(tmp_path):
-    (tmp_path / journal.MESSAGES).write_text('{"at_ns": 1, "node": "n1", "event": "start"}\n{]\n')
+@pytest.mark.parametrize("line", ["{]", '{"message":' + "[" * 100_000], ids=["garbled", "nested"])
+def test_a_damaged_journal_is_named(tmp_path, line):
+    first = '{"at_ns": 1, "node": "n1", "event": "start"}'
+    (tmp_path / journal.MESSAGES).write_text(f"{first}\n{line}\n")
     with pytest.raises(UsageError, match=r"messages\.jsonl:2: is damaged"):
         journal.read_trace(tmp_path, 0, 1)
 
