@@ -23,6 +23,8 @@ _BAD_ANSWER: Final = "bad-answer"
 """The code of a response that the client could not read."""
 _COMPLETE: Final = "a complete response"
 """Begins the message of that error if no fault can have cut the response short."""
+_MALFORMED: Final = "a malformed response"
+"""Begins the message of a connection error if the cause was a violation of the protocol."""
 _BAD_COMPLETION: Final = "bad-completion"
 """The code of an answer that came, but cannot stand in a history."""
 _CLIENT_ENDED: Final = "client-ended"
@@ -98,7 +100,7 @@ class _Errors:
             return
         self._total += 1
         code = error_code(op)
-        if self._hides_response(code) and (is_undisturbed or _message(op).startswith(_COMPLETE)):
+        if (is_undisturbed or _message(op).startswith(_COMPLETE)) and self._hides_response(op):
             self._unchecked += 1
             self._first_unchecked = self._first_unchecked or operation
         kind = self._kinds.get(code)
@@ -111,9 +113,11 @@ class _Errors:
         kind.fail += op.type is OpType.FAIL
         kind.info += op.type is OpType.INFO
 
-    def _hides_response(self, code: str) -> bool:
-        is_unreadable = code == _BAD_ANSWER or (_is_mistake(code) and code not in _ON_PURPOSE)
-        return is_unreadable and code not in self._harmless
+    def _hides_response(self, op: Op) -> bool:
+        code = error_code(op)
+        if code in self._harmless or code in _ON_PURPOSE:
+            return False
+        return code == _BAD_ANSWER or _is_mistake(code) or _message(op).startswith(_MALFORMED)
 
     def result(self) -> CheckResult:
         listed, first = self._listed(), self._first_unchecked
@@ -128,9 +132,7 @@ class _Errors:
             hint="no fault accounts for this error, so either the response is corrupt or the "
             "client has a mistake; if the system may behave like this, declare it with "
             f'harmless_errors = ["{code}"]',
-            findings=tuple(
-                each for each in listed.findings if self._hides_response(each.data["code"])
-            ),
+            findings=tuple(each for each in listed.findings if each.data["code"] == code),
             data={**listed.data, "unchecked": self._unchecked},
         )
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Final
 
+from labrys.checkers.run.errors import _MALFORMED
 from labrys.workloads.client import IndefiniteError, UnavailableError
 
 _CONNECT_TIMEOUT_S: Final = 1.0
@@ -79,7 +80,7 @@ class Wire:
 
     def malformed(self, problem: str) -> IndefiniteError:
         """Close, and return the error for an answer that breaks the protocol."""
-        return self._give_up("broken", problem)
+        return self._give_up("broken", f"{_MALFORMED}: {problem}")
 
     def close(self) -> None:
         """Disconnect, which also wakes a thread that waits for the server. Idempotent."""

@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.run.errors import _BAD_ANSWER, _COMPLETE
+from labrys.checkers.run.errors import _BAD_ANSWER, _COMPLETE, _MALFORMED
 from labrys.workloads.client import DefiniteError, IndefiniteError
 
 _LINE_BYTES_MAX: Final = 1 << 16
@@ -48,6 +48,15 @@ class Answer(NamedTuple):
 
 def read_answer(stream: BufferedIOBase) -> Answer:
     """Return the next answer. Raises ValueError unless it is whole and well formed."""
+    try:
+        return _answer(stream)
+    except EOFError:
+        raise ValueError("the connection ended before the answer did") from None
+    except ValueError as error:
+        raise ValueError(f"{_MALFORMED}: {error}") from error
+
+
+def _answer(stream: BufferedIOBase) -> Answer:
     first = _line(stream)
     version, code = first[:8], first[9:12]
     if version not in (b"HTTP/1.1", b"HTTP/1.0") or not code.isdigit():
@@ -55,7 +64,7 @@ def read_answer(stream: BufferedIOBase) -> Answer:
     status, fields = int(code), _fields(stream)
     is_last = version == b"HTTP/1.0" or b"close" in fields.get(b"connection", b"")
     if status < HTTPStatus.OK:
-        return read_answer(stream)
+        return _answer(stream)
     if status in _WITHOUT_CONTENT:
         return Answer(status, b"", is_last)
     if b"chunked" in fields.get(b"transfer-encoding", b""):
@@ -90,7 +99,7 @@ def _exactly(stream: BufferedIOBase, size_bytes: int) -> bytes:
     while len(content) < size_bytes:
         more = stream.read(min(size_bytes - len(content), _CHUNK_BYTES))
         if not more:
-            raise ValueError("the connection ended before the answer did")
+            raise EOFError
         content += more
     return content
 
@@ -100,5 +109,5 @@ def _line(stream: BufferedIOBase) -> bytes:
     if len(line) == _LINE_BYTES_MAX:
         raise ValueError(f"the answer has a line of {_LINE_BYTES_MAX} bytes or more")
     if not line.endswith(b"\n"):
-        raise ValueError("the connection ended before the answer did")
+        raise EOFError
     return line.rstrip(b"\r\n")

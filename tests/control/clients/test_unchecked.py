@@ -1,5 +1,6 @@
 """What a client could not check, or found to be wrong, reaches the verdict through the history."""
 
+import io
 import json
 import struct
 import threading
@@ -22,7 +23,7 @@ from labrys.checkers.run.stats import Stats
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.clients.guarded import GuardedClient
 from labrys.control.clients.worker import ByClient
-from labrys.control.systems._clients.http_answer import Answer
+from labrys.control.systems._clients.http_answer import Answer, read_answer
 from labrys.workloads.client import Client, DefiniteError, IndefiniteError, UnavailableError
 
 SECOND = 1_000_000_000
@@ -156,6 +157,22 @@ def test_unreadable_response_is_unknown_unless_the_system_declares_it(act: Act, 
 )
 def test_error_of_the_connection_hides_no_response(error: Exception) -> None:
     assert Run().do("read", raises(error)).checked_by(UnhandledErrors()).verdict is Verdict.VALID
+
+
+@pytest.mark.parametrize(
+    ("sent", "verdict"),
+    [
+        (b"\xde\xadHTTP/1.1 200 OK\r\n\r\n", "unknown"),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: many\r\n\r\n", "unknown"),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n[", "valid"),
+        (b"HTT", "valid"),
+    ],
+)
+def test_malformed_response_is_not_taken_for_a_broken_connection(sent: bytes, verdict: str) -> None:
+    with pytest.raises(ValueError, match=r"answer|response") as raised:
+        read_answer(io.BytesIO(sent))
+    run = Run().do("read", raises(IndefiniteError("broken-connection", str(raised.value))))
+    assert run.checked_by(UnhandledErrors()).verdict == verdict
 
 
 def test_response_that_a_fault_may_have_cut_short_is_excused() -> None:
