@@ -11,6 +11,7 @@ from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import ORDER, UNTIMED, Doubt, History
 from labrys.checkers.models.model import Model
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.wording import with_op_numbers
 
 T = TypeVar("T")
 
@@ -149,7 +150,9 @@ def run_checker(checker: Checker, history: History, evidence: Evidence) -> Check
 def _run_within_memory(checker: Checker, history: History, evidence: Evidence) -> CheckResult:
     """Do the same, but raise MemoryError: the caller may know a way that needs less."""
     try:
-        return judged(checker, history, evidence)
+        result = judged(checker, history, evidence)
+        findings = tuple(map(with_op_numbers, result.findings))
+        return msgspec.structs.replace(result, findings=findings) if findings else result
     except RecursionError:  # no bug: there is always a value that is nested too deeply
         return CheckResult(
             verdict=Verdict.ERROR,

@@ -3,15 +3,23 @@
 Where a history does not say which node a client talked to, the process is named instead.
 """
 
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
+
+import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers.history import Operation
 from labrys.checkers.op import Op
 from labrys.checkers.text import as_key, json_text
+from labrys.checkers.verdict import Finding
 
 _VALUE_CHARS_MAX: Final = 60
+_HALF_MS_NS: Final = 500_000
+_TIME: Final = re.compile(r" at \d+\.\d{3} s\b")
+_OP: Final = re.compile(r"\bops? \d")
+_NUMBERS_MAX: Final = 6
 UNWRITTEN: Final = "Value that was never"
 """How findings about values from nowhere begin."""
 
@@ -27,7 +35,27 @@ def ended_at(operation: Operation) -> str:
 
 
 def _at(operation: Operation, event: Op) -> str:
-    return f" at {event.time / 1e9:.3f} s" if event.time >= 0 else f" in op {operation.call}"
+    return at(event.time) or f" in op {operation.call}"
+
+
+def at(time_ns: int) -> str:
+    """Return ` at 12.410 s`, or nothing if the time is unknown.
+
+    A time that would be rounded to zero keeps all its digits: other tools often count in ticks.
+    """
+    digits = 9 if 0 < time_ns < _HALF_MS_NS else 3
+    return f" at {time_ns / 1e9:.{digits}f} s" if time_ns >= 0 else ""
+
+
+def with_op_numbers(finding: Finding) -> Finding:
+    """Name the operations of a finding by number if its first line has the same time twice."""
+    head, newline, rest = finding.message.partition("\n")
+    times = _TIME.findall(head)
+    numbers = sorted({*finding.ops})
+    if len({*times}) == len(times) or _OP.search(head) or not 1 < len(numbers) <= _NUMBERS_MAX:
+        return finding
+    told = f"The times are rounded; see ops {', '.join(map(str, numbers[:-1]))} and {numbers[-1]}."
+    return msgspec.structs.replace(finding, message=f"{head} {told}{newline}{rest}")
 
 
 def client(operation: Operation) -> str:

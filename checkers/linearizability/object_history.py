@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from functools import cached_property
 
+from labrys.checkers import wording
 from labrys.checkers.budget import Budget
 from labrys.checkers.history import Operation
 from labrys.checkers.linearizability.distinct.outcome import NotApplicable
@@ -133,4 +134,4 @@ def subjects(
 
 def at(time_ns: int) -> str:
     """Return ` at 12.410 s`, or nothing when the time is not known."""
-    return f" at {time_ns / 1e9:.3f} s" if time_ns >= 0 else ""
+    return wording.at(time_ns)

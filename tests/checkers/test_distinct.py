@@ -93,7 +93,9 @@ def test_queue_out_of_order_lost_and_falsely_empty() -> None:
     assert "never came out" in lost.message
     empty = queue(*both, ("dequeue", None, 4, 5))
     assert isinstance(empty, Violation)
-    assert empty.message.startswith("Falsely empty: process 2 read nothing at 0.000 s, though 1 ")
+    assert empty.message.startswith(
+        "Falsely empty: process 2 read nothing at 0.000005000 s, though "
+    )
 
 
 def test_queue_is_falsely_empty_because_of_what_was_inside_at_that_time() -> None:

@@ -358,10 +358,10 @@ def test_value_that_comes_from_the_future_is_named_with_its_writer() -> None:
         }
     ]
     assert finding.message.splitlines()[:2] == [
-        "Read too early: process 1 read 5 at 0.000 s, before process 2 began to write it "
+        "Read too early: process 1 read 5 at 0.000003000 s, before process 2 began to write it "
         "at 0.001 s.",
         'key "k7" is not linearizable: no valid order has room for '
-        "2 process 1 read -> 5 at 0.000 s",
+        "2 process 1 read -> 5 at 0.000003000 s",
     ]
 
 
