@@ -1,14 +1,17 @@
 """Which faults were in force when something went wrong: the end of a finding's first sentence.
 
 A checker says what clients saw, of which node and when. What was done to the cluster meanwhile is
-in the ledger of the run.
+in the ledger of the run. Damage often shows only later, so a fault that destroys state is named
+even if it was over by then, or if a harmless one was active.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from enum import IntEnum
 from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from labrys.checkers import kinds
 from labrys.checkers.fault import FaultEvent, FaultStage, _event_text
 from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
@@ -16,6 +19,21 @@ from labrys.checkers.wording import node_of
 from labrys.control.report.labels import grudge_text
 
 _NAMED_MAX: Final = 3
+_ONLY_SLOW: Final = frozenset({"clock", "delay", "bandwidth", "slow-cpu"})
+_STOPS: Final = frozenset({"kill", "restart-storm", "oom", "upgrade"})
+_OF_FILES: Final = frozenset({"power", "corrupt", "disk"})
+
+
+class _Harm(IntEnum):
+    """How much a fault can destroy."""
+
+    NOTHING = 0
+    MESSAGES = 1
+    MEMORY = 2
+    FILES = 3
+    LOST_FILES = 4
+    """A power failure that is known to have taken something."""
+
 
 LineTime = Callable[[str, int], int | None]
 """When line `number` of a node's log was written, in nanoseconds of the history."""
@@ -33,6 +51,20 @@ class Applied(NamedTuple):
     """Whether no node was seen to be affected."""
     event: Mapping[str, Any] | None = None
     """The event at which it fell."""
+    has_lost_files: bool = False
+
+    @property
+    def _harm(self) -> _Harm:
+        if self.has_lost_files:
+            return _Harm.LOST_FILES
+        if self.is_unseen or self.kind in _ONLY_SLOW or self.plan.get("mode") in ("slow", "hang"):
+            return _Harm.NOTHING
+        if self.kind in _OF_FILES:
+            return _Harm.FILES
+        return _Harm.MEMORY if self.kind in _STOPS else _Harm.MESSAGES
+
+    def _dated(self, node: str | None) -> str:
+        return f"{self.words(node)} at {self.start_ns / 1e9:.3f} s"
 
     def words(self, node: str | None) -> str:
         """Return the fault, and whether its effect was looked for in vain."""
@@ -61,9 +93,13 @@ def with_faults(
     history: History,
     events: Sequence[FaultEvent],
     line_time: LineTime,
+    _lost_files: Collection[int] = (),
 ) -> dict[str, CheckResult]:
-    """Add to the first sentence of each finding which faults were in force at its moment."""
-    faults = applied(events)
+    """Add to the first sentence of each finding which faults may have caused it.
+
+    `_lost_files` has the ids of the power failures that took something.
+    """
+    faults = applied(events, _lost_files)
     if not events:
         return dict(results)
     operations: dict[int, Operation] = {}
@@ -74,11 +110,18 @@ def with_faults(
                 operations[operation.completion.index] = operation
 
     def added(finding: Finding) -> Finding:
-        place = _place(finding, operations, line_time)
-        if place is None:
+        if finding.kind == kinds.NOT_RECOVERED:
+            told = _before_failing(finding.data.get("nodes", ()), faults, history)
+        elif (place := _place(finding, operations, line_time)) is not None:
+            told, named = _sentence(faults, *place)
+            cause = _cause(finding, faults, named, operations, place)
+            told = f"{cause} {told}" if cause else told
+        else:
+            told = None
+        if told is None:
             return finding
         head, newline, rest = finding.message.partition("\n")
-        message = f"{head} {_sentence(faults, *place)}{newline}{rest}"
+        message = f"{head} {told}{newline}{rest}"
         return msgspec.structs.replace(finding, message=message)
 
     return {
@@ -89,7 +132,7 @@ def with_faults(
     }
 
 
-def applied(events: Sequence[FaultEvent]) -> list[Applied]:
+def applied(events: Sequence[FaultEvent], _lost_files: Collection[int] = ()) -> list[Applied]:
     """Return the faults that were applied, in order."""
     stories: dict[int, list[FaultEvent]] = {}
     for event in events:
@@ -106,7 +149,8 @@ def applied(events: Sequence[FaultEvent]) -> list[Applied]:
         is_unseen = bool(looked) and not any(looked)
         start_ns = at[FaultStage.APPLIED]
         fell_at = next((event.at for event in story if "place" in event.at), None)
-        faults.append(Applied(story[0].kind, targets, plan, start_ns, end_ns, is_unseen, fell_at))
+        kind, has_lost = story[0].kind, story[0].id in _lost_files
+        faults.append(Applied(kind, targets, plan, start_ns, end_ns, is_unseen, fell_at, has_lost))
     return sorted(faults, key=lambda fault: fault.start_ns)
 
 
@@ -132,20 +176,71 @@ def _place(
 
 def _sentence(
     faults: Sequence[Applied], node: str | None, start_ns: int, end_ns: int, seen_ns: int
-) -> str:
-    """Say what was in force then; if nothing was, what came next before it was seen, or before."""
+) -> tuple[str, list[Applied]]:
+    """Say what was in force then; if nothing was, what came next before it was seen, or before.
+
+    Also returns the faults that the sentence names.
+    """
     now = [fault for fault in faults if fault.start_ns <= end_ns and start_ns <= fault.end_ns]
     if now:
         more = f" and {len(now) - _NAMED_MAX} more" if len(now) > _NAMED_MAX else ""
-        return f"In force: {'; '.join(one.words(node) for one in now[:_NAMED_MAX])}{more}."
-    after = [fault for fault in faults if end_ns < fault.start_ns <= seen_ns]
-    if told := [f"{fault.words(node)} at {fault.start_ns / 1e9:.3f} s" for fault in after]:
-        latest = f"; the last of {len(told)} until then: {told[-1]}" if told[1:] else ""
-        return f"The next fault: {told[0]}{latest}."
-    before = [fault for fault in faults if fault.end_ns < start_ns]
-    if before:
+        named = now[:_NAMED_MAX]
+        return f"In force: {'; '.join(one.words(node) for one in named)}{more}.", named
+    if after := [fault for fault in faults if end_ns < fault.start_ns <= seen_ns]:
+        first, last = after[0], after[-1]
+        latest = f"; the last of {len(after)} until then: {last._dated(node)}" if after[1:] else ""
+        return f"The next fault: {first._dated(node)}{latest}.", [first, last]
+    if before := [fault for fault in faults if fault.end_ns < start_ns]:
         last = max(before, key=lambda fault: fault.end_ns)
-        return (
-            f"No fault in force; the last was {last.words(node)}, until {last.end_ns / 1e9:.3f} s."
-        )
-    return "No fault in force."
+        until = f"until {last.end_ns / 1e9:.3f} s"
+        return f"No fault in force; the last was {last.words(node)}, {until}.", [last]
+    return "No fault in force.", []
+
+
+def _cause(
+    finding: Finding,
+    faults: Sequence[Applied],
+    named: Sequence[Applied],
+    operations: Mapping[int, Operation],
+    place: tuple[str | None, int, int, int],
+) -> str | None:
+    """Name a fault that could have done more damage than the ones that are `named` already."""
+    node, start_ns, _, seen_ns = place
+    if finding.moment is None:  # a line of a log: the process met what its last stop had left
+        stops = _stops(faults, [node], seen_ns)
+        if not stops or stops[-1] in named:
+            return None
+        return f"The last fault that stopped {node} or hit its disk: {stops[-1]._dated(node)}."
+    own = [operations[op] for op in finding.ops if op in operations]
+    begin_ns = min([start_ns, *(one.invoke.time for one in own)])
+    if finding.kind in (kinds.LOST, kinds.MISSING) and seen_ns == place[2] and len(own) < 2:
+        seen_ns = FOREVER  # it names only the write
+    between = [fault for fault in faults if fault.start_ns <= seen_ns and begin_ns <= fault.end_ns]
+    worst = max(between, key=lambda fault: fault._harm, default=None)
+    if worst is None or worst._harm <= max((one._harm for one in named), default=_Harm.NOTHING):
+        return None
+    return f"Possible cause: {worst._dated(node)}."
+
+
+def _before_failing(
+    nodes: Collection[str], faults: Sequence[Applied], history: History
+) -> str | None:
+    """Name the fault after which nodes never served again, or else the last one that hit them."""
+    stops = _stops(faults, nodes, FOREVER)
+    if not stops:
+        return None
+    served = (one.invoke.time for one in history.operations if one.is_ok and node_of(one) in nodes)
+    served_ns = max(served, default=FOREVER)
+    fault = next((one for one in stops if one.end_ns > served_ns), stops[-1])
+    return f"Possible cause: {fault._dated(None)}."
+
+
+def _stops(faults: Sequence[Applied], nodes: Collection[str | None], by_ns: int) -> list[Applied]:
+    """Return the faults up to a time that stopped one of these nodes, or hit its disk."""
+    return [
+        fault
+        for fault in faults
+        if fault._harm >= _Harm.MEMORY
+        and fault.start_ns <= by_ns
+        and any(node in nodes for node in fault.targets)
+    ]

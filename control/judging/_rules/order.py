@@ -19,7 +19,8 @@ def _add_evidence(results: Results, facts: Facts) -> Results:
 
 
 def _add_active_faults(results: Results, facts: Facts) -> Results:
-    return with_faults(results, facts.history, facts.evidence.faults, facts.line_time)
+    lost_files = {loss.fault for loss in facts.losses}
+    return with_faults(results, facts.history, facts.evidence.faults, facts.line_time, lost_files)
 
 
 def _add_time_of_loss(results: Results, facts: Facts) -> Results:

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from labrys.checkers import kinds
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
@@ -22,7 +23,7 @@ HISTORY = History(
 
 
 def fault(start: int, end: int | None, bit: bool = True, **plan: Any) -> list[FaultEvent]:
-    kind = "disk" if "mode" in plan else "partition" if plan else "kill"
+    kind = plan.pop("kind", "disk" if "mode" in plan else "partition" if plan else "kill")
     said = {"id": start, "kind": kind, "targets": ("n1", "n2")}
     events = [
         FaultEvent(stage=FaultStage.APPLIED, time=start * S, plan=plan, **said),
@@ -58,6 +59,12 @@ CUT = {"grudge": {"n1": ["n2"], "n2": ["n1"]}}
         ),
         (fault(40, 50), "No fault in force."),
         (fault(5, 20, bit=False), "In force: kill n1,n2 (no effect seen)."),
+        (
+            fault(5, 40, kind="clock") + fault(13, 14) + fault(15, 16, kind="power"),
+            "Possible cause: power n1,n2 at 15.000 s. In force: clock n1,n2.",
+        ),
+        (fault(5, 40, kind="clock") + fault(35, 36, kind="power"), "In force: clock n1,n2."),
+        (fault(5, 20) + fault(22, 23, kind="clock") + fault(25, 26), "In force: kill n1,n2."),
     ],
 )
 def test_faults_at_the_moment_of_a_finding(events: list[FaultEvent], words: str) -> None:
@@ -89,3 +96,15 @@ def test_a_line_of_a_log_has_its_moment_too() -> None:
 
 def test_a_run_without_faults_does_not_speak_of_them() -> None:
     assert first_line(Finding("Lost: 3.", ops=(0,), moment=1), []) == "Lost: 3."
+
+
+def test_a_crash_names_the_last_fault_that_stopped_its_node() -> None:
+    finding = Finding("Crash of n1.", data={"node": "n1", "line": 7})
+    line = first_line(finding, fault(2, 3, kind="power") + fault(5, 8, kind="clock"))
+    assert "stopped n1 or hit its disk: power n1,n2 at 2.000 s. In force: clock" in line
+
+
+def test_a_node_that_did_not_recover_names_the_fault_after_which_it_never_served() -> None:
+    finding = Finding("No recovery.", data={"nodes": ["n1"]}, kind=kinds.NOT_RECOVERED)
+    events = fault(2, 3) + fault(12, 13, kind="clock") + fault(14, 15) + fault(16, 17)
+    assert first_line(finding, events) == "No recovery. Possible cause: kill n1,n2 at 14.000 s."
