@@ -46,6 +46,9 @@ class PowerOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     acknowledged writes, so if a majority fails, even a correct database loses data."""
     writeback_ms: float = 500.0
     """With `lie`: after how long a write is really on the disk."""
+    flush_set_up: bool = True
+    """Whether the files that the database wrote during the set-up are durable when the test begins,
+    as on a machine that has been running for a while. With false they can be lost too."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for invalid values."""
@@ -90,6 +93,7 @@ class Power(CrashFault):
         self._writeback_s = options.writeback_ms / 1e3 if options.lie else None
         self._names = options.names or self.default_names
         self._expire_s = options.expire_s or volume.WRITEBACK_S
+        self._flush_set_up = options.flush_set_up
         self._layer = Layer(env, system)
 
     @classmethod
@@ -159,7 +163,8 @@ class Power(CrashFault):
 
     def begin(self) -> None:
         """Make the data durable that was written before the test began."""
-        on_nodes(self.env.nodes, lambda node: self._layer.command(node, "sync"))
+        if self._flush_set_up:
+            on_nodes(self.env.nodes, lambda node: self._layer.command(node, "sync"))
 
     def tear_down(self) -> None:
         """Unmount the disks. One that is still in use stays, without faults."""

@@ -19,8 +19,8 @@ from labrys.control.systems.base import DataSystem
 class _HasRealFiles(Protocol):
     """A machine for programs that were not written for the simulation."""
 
-    def _flush_names(self) -> None:
-        """Make all names of files durable."""
+    def _flush_set_up(self, *, with_data: bool) -> None:
+        """Make the names of all files durable, and their data if it is asked for."""
 
 
 class SimLayer(Layer):
@@ -97,12 +97,12 @@ class SimPower(AlwaysAvailable, Power):
             self._names = options.names or volume.JOURNAL
 
     def begin(self) -> None:
-        """Flush no data: a node must survive the loss of unflushed writes at any time.
+        """Make the set-up of a program durable, as on real nodes.
 
-        Names from the set-up of a program are durable, as on real nodes.
+        raftkv is not flushed: it must survive the loss of unflushed writes at any time.
         """
         for machine in self._as_real:
-            machine._flush_names()
+            machine._flush_set_up(with_data=self._flush_set_up)
 
     def _make_watches(self) -> dict[str, Watch]:
         return watches(self.env, self.system)
