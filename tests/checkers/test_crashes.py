@@ -8,6 +8,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.run._logs.last_words import last_words
 from labrys.checkers.run._logs.marks import ENDED, STARTED, End, read_end
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.verdict import Verdict
@@ -270,3 +271,18 @@ def test_the_verdict_names_a_service_that_failed_beside_the_nodes():
     assert result.verdict is Verdict.VALID
     assert result.data["failed_services"] == {"mailer": "signal SIGSEGV"}
     assert "mailer" in result.summary
+
+
+@pytest.mark.parametrize(
+    ("log", "reasons"),
+    [
+        (f"ready\nno cluster name\n{GO_STACK}", ["no cluster name", "..."]),
+        (f"FATAL no name\npanic: exit\n{GO_STACK}", ["panic: exit", "..."]),
+        ("ERROR no name\nclosing a\nclosing b\nclosing c\nbye", ["ERROR no name", "..."]),
+        ("ERROR retrying\nready\nclosing a\nclosing b\nERROR no name", []),
+        ("ready\nclosing a\nclosing b\nbye", []),
+    ],
+)
+def test_the_last_lines_of_a_log_come_with_the_reason_above_them(log, reasons):
+    lines = log.split("\n")
+    assert last_words(lines, 3) == [*reasons, *lines[-3:]]

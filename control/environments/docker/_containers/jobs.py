@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
+from labrys.checkers.run._logs.last_words import SEARCHED_LINES, last_words
 from labrys.control.environments.docker.compose import Model
 from labrys.control.environments.docker.discovery import _entry_of
 from labrys.control.errors import ClusterError
@@ -108,6 +109,7 @@ def _names(jobs: "Sequence[Container]") -> str:
 
 def logged(service: str, container: "Container") -> str:
     """Return the last lines of a container's log, to stand below a message."""
-    lines = container.logs(tail=_LOG_LINES).decode(errors="replace").splitlines()
+    log = container.logs(tail=SEARCHED_LINES).decode(errors="replace").splitlines()
+    lines = last_words(log, _LOG_LINES)
     head = f"\n  {service} logged" + ("" if lines else " nothing")
     return head + "".join(f"\n    {line[:300]}" for line in lines)
