@@ -62,8 +62,9 @@ def look_at_listings(operations: Sequence[Operation], logs: Logs, tally: Tally) 
                 following.append((listing, key))
             elif exact is None and _is_exact(key, offset, offsets, logs):
                 exact = listing
-    for listing, key in following if exact is not None else ():
-        _tell_of_following(listing, key, exact, tally)
+    if exact is not None:
+        for listing, key in following:
+            _tell_of_following(listing, key, exact, tally)
 
 
 def _may_be_done(commit: Operation) -> bool:
