@@ -153,19 +153,20 @@ class ConsulClient(Optimistic, JsonClient):
             raise DefiniteError("refused")
 
     def delete(self, key: str) -> None:
-        """Remove the key. DefiniteError `not-found` if it does not exist, and `raced` if another
-        client has just changed it."""
+        """Remove the key. DefiniteError `not-found` if it does not exist, and `conflict` if
+        another client has just changed it."""
         there = self._there(key)
         if not self._done([_unchanged(key, there), {"Verb": "delete", "Key": key}]):
-            raise DefiniteError("raced")
+            raise DefiniteError("conflict")
 
     def cas(self, key: str, expect: Any, value: Any) -> None:
-        """Set the value if it is `expect`; otherwise DefiniteError `mismatch` or `not-found`."""
+        """Set the value if it is `expect`; otherwise DefiniteError `mismatch` or `not-found`, or
+        `conflict` if another client has just changed it."""
         there = self._there(key)
         if _json(there.value) != _json(expect):
             raise DefiniteError("mismatch", f"the value is {there.value!r}")
         if not self._write({key: value}, {key: there}):
-            raise DefiniteError("mismatch", "another client has just changed the value")
+            raise DefiniteError("conflict", "another client has just changed the value")
 
     def _there(self, key: str) -> Found:
         found = self._read([key])[key]

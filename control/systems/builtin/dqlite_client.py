@@ -112,8 +112,10 @@ class DqliteClient(LeaderClient[Connection]):
         """Run a statement that is a transaction by itself, and return its rows."""
         if statement.lstrip()[:6].upper() == "SELECT":
             return self._done(lambda leader: leader.query(statement))
-        self._changed(statement)
-        return []
+        # For a change, the protocol returns only the number of rows.
+        change, returning, _ = statement.partition(" RETURNING ")
+        changed = self._changed(change)
+        return [[None]] * changed if returning else []
 
     def _transaction(self, work: Callable[[Connection], T]) -> T:
         """Return what `work` does in one transaction. Before its COMMIT any error undoes it."""

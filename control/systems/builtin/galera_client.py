@@ -17,6 +17,7 @@ from typing import Any, ClassVar, Final
 import pymysql
 from pymysql.constants import CLIENT
 
+from labrys.control.systems._clients.refusals import confirmed_refusal
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 _CONNECT_TIMEOUT_S: Final = 1.0
@@ -86,12 +87,12 @@ ON DUPLICATE KEY UPDATE v = CAST(v AS INTEGER) + CAST(VALUES(v) AS INTEGER) RETU
     def delete(self, key: str) -> None:
         """Remove the key. DefiniteError `not-found` if it does not exist."""
         if not self._do(self.delete_sql, key)[1]:
-            raise DefiniteError("not-found")
+            raise confirmed_refusal(self.get, key)
 
     def cas(self, key: str, expect: Any, value: Any) -> None:
-        """Set the value if it is `expect`; otherwise DefiniteError `mismatch`."""
+        """Set the value if it is `expect`; otherwise DefiniteError `mismatch` or `not-found`."""
         if not self._do(self.cas_sql, json.dumps(value), key, json.dumps(expect))[1]:
-            raise DefiniteError("mismatch")
+            raise confirmed_refusal(self.get, key, expect)
 
     def append(self, key: str, value: Any) -> None:
         """Append to the list under the key; creates it if it does not exist."""

@@ -11,6 +11,7 @@ from uuid import uuid4
 
 import bson
 
+from labrys.control.systems._clients.refusals import confirmed_refusal
 from labrys.control.systems.builtin.mongodb_wire import Connection, Refusal
 from labrys.control.systems.leading import Endpoint, LeaderClient
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
@@ -76,15 +77,15 @@ class MongoDbClient(LeaderClient[Connection]):
         """Remove the key. DefiniteError `not-found` if it does not exist."""
         asked = {"delete": _COLLECTION, "deletes": [{"q": {"_id": key}, "limit": 1}]}
         if not self._write(asked)["n"]:
-            raise DefiniteError("not-found")
+            raise confirmed_refusal(self.get, key)
 
     def cas(self, key: str, expect: Any, value: Any) -> None:
-        """Set the value if it is `expect`; otherwise DefiniteError `mismatch`."""
+        """Set the value if it is `expect`; otherwise DefiniteError `mismatch` or `not-found`."""
         # `{"v": 1}` would also match a list that contains 1.
         query = {"_id": key, "$expr": {"$eq": ["$v", {"$literal": expect}]}}
         updates = [{"q": query, "u": {"$set": {"v": value}}}]
         if not self._write({"update": _COLLECTION, "updates": updates})["n"]:
-            raise DefiniteError("mismatch")
+            raise confirmed_refusal(self.get, key, expect)
 
     def append(self, key: str, value: Any) -> None:
         """Append to the list under the key; creates it if it does not exist."""

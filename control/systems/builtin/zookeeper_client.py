@@ -46,9 +46,7 @@ class ZooKeeperClient:
     def get(self, key: str) -> Any:
         """Return the value or the list of a key, or None."""
         try:
-            if self._is_synced:  # catches up with the leader, which may be a deposed one
-                self._do(self._session.sync_async, f"/{key}")
-            data, state = self._do(self._session.get_async, f"/{key}")
+            data, state = self._node(key)
             if not state.numChildren:
                 return json.loads(data)
             names = self._do(self._session.get_children_async, f"/{key}")
@@ -66,12 +64,12 @@ class ZooKeeperClient:
             try:
                 self._do(self._session.create_async, f"/{key}", data)
             except NodeExistsError as error:
-                raise DefiniteError("raced") from error
+                raise DefiniteError("conflict") from error
 
     def cas(self, key: str, expect: Any, value: Any) -> None:
         """Set the value if it is `expect`, by the version that was read."""
         try:
-            data, state = self._do(self._session.get_async, f"/{key}")
+            data, state = self._node(key)
             if json.loads(data) != expect:
                 raise DefiniteError("mismatch")
             new = json.dumps(value).encode()
@@ -79,7 +77,7 @@ class ZooKeeperClient:
         except NoNodeError as error:
             raise DefiniteError("not-found") from error
         except BadVersionError as error:
-            raise DefiniteError("mismatch") from error
+            raise DefiniteError("conflict") from error
 
     def append(self, key: str, value: Any) -> None:
         """Add an element to the list."""
@@ -90,6 +88,12 @@ class ZooKeeperClient:
             with suppress(NodeExistsError):
                 self._do(self._session.create_async, f"/{key}", b"null")
             self._do(self._session.create_async, element, b"", sequence=True)
+
+    def _node(self, key: str) -> Any:
+        """Return the data and the state of a key's node."""
+        if self._is_synced:  # catches up with the leader, which may be a deposed one
+            self._do(self._session.sync_async, f"/{key}")
+        return self._do(self._session.get_async, f"/{key}")
 
     def _do(self, request: Callable[..., Any], *args: Any, **options: Any) -> Any:
         """Send one request and return its answer.

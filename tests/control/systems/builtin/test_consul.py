@@ -89,7 +89,7 @@ def test_a_cas_writes_only_over_what_it_read(server: Answering, client: ConsulCl
 
 @pytest.mark.parametrize(
     ("answers", "code"),
-    [([found(k=4)], "mismatch"), ([found(k=5), REFUSED], "mismatch"), ([found()], "not-found")],
+    [([found(k=4)], "mismatch"), ([found(k=5), REFUSED], "conflict"), ([found()], "not-found")],
 )
 def test_a_cas_that_does_not_match_did_nothing(
     server: Answering, client: ConsulClient, answers: list[tuple[int, Any]], code: str

@@ -144,6 +144,11 @@ def test_sql_returns_rows_of_all_types(client: DqliteClient) -> None:
     assert found == [["a", "x", None, 7], ["b", "y", None, 7]]
 
 
+def test_insert_with_returning_has_a_row_only_if_it_inserted_one(client):
+    insert = "INSERT INTO kv SELECT 'a', 'x' WHERE NOT EXISTS (SELECT 1 FROM kv) RETURNING k"
+    assert [len(client.sql(insert)) for _ in range(2)] == [1, 0]
+
+
 @pytest.mark.parametrize(
     ("refusal", "expected"),
     [(BUSY, DefiniteError), (LOST, IndefiniteError), (NOT_LEADER, UnavailableError),

@@ -60,12 +60,22 @@ def test_cas_to_the_same_value_counts_its_row(monkeypatch: pytest.MonkeyPatch) -
     assert GaleraClient(("127.0.0.1", 1), 1.0).cas("k", 4, 4) is None
 
 
-def test_update_that_finds_nothing_has_no_effect() -> None:
-    made, _ = client("never", 0)
-    with pytest.raises(DefiniteError, match="mismatch"):
+@pytest.mark.parametrize(
+    ("rows", "of_cas", "of_delete"),
+    [([("3",)], "mismatch", "conflict"), ([], "not-found", "not-found")],
+)
+def test_update_that_finds_nothing_claims_only_what_a_read_confirms(rows, of_cas, of_delete):
+    made, connection = client("never", 0)
+    connection.rows = rows
+    with pytest.raises(DefiniteError, match=of_cas):
         made.cas("k", 1, 2)
-    with pytest.raises(DefiniteError, match="not-found"):
+    with pytest.raises(DefiniteError, match=of_delete):
         made.delete("k")
+
+
+def test_refusal_that_cannot_be_confirmed_is_definite_and_claims_nothing():
+    with pytest.raises(DefiniteError, match="conflict"):
+        client("SELECT", 2013)[0].cas("k", 1, 2)
 
 
 def test_sql_has_the_upserts_and_whole_numbers_of_other_databases() -> None:

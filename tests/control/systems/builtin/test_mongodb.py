@@ -99,11 +99,15 @@ def test_stale_read_asks_the_own_server_whatever_it_is(server: Server) -> None:
 
 
 def test_writes_say_what_they_found(server: Server, client: MongoDbClient) -> None:
-    server.answers += [{"ok": 1, "n": 0}, {"ok": 1, "n": 0}, {"ok": 1, "value": {"v": 7}}]
+    for documents in ([{"v": 3}], [], [{"v": 1}]):  # a read follows each write without effect
+        server.answers += [{"ok": 1, "n": 0}, {"ok": 1, "cursor": {"firstBatch": documents}}]
+    server.answers.append({"ok": 1, "value": {"v": 7}})
     with pytest.raises(DefiniteError, match="mismatch"):
         client.cas("k", 1, 2)
     with pytest.raises(DefiniteError, match="not-found"):
         client.delete("k")
+    with pytest.raises(DefiniteError, match="conflict"):
+        client.cas("k", 1, 2)
     assert client.add("k", 3) == 7
 
 

@@ -65,11 +65,14 @@ def test_list_is_in_the_order_of_its_numbers() -> None:
 
 
 def test_refusals_are_definite_and_lost_connections_are_not() -> None:
+    one = (b"1", SimpleNamespace(version=3))
     with pytest.raises(DefiniteError, match="mismatch"):
-        client(get=[(b"1", SimpleNamespace(version=3))], set=[BadVersionError])[0].cas("k", 1, 2)
+        client(sync=[None], get=[one])[0].cas("k", 5, 2)
+    with pytest.raises(DefiniteError, match="conflict"):
+        client(sync=[None], get=[one], set=[BadVersionError])[0].cas("k", 1, 2)
     with pytest.raises(DefiniteError, match="not-found"):
-        client(get=[NoNodeError])[0].cas("k", 1, 2)
-    with pytest.raises(DefiniteError, match="raced"):
+        client(sync=[None], get=[NoNodeError])[0].cas("k", 1, 2)
+    with pytest.raises(DefiniteError, match="conflict"):
         client(set=[NoNodeError], create=[NodeExistsError])[0].put("k", 1)
     with pytest.raises(IndefiniteError, match="broken"):
         client(set=[ConnectionLoss])[0].put("k", 1)
