@@ -179,7 +179,9 @@ class Compiler:
             number = None if key is None else known.get(key)
             if number is None:
                 number = number_of(operation)
-                if key is not None and not self._model.by_process:
+                # What a failure claims depends on its error, which is not in the key.
+                is_claim = answered is failed and self._model.asserts_failures
+                if key is not None and not self._model.by_process and not is_claim:
                     known[key] = number
             if number < 0:
                 continue

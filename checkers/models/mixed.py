@@ -95,7 +95,7 @@ class Mixed(Model):
         reach = 0
         for action in (*certain, *crashed):
             assert isinstance(action.arg, str), f"no call: {action.arg}"
-            if action.f == "cas":
+            if action.f in ("cas", self._refused("cas")):
                 observed.add(_parts(action.arg)[1])
             elif action.f == "add":
                 reach += abs(int(_parts(action.arg)[1]))

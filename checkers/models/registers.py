@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 from labrys.checkers.history import Operation
 from labrys.checkers.linearizability.distinct import register
 from labrys.checkers.linearizability.distinct.outcome import NotApplicable, Outcome
-from labrys.checkers.models.effect import assert_had_effect
+from labrys.checkers.models.effect import assert_had_effect, has_compared
 from labrys.checkers.models.model import (
     ABSENT,
     UNSEEN,
@@ -25,7 +25,8 @@ class CasRegister(Model):
 
     A cas that found another value is a `fail` and, as Knossos reads it, no part of the history.
     With `failed_cas` "asserted" (Porcupine's reading) it says that the value was not the expected
-    one. With `nil_read` "any", a read of null says nothing (Knossos); with "absent", it saw none.
+    one, unless it has an error of another kind, such as no connection. With `nil_read` "any", a
+    read of null says nothing (Knossos); with "absent", it saw none.
     """
 
     functions: ClassVar[dict[str, str]] = {f: f for f in ("read", "write", "cas", "delete")}
@@ -58,7 +59,8 @@ class CasRegister(Model):
         if not isinstance(argument, list | tuple) or len(argument) != 2:
             raise wanted(operation, "[expected, new]", argument)
         if operation.is_fail:
-            return Action("failed-cas", json_text(argument[0]))
+            is_claim = self.asserts_failures and has_compared(operation)
+            return Action("failed-cas", json_text(argument[0])) if is_claim else None
         return Action(f, (json_text(argument[0]), json_text(argument[1])))
 
     def step(self, state: Hashable, action: Action) -> Hashable | Illegal:
