@@ -6,6 +6,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers._support.final_phases import FINAL_WRITES
 from labrys.checkers.budget import Budget, BudgetSpent, _Overdue
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FOREVER, History, HistoryError
@@ -114,6 +115,10 @@ class Linearizable:
                 f"the history does not fit the model {self._model_name}: {error}",
                 hint="choose another model, or say how the history is keyed",
             )
+        marks = (mark.index for mark in history.phases.marks if mark.value == FINAL_WRITES)
+        final_writes_at = next(marks, None)
+        for subject in found:
+            subject._final_writes_at = final_writes_at
         return self._check_subjects(found, evidence)
 
     def _check_subjects(self, found: list[Subject], evidence: Evidence) -> CheckResult:

@@ -220,10 +220,15 @@ class _Register:
 
         It was stale if the register still had something newer while the old value was served. They
         are lost if the old value is the last that anybody found, and was found again or step
-        `newer` never was. If a later write took their place first, nobody can tell.
+        `newer` never was. If a later write took their place first, nobody can tell. The final
+        writes of a run do not count as such, because the final reads come before them.
         """
         steps = self._steps
         call = steps.call[self._number]
+        final_at = max(call, self._subject._final_writes_at or FOREVER)
+        final = {
+            self._leaves[of] for n, of in enumerate(steps.of_class) if steps.call[n] > final_at
+        }
         known_at: dict[str | None, int] = {}
         """By value that came after the old one: since when it had been there."""
         found: list[tuple[int, str]] = []
@@ -232,7 +237,13 @@ class _Register:
             if steps.call[number] > since:
                 for value in {left, needed} - {None, self._value}:
                     known_at[value] = min(ret, known_at.get(value, FOREVER))
-            if needed is not None and ret != FOREVER and steps.call[number] >= call:
+            is_final = needed in final and needed != self._value
+            if (
+                needed is not None
+                and ret != FOREVER
+                and steps.call[number] >= call
+                and not is_final
+            ):
                 found.append((steps.call[number], needed))
         old_at = call
         for began, value in sorted(found):

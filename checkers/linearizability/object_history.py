@@ -51,6 +51,8 @@ class Subject:
         self.outcome = reading.model.distinct(operations)
         """What is known without a search."""
         self._reading = reading
+        self._final_writes_at: int | None = None
+        """The index of the event at which the final writes of its run begin."""
 
     @property
     def needs_search(self) -> bool:

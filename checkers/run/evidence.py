@@ -7,6 +7,7 @@ what they need, so each of these has to hold, or the run is unknown:
     ends       every end of a process is explained
     keys       every key that was written was read after the heal
     nodes      every node answered after the heal
+    writes     the nodes and the old keys accepted writes after that, and could be read again
     faults     each kind of fault hit what it named
     checkers   each checker judged the whole history
 """
@@ -21,7 +22,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, HEAL, MAIN, Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.run import liveness
-from labrys.checkers.run._facts.after_heal import AfterHeal
+from labrys.checkers.run._facts.after_heal import AfterHeal, Declared
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.errors import _BAD_COMPLETION, _example, error_code
 from labrys.checkers.run.logs import LogPatterns
@@ -40,7 +41,12 @@ _HINTS: Final = {
     "final_generator",
     "nodes": "see the logs of these nodes; with a health check that writes, labrys can tell "
     "whether they have recovered",
+    "writes": "see the errors of the final writes, and the logs of the nodes",
 }
+_NEVER_SERVED_HINT: Final = (
+    "see the logs of these nodes; if only the leader serves clients, set followers_refuse = True "
+    "in the system's class"
+)
 
 
 class Recorded(NamedTuple):
@@ -50,6 +56,8 @@ class Recorded(NamedTuple):
     """Whether it came as far as its results."""
     operations: int | None = None
     """How many it had; None: not known."""
+    predates_declaration: bool = False
+    """Whether it was made by a release in which a system could not declare refusing followers."""
 
 
 @reads_run
@@ -65,9 +73,13 @@ class Collector(Measuring):
         nodes: Sequence[str] = (),
         *,
         _is_scripted: bool = False,
+        _declared: Declared | None = None,
     ) -> None:
         """Without `is_read` the test has no final phase. A scripted one chose its operations."""
         self._is_scripted = _is_scripted
+        self._declared = _declared or Declared()
+        if recorded.predates_declaration:
+            self._declared = self._declared._replace(followers_refuse=True)
         self._recorded = recorded
         self._is_read = is_read
         self._nodes = nodes
@@ -76,7 +88,9 @@ class Collector(Measuring):
         """See `Measuring`."""
         after = None
         if self._is_read is not None:
-            after = AfterHeal(evidence.faults, self._is_read, is_scripted=self._is_scripted)
+            after = AfterHeal(
+                evidence.faults, self._is_read, self._declared, is_scripted=self._is_scripted
+            )
         return _Collected(self._recorded, phases, after, self._nodes)
 
 
@@ -101,7 +115,7 @@ def completed(results: Mapping[str, CheckResult], of_history: Sequence[str]) -> 
 def with_followers(evidence: CheckResult) -> CheckResult:
     """Accept silent nodes: a few listed operations need not show how a healthy follower refuses."""
     nodes = evidence.data.get("nodes", {})
-    if not nodes.get("silent"):
+    if not nodes.get("silent") or nodes.get("never_served"):
         return evidence
     says = f"{', '.join(nodes['silent'])} served nothing, and may be followers"
     return _result({**evidence.data, "nodes": {**nodes, **_item(True, says)}})
@@ -115,6 +129,12 @@ def operations_of(checkers: Mapping[str, CheckResult]) -> int | None:
         phases = checkers["stats"].data["phases"].values()
         return sum(sum(counts.values()) for of_phase in phases for counts in of_phase.values())
     return None
+
+
+def recorded_in(checkers: Mapping[str, CheckResult], *, has_ended: bool) -> Recorded:
+    """Return what the results of a stored run say of its history."""
+    is_earlier = has_ended and (NAME not in checkers or "writes" not in checkers[NAME].data)
+    return Recorded(has_ended, operations_of(checkers), is_earlier)
 
 
 def was_read_again(evidence: CheckResult, key: str | None) -> bool:
@@ -156,6 +176,7 @@ class _Collected:
         items = {"whole": _item(lack is None, says, operations=self._operations)}
         if self._after is not None:
             items |= {"keys": _keys(self._after), "nodes": self._answers(self._after)}
+            items["writes"] = _writes(self._after)
         return _result({**items, "checkers": self._answers_judged()})
 
     def _answers_judged(self) -> dict[str, Any]:
@@ -189,7 +210,13 @@ class _Collected:
         if silent:
             says = f"{', '.join(silent)} answered nothing after the heal: "
             says += after.in_words(silent[0])
-        return _item(not silent, says, silent=silent, refusing=refusing, not_asked=unasked)
+        if never := after.never_served():
+            says = f"{', '.join(never)} served nothing in the whole run"
+            says += f"; {'after the heal, ' * (never[0] in silent)}{after.in_words(never[0])}"
+            if others := [node for node in silent if node not in never]:
+                says += f"; {', '.join(others)} answered nothing after the heal"
+        facts = {"silent": silent, "refusing": refusing, "not_asked": unasked}
+        return _item(not silent and not never, says, **facts, never_served=never)
 
 
 def _keys(after: AfterHeal) -> dict[str, Any]:
@@ -200,9 +227,37 @@ def _keys(after: AfterHeal) -> dict[str, Any]:
     elif unread == [None]:
         says = "not all data that was written was read after the heal"
     else:
-        named = ", ".join(map(str, unread[:_NAMED_MAX])) + ", ..." * (len(unread) > _NAMED_MAX)
-        says = f"{len(unread)} of {counted(count, 'written key')} not read after the heal: {named}"
+        says = f"{len(unread)} of {counted(count, 'written key')} not read after the heal: "
+        says += _named(unread)
     return _item(not unread, says, read=count - len(unread), unread=unread[:_KEPT_MAX])
+
+
+def _writes(after: AfterHeal) -> dict[str, Any]:
+    nodes, keys, unread = after.read_only_nodes(), after.read_only_keys(), after.not_reread()
+    if not after.writable and not nodes:
+        return _item(None, "there were no final writes")
+    if nodes:
+        says = f"{', '.join(nodes)} accepted no write after the heal: {next(iter(nodes.values()))}"
+    elif keys:
+        says = f"{_named([*keys])} could not be written after the heal: {next(iter(keys.values()))}"
+    elif unread:
+        says = f"{_named(unread)} could not be read after the final writes"
+    else:
+        says = f"{counted(len(after.rewritten), 'key')} written through "
+        says += f"{counted(len(after.writable), 'node')} and read again"
+    return _item(
+        not (nodes or keys or unread),
+        says,
+        written=len(after.rewritten),
+        read_only_nodes=[*nodes],
+        read_only_keys=[*keys],
+        unread=unread,
+    )
+
+
+def _named(keys: Sequence[str | None]) -> str:
+    names = ["the data" if key is None else key for key in keys[:_NAMED_MAX]]
+    return ", ".join(names) + ", ..." * (len(keys) > _NAMED_MAX)
 
 
 def _ends(logs: CheckResult | None) -> dict[str, Any]:
@@ -219,15 +274,17 @@ def _item(holds: bool | None, says: str, **facts: Any) -> dict[str, Any]:
 def _result(items: dict[str, Any]) -> CheckResult:
     missing = [name for name, item in items.items() if item["holds"] is False]
     if not missing:
-        told = (items[name]["says"] for name in ("whole", "keys", "nodes") if name in items)
+        shown = (items[name] for name in ("whole", "keys", "nodes", "writes") if name in items)
+        told = (item["says"] for item in shown if item["holds"])
         return CheckResult(Verdict.VALID, "; ".join(told), data=items)
     if "whole" in missing:
         missing = ["whole"]  # the others follow from that
     words = {"faults": "not every fault took effect"}
+    is_undeclared = "nodes" in missing and items["nodes"].get("never_served")
     return CheckResult(
         Verdict.UNKNOWN,
         "; ".join(words.get(name) or items[name]["says"] for name in missing),
-        hint=_HINTS.get(missing[0]),
+        hint=_NEVER_SERVED_HINT if is_undeclared else _HINTS.get(missing[0]),
         data=items,
         saw_too_little=missing != ["checkers"],
     )

@@ -308,7 +308,7 @@ def _assert_read_as_recorded(run: "RunDirectory", reading: Reading) -> None:
 def _judged_again(
     run: "RunDirectory", spec: "Spec", results: Results, budget: Limits
 ) -> dict[str, CheckResult]:
-    from labrys.checkers.run.evidence import Recorded, operations_of
+    from labrys.checkers.run.evidence import recorded_in
     from labrys.checkers.run.liveness import NotRecovered
     from labrys.control.nemesis.ledger import _read_losses, read_ledger
     from labrys.control.store._files.long_logs import logs_with_progress
@@ -328,7 +328,7 @@ def _judged_again(
         budget=budget,
         started_at=wall_time(results.started_at or ""),
         not_recovered=msgspec.convert(results.not_recovered, NotRecovered | None),
-        recorded=Recorded(results.verdict is not None, operations_of(results.checkers)),
+        recorded=recorded_in(results.checkers, has_ended=results.verdict is not None),
     )
     if results.ended_at_violation:
         return judge.ended_early(checkers, main, was_read="final_s" in results.timings)

@@ -230,6 +230,7 @@ def _of_whole_run(
     is_scripted: bool,
 ) -> list[Checker]:
     """Return the checkers of liveness and of the evidence."""
+    from labrys.checkers.run._facts.after_heal import Declared
     from labrys.checkers.run.evidence import Collector, Recorded
     from labrys.checkers.run.liveness import Liveness
 
@@ -244,10 +245,11 @@ def _of_whole_run(
     )
     after_heal = is_read if not is_scripted or FINAL in history.phases.began_ns else None
     nodes = scenario.client_nodes
-    return [
-        liveness,
-        Collector(recorded or Recorded(), after_heal, nodes, _is_scripted=is_scripted),
-    ]
+    declared = Declared(scenario.system.followers_refuse, scenario.system.harmless_errors)
+    evidence = Collector(
+        recorded or Recorded(), after_heal, nodes, _is_scripted=is_scripted, _declared=declared
+    )
+    return [liveness, evidence]
 
 
 def _line_time(evidence: Evidence, started_at: datetime | None) -> "LineTime":

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 
 import msgspec
 
+from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.history import FINAL, Operation
-from labrys.checkers.op import OpType
 from labrys.checkers.text import counted
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.shrinking import smaller
@@ -36,13 +36,13 @@ class Size(msgspec.Struct, frozen=True):
 
 
 def size_of_run(run: RunDirectory, sighting: Sighting) -> Size:
-    """Return the size of a run that has failed, without final reads that had to be repeated."""
+    """Return the size of a run that has failed, without final writes and repeated reads."""
     history = run.read_history()
     operations = [
         each
         for each in history.operations
-        if history.phases.of(each.call) != FINAL
-        or (each.completion is not None and each.completion.type is OpType.OK)
+        if (phase := history.phases.of(each.call)) not in (FINAL_WRITES, REREADS)
+        and (phase != FINAL or each.is_ok)
     ]
     spec = run.spec()
     if spec.fault_rounds is not None:  # its time limit is far away

@@ -1,4 +1,4 @@
-"""Adds the final reads of a run to the history of a test that chose its own operations."""
+"""Adds the final reads and writes to the history of a test that chose its own operations."""
 
 import threading
 from functools import partial

@@ -3,14 +3,16 @@
 import pytest
 from tests.checkers.played_run import NODES, Played, is_read
 
+from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.history import HEAL
+from labrys.checkers.run._facts.after_heal import Declared
 from labrys.checkers.run.coverage import FaultCoverage
-from labrys.checkers.run.evidence import NAME, Collector, Recorded, completed
+from labrys.checkers.run.evidence import NAME, Collector, Recorded, completed, recorded_in
 from labrys.checkers.verdict import CheckResult, Verdict
 
 
-def evidence(run, **recorded):
-    return run.judged(Collector(Recorded(**recorded), is_read, NODES))
+def evidence(run, declared=None, **recorded):
+    return run.judged(Collector(Recorded(**recorded), is_read, NODES, _declared=declared))
 
 
 def missing(result):
@@ -52,6 +54,78 @@ def test_a_written_key_has_to_be_read_after_the_heal(is_asked):
         run.op("read", "n1", "b", error="checksum")
     assert missing(evidence(run)) == ["keys"]
     assert evidence(run).summary == "1 of 2 written keys not read after the heal: b"
+
+
+def test_a_refused_read_is_not_a_read_even_beside_a_write_that_succeeds():
+    run = Played().op("write").heal().op("read", error="not-found")
+    assert missing(evidence(run)) == ["keys"]
+    assert missing(evidence(run.op("write"))) == ["keys"]
+    assert missing(evidence(run.op("read"))) == []
+
+
+@pytest.mark.parametrize("is_asked", [False, True])
+def test_a_node_that_never_serves_needs_a_declaration(is_asked):
+    run = Played().op("write", "n1")
+    for _ in range(10):
+        run.op("read", "n2", error="not-leader")
+    run.heal().op("read", "n1")
+    if is_asked:
+        run.op("read", "n2", error="not-leader")
+    assert missing(evidence(run)) == ["nodes"]
+    assert "followers_refuse = True" in evidence(run).hint
+    assert missing(evidence(run, Declared(followers_refuse=True))) == []
+    earlier = recorded_in({}, has_ended=True)
+    assert missing(evidence(run, **earlier._asdict())) == []
+
+
+def rewritten(*errors_at_first):
+    """Return a run up to the final writes, in which each node was once asked to write."""
+    run = Played()
+    for node, error in zip(NODES, errors_at_first, strict=False):
+        run.op("write", node, value=1, error=error)
+    run.fault("kill", ["n1"], 1, 2).now = 3 * 10**9
+    for node in NODES:
+        run.op("read", node)
+    return run.heal().op("read").mark(FINAL_WRITES)
+
+
+@pytest.mark.parametrize(
+    ("errors_at_first", "error", "lacks"),
+    [
+        ((None, None, None), None, []),
+        ((None, None, None), "read-only", ["writes"]),
+        ((None, "not-leader", "not-leader"), "not-leader", []),  # the leader has moved
+        ((None, None, "replica"), "replica", []),  # the replica has moved
+        ((None, None, "replica"), "read-only", ["writes"]),
+        ((None,), "not-leader", []),  # nothing has shown that several nodes accept writes
+    ],
+)
+def test_a_node_has_to_accept_writes_as_before_the_faults(errors_at_first, error, lacks):
+    run = rewritten(*errors_at_first).op("write", "n1", error=error).op("write", "n2")
+    assert missing(evidence(run)) == lacks
+
+
+def test_some_node_has_to_accept_writes_whatever_is_declared():
+    run = rewritten(None).op("write", error=["no", "disk\nfull"])
+    result = evidence(run, Declared(followers_refuse=True))
+    assert missing(result) == ["writes"]
+    assert result.summary.endswith("with the error no (disk full)")
+
+
+@pytest.mark.parametrize(
+    ("key", "value"), [("old", 1), (None, [["w", "old", 1]])], ids=["key", "transaction"]
+)
+def test_each_old_key_has_to_accept_a_write(key, value):
+    run = rewritten(None).op("write").op("write", key=key, value=value, error="locked")
+    assert evidence(run).data["writes"]["read_only_keys"] == ["old"]
+    assert missing(evidence(run, Declared(harmless_errors=["locked"]))) == []
+    assert missing(evidence(run.op("write", key=key, value=value))) == []
+
+
+def test_the_keys_have_to_be_readable_after_the_last_write():
+    run = rewritten(None).op("write").mark(REREADS).op("read").mark(FINAL_WRITES).op("write")
+    assert missing(evidence(run.mark(REREADS).op("read", error="damaged"))) == ["writes"]
+    assert missing(evidence(run.op("read"))) == []
 
 
 def test_a_key_whose_writes_all_failed_needs_no_read():

@@ -29,6 +29,7 @@ class RaftStore(ProcessSystem):
     """One process of server.py on each node. Only the leader serves."""
 
     offers = frozenset({"get", "put", "cas", "append", "add"})
+    followers_refuse = True
     option_defaults: ClassVar = {"flaw": None}
 
     @classmethod

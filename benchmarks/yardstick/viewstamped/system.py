@@ -39,6 +39,7 @@ class Viewstamped(ProcessSystem):
     """One replica on each node."""
 
     offers = frozenset({"get", "put", "cas", "append", "add", "txn", "session"})
+    followers_refuse = True
     option_defaults: ClassVar = {"flaw": None}
 
     @classmethod

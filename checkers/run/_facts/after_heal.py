@@ -1,18 +1,115 @@
-"""What the clients learned after the heal: which keys were read, and which nodes answered.
+"""What the clients learned after the heal: which keys and nodes could be read and written.
 
-A node may refuse by design, as a follower does that serves nobody. Its error is then no silence,
-and is known from the time before the first fault: some node gave it without any success.
+A node may refuse by design, as a follower does that serves nobody. Its error is known from the time
+before the first fault: some node gave it without any success. A broken node looks the same, so a
+node that never serves anything is accepted only if the system declares that its followers refuse.
+A node that serves reads needs no declaration to refuse writes.
 """
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import Final, NamedTuple
 
+from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import FINAL, FOREVER, MAIN, Operation
 from labrys.checkers.op import Op
 from labrys.checkers.run.answers import WRONG_ANSWER
-from labrys.checkers.run.errors import _is_mistake, error_code, was_answered
+from labrys.checkers.run.errors import _example, _is_mistake, error_code, was_answered
 from labrys.checkers.text import json_text
+
+_FAILURES_MIN: Final = 10
+"""A node that was not asked after the heal is judged only after this number of failures."""
+
+
+class Declared(NamedTuple):
+    """What a system declares about its refusals; see `ProcessSystem`."""
+
+    followers_refuse: bool = False
+    harmless_errors: Collection[str] = ()
+
+
+def _target_of(op: Op) -> str | None:
+    """Return the key of an operation, or the first key of a transaction."""
+    match op.key, op.value:
+        case None, [[_, str(key), _], *_]:
+            return key
+    return op.key
+
+
+class _Failures:
+    """The failed operations of one node or key."""
+
+    def __init__(self) -> None:
+        self.codes: Counter[str] = Counter()
+        self._examples: dict[str, Op] = {}
+        self.last: Operation
+
+    def add(self, operation: Operation, completion: Op) -> None:
+        code = error_code(completion)
+        self.codes[code] += 1
+        self._examples.setdefault(code, completion)
+        self.last = operation
+
+    def in_words(self, noun: str) -> str:
+        ((code, _),) = self.codes.most_common(1)
+        text = " ".join(_example(self._examples[code]).removeprefix(": ").split())
+        error = f"{code} ({text})" if text else code
+        return f"0 of {self.codes.total():,} {noun} succeeded, mostly with the error {error}"
+
+
+class _Reads:
+    """One pass of the workload's final generator. A refused read is not a read."""
+
+    def __init__(self, is_read: Callable[[Op], bool]) -> None:
+        self._is_read = is_read
+        self._reads: dict[str | None, dict[str, bool]] = {}
+        """By key: whether a read succeeded. Reads without a key differ by what they ask for."""
+        self._others: dict[str | None, bool] = {}
+        """By key: whether another operation succeeded. A queue is read by emptying it."""
+
+    def see(self, operation: Operation) -> None:
+        invoke, key = operation.invoke, operation.invoke.key
+        if self._is_read(invoke):
+            asked = json_text([invoke.f, invoke.value]) if key is None else ""
+            reads = self._reads.setdefault(key, {})
+            reads[asked] = operation.is_ok or reads.get(asked, False)
+        else:
+            self._others[key] = operation.is_ok or self._others.get(key, False)
+
+    def has_read(self, key: str | None) -> bool:
+        reads = self._reads.get(key)
+        return all(reads.values()) if reads else self._others.get(key, False)
+
+    def refused(self) -> list[str | None]:
+        return [key for key in {**self._reads, **self._others} if not self.has_read(key)]
+
+
+class _Service:
+    """How the nodes treated one kind of operation in the main phase."""
+
+    def __init__(self) -> None:
+        self.serving: set[str] = set()
+        self.serving_at_first: set[str] = set()
+        self.refusals_at_first: dict[str, set[str]] = {}
+        """By node: its errors before the first fault."""
+
+    def see(self, node: str, completion: Op, *, is_served: bool, is_at_first: bool) -> None:
+        if is_served:
+            self.serving.add(node)
+            if is_at_first:
+                self.serving_at_first.add(node)
+        elif is_at_first:
+            self.refusals_at_first.setdefault(node, set()).add(error_code(completion))
+
+    def usual_refusals(self) -> set[str]:
+        """Return the errors of the nodes that served nothing before the first fault."""
+        return {
+            code
+            for node, codes in self.refusals_at_first.items()
+            if node not in self.serving_at_first
+            for code in codes
+        }
 
 
 class AfterHeal:
@@ -22,111 +119,180 @@ class AfterHeal:
         self,
         faults: Sequence[FaultEvent],
         is_read: Callable[[Op], bool],
+        declared: Declared,
         *,
         is_scripted: bool = False,
     ) -> None:
-        """A scripted test need not have asked every node before its first fault. There, any error
-        but a timeout may be the refusal of a healthy follower."""
+        """A scripted test need not have asked every node before its first fault."""
         self._is_scripted = is_scripted
+        self._followers_refuse, self._harmless = declared
         self._is_read = is_read
         self._first_fault_ns = min((event.time for event in faults), default=FOREVER)
         self.written: dict[str | None, None] = {}
         """The keys that may have been changed, in order; None is an object without a key."""
-        self._read: set[str | None] = set()
-        self._keyless: dict[str, bool] = {}
-        """Whether each final read without a key was answered, by what it asks for."""
         self._worked: set[str] = set()
         """The functions that succeeded in the main phase."""
-        self._served_at_first: set[str] = set()
-        self._refused_at_first: dict[str, set[str]] = {}
-        """By node: its errors before the first fault."""
+        self._of_all, self._of_writes = _Service(), _Service()
+        self._failed_in_main: Counter[str] = Counter()
+        self._reads, self._rereads = _Reads(is_read), _Reads(is_read)
         self.answering: set[str] = set()
-        """The nodes that served an operation after the heal."""
-        self._failed: dict[str, Operation] = {}
-        """By node: its last failure after the heal."""
-        self._errors: dict[str, Counter[str]] = {}
-        """By node: the codes of all of them."""
+        """The nodes that served one of the final reads."""
+        self._failed: dict[str, _Failures] = {}
+        """By node: its failures in the final reads."""
+        self.writable: set[str] = set()
+        """The nodes that accepted one of the final writes."""
+        self.rewritten: set[str | None] = set()
+        """The keys of these writes."""
+        self._refused_by_node: dict[str, _Failures] = {}
+        self._refused_by_key: dict[str | None, _Failures] = {}
 
     def see(self, operation: Operation, phase: str) -> None:
         """Take one more operation."""
-        if phase == FINAL:
-            self._see_final(operation)
-        elif phase == MAIN:
+        if phase == MAIN:
             self._see_main(operation)
+        elif phase == FINAL:
+            self._see_final_read(operation)
+        elif phase == FINAL_WRITES:
+            self._see_final_write(operation)
+        elif phase == REREADS:
+            self._rereads.see(operation)
 
     def _see_main(self, operation: Operation) -> None:
         invoke, completion = operation.invoke, operation.completion
-        if invoke.key not in self.written and not (operation.is_fail or self._is_read(invoke)):
+        is_write, is_ok, node = not self._is_read(invoke), operation.is_ok, invoke.node
+        if is_write and not operation.is_fail:
             self.written[invoke.key] = None
-        if operation.is_ok:
+        if is_ok:
             self._worked.add(invoke.f)
-        if invoke.node is None or completion is None or completion.time >= self._first_fault_ns:
+        if node is None or completion is None:
+            return
+        is_served, is_at_first = was_answered(operation), completion.time < self._first_fault_ns
+        self._of_all.see(node, completion, is_served=is_served, is_at_first=is_at_first)
+        if not is_served:
+            self._failed_in_main[node] += 1
+        # A read-only replica may report a mismatch, or that a queue is empty.
+        if is_write and (not is_served or (is_ok and invoke.value is not None)):
+            self._of_writes.see(node, completion, is_served=is_served, is_at_first=is_at_first)
+
+    def _see_final_read(self, operation: Operation) -> None:
+        self._reads.see(operation)
+        node, completion = operation.invoke.node, operation.completion
+        if node is None or completion is None:
             return
         if was_answered(operation):
-            self._served_at_first.add(invoke.node)
+            self.answering.add(node)
         else:
-            self._refused_at_first.setdefault(invoke.node, set()).add(error_code(completion))
+            self._failed.setdefault(node, _Failures()).add(operation, completion)
 
-    def _see_final(self, operation: Operation) -> None:
-        invoke, is_answered = operation.invoke, was_answered(operation)
-        if is_answered:
-            self._read.add(invoke.key)
-        if invoke.key is None and self._is_read(invoke):
-            asked = json_text([invoke.f, invoke.value])
-            self._keyless[asked] = is_answered or self._keyless.get(asked, False)
-        if invoke.node is None or operation.completion is None:
-            return
-        if is_answered:
-            self.answering.add(invoke.node)
-        else:
-            self._failed[invoke.node] = operation
-            self._errors.setdefault(invoke.node, Counter())[error_code(operation.completion)] += 1
+    def _see_final_write(self, operation: Operation) -> None:
+        self._rereads = _Reads(self._is_read)  # the reads after the last write count
+        node, key = str(operation.invoke.node), _target_of(operation.invoke)
+        if operation.is_ok:
+            self.writable.add(node)
+            self.rewritten.add(key)
+        elif (completion := operation.completion) and error_code(completion) not in self._harmless:
+            self._refused_by_node.setdefault(node, _Failures()).add(operation, completion)
+            self._refused_by_key.setdefault(key, _Failures()).add(operation, completion)
+
+    # ---- the final reads ----
 
     def unread(self) -> list[str | None]:
         """Return the keys that were written, and not read after the heal."""
-        read = self._read if all(self._keyless.values()) else self._read - {None}
-        return [key for key in self.written if key not in read]
+        return [key for key in self.written if not self._reads.has_read(key)]
 
     def refusing(self) -> list[str]:
         """Return the nodes that served nothing after the heal, but refused as healthy ones do."""
-        usual = {
-            code
-            for node, codes in self._refused_at_first.items()
-            if node not in self._served_at_first
-            for code in codes
-        }
-        if self._is_scripted:
-            seen = (code for codes in self._errors.values() for code in codes)
+        undeclared = self.never_served()
+        return [node for node in self._like_followers() if node not in undeclared]
+
+    def never_served(self) -> list[str]:
+        """Return the nodes that refused everything while others served, without a declaration."""
+        if self._followers_refuse or not self.answering:
+            return []
+        often = (node for node, count in self._failed_in_main.items() if count >= _FAILURES_MIN)
+        refusing = {*self._failed, *self._of_all.refusals_at_first.keys() & often}
+        return sorted(refusing - self._of_all.serving - self.answering)
+
+    def _like_followers(self) -> list[str]:
+        usual = self._of_all.usual_refusals()
+        saw_too_little = not usual and len(self._of_all.serving_at_first) < 2
+        if self._followers_refuse and (self._is_scripted or saw_too_little):
+            seen = _codes(self._failed.values())
             usual |= {code for code in seen if not ("timeout" in code.lower() or _is_mistake(code))}
         return sorted(
             node
-            for node, codes in self._errors.items()
-            if self.answering and node not in self.answering and not usual.isdisjoint(codes)
+            for node, failures in self._failed.items()
+            if self.answering
+            and node not in self.answering
+            and not usual.isdisjoint(failures.codes)
         )
 
     def silent(self) -> dict[str, Operation]:
         """Return the last failure of each node that was asked in vain after the heal."""
         well = {*self.answering, *self.refusing()}
-        return {node: last for node, last in sorted(self._failed.items()) if node not in well}
+        return {node: self._failed[node].last for node in sorted(self._failed.keys() - well)}
 
     def has_stopped_serving(self) -> bool:
         """Whether every node fails after the heal, in operations that succeeded before."""
-        failed = {operation.f for operation in self._failed.values()}
+        if self._refused_by_node and not self.writable:
+            return True
+        failed = {failures.last.f for failures in self._failed.values()}
         return not self.answering and not failed.isdisjoint(self._worked)
 
     def mistake(self) -> str | None:
         """Say so if the client failed by itself after the heal, or could not take the answers."""
-        codes = [code for errors in self._errors.values() for code in errors]
+        codes = _codes([*self._failed.values(), *self._refused_by_node.values()])
         if WRONG_ANSWER in codes:
             return "the answers have a wrong form"
         return next((f"the client raised {code}" for code in codes if _is_mistake(code)), None)
 
     def silent_in_words(self) -> dict[str, str]:
-        """Say how each silent node failed."""
-        return {node: self.in_words(node) for node in self.silent()}
+        """Say how each node failed that serves no reads, or else no writes."""
+        read_only = self.read_only_nodes().items()
+        return {node: self.in_words(node) for node in self.silent()} or {
+            node: f"it is read-only: {failures}" for node, failures in read_only
+        }
 
     def in_words(self, node: str) -> str:
-        """Say how a silent node failed."""
-        errors = self._errors[node]
-        ((code, _),) = errors.most_common(1)
-        return f"0 of {errors.total():,} operations succeeded, mostly with the error {code}"
+        """Say how a silent node, or one that never served, failed."""
+        if node not in self._failed:
+            return f"0 of {self._failed_in_main[node]:,} operations succeeded"
+        return self._failed[node].in_words("operations")
+
+    # ---- the final writes ----
+
+    def read_only_nodes(self) -> dict[str, str]:
+        """Say how each node failed that has to accept a final write, and accepted none.
+
+        While another node accepts writes, that is asked only of a node that once accepted them, in
+        a cluster that showed before the first fault that several nodes do.
+        """
+        writes = self._of_writes
+        has_one_writer = self._followers_refuse or len(writes.serving_at_first) < 2
+        usual = writes.usual_refusals()
+
+        def is_excused(node: str, failures: _Failures) -> bool:
+            is_replica = node not in writes.serving or not usual.isdisjoint(failures.codes)
+            return bool(self.writable) and (has_one_writer or is_replica)
+
+        return {
+            node: failures.in_words("writes")
+            for node, failures in sorted(self._refused_by_node.items())
+            if node not in self.writable and not is_excused(node, failures)
+        }
+
+    def read_only_keys(self) -> dict[str | None, str]:
+        """Say how the final writes failed on each key that accepted none."""
+        return {
+            key: failures.in_words("writes")
+            for key, failures in self._refused_by_key.items()
+            if key not in self.rewritten
+        }
+
+    def not_reread(self) -> list[str | None]:
+        """Return the keys whose reads all failed after the final writes."""
+        return self._rereads.refused()
+
+
+def _codes(failures: Iterable[_Failures]) -> list[str]:
+    return [code for each in failures for code in each.codes]

@@ -13,7 +13,7 @@ from labrys.checkers.budget import Budget, BudgetSpent, _Overdue
 from labrys.checkers.checker import DataChecker, Evidence, run_checker
 from labrys.checkers.formats._streaming.validation import Conduct
 from labrys.checkers.formats.event_lines import EventFile
-from labrys.checkers.history import History, HistoryError
+from labrys.checkers.history import PHASE, History, HistoryError
 from labrys.checkers.linearizability.checker import Linearizable, _contradiction
 from labrys.checkers.linearizability.distinct.outcome import Violation
 from labrys.checkers.linearizability.object_history import Reading, Subject
@@ -73,13 +73,20 @@ class _InPieces(msgspec.Struct, frozen=True):
         """Explain a violation by the first `count` events, as well as time and memory allow."""
         violated, summary = violation.violated, _summary(stream, "not linearizable")
 
+        marks: list[Op] = []
+
+        def noting_marks() -> Iterator[Op]:
+            for op in islice(numbered(EventFile(events.path)._plain()), count):
+                if op.f == PHASE and not op.is_client:
+                    marks.append(op)
+                yield op
+
         def of_key() -> Iterator[tuple[Op, Pair]]:
-            ops = islice(numbered(EventFile(events.path)._plain()), count)
-            return (one for one in pairs(ops) if one[1].invoke.key == stream.key)
+            return (one for one in pairs(noting_marks()) if one[1].invoke.key == stream.key)
 
         finding = None
         with suppress(_Overdue, MemoryError):
-            if (usual := self._as_usual(of_key(), evidence)) is not None:
+            if (usual := self._as_usual(of_key(), marks, evidence)) is not None:
                 return msgspec.structs.replace(usual, summary=summary)
             finding = self._by_excerpt(violation, stream.key, of_key, evidence)
         if finding is None:
@@ -90,12 +97,16 @@ class _InPieces(msgspec.Struct, frozen=True):
         return CheckResult(Verdict.INVALID, summary, findings=(finding,))
 
     def _as_usual(
-        self, events: Iterable[tuple[Op, Pair]], evidence: Evidence
+        self, events: Iterable[tuple[Op, Pair]], marks: list[Op], evidence: Evidence
     ) -> CheckResult | None:
-        """Return what the checker says of a register; None if that takes too much."""
+        """Return what the checker says of a register; None if that takes too much.
+
+        `marks` has the marks of the phases once `events` is exhausted.
+        """
         with suppress(MemoryError):
             ops = [op for op, _ in islice(events, _EXPLAINED_MAX + 1)]
             if len(ops) <= _EXPLAINED_MAX:
+                ops = sorted([*ops, *marks], key=lambda op: op.index)
                 usual = run_checker(self.checker, self._history(ops), evidence)
                 if usual.verdict in (Verdict.VALID, Verdict.ERROR):
                     raise Unfit(usual.summary)

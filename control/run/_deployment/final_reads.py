@@ -1,4 +1,7 @@
-"""The reads after recovery: every key once more, and every node until it answers."""
+"""The reads after recovery: every key once more, and every node until it answers.
+
+If they succeed, the final writes follow.
+"""
 
 from collections.abc import Callable, Collection, Sequence
 from typing import Final
@@ -6,14 +9,16 @@ from typing import Final
 from labrys.checkers.history import History
 from labrys.checkers.live.long_history import LongHistory, paired
 from labrys.checkers.op import Op
-from labrys.checkers.run._facts.after_heal import AfterHeal
+from labrys.checkers.run._facts.after_heal import AfterHeal, Declared
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
 from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.run._deployment.final_writes import FinalWrites
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads import generator
 from labrys.workloads._eventual.converging import ConvergingReads
+from labrys.workloads._final.writes import Writes
 from labrys.workloads.generator import Generator, Source
 from labrys.workloads.keyed_workload import FINAL_RETRY_S
 
@@ -46,6 +51,7 @@ class FinalReads:
         self._workload = scenario.workload
         self._nodes = scenario.client_nodes
         self._directory = directory
+        self._interpreter = interpreter
         self._play = interpreter.run
         self._recorded = recorded
         self._clock_ns = clock_ns
@@ -56,8 +62,9 @@ class FinalReads:
     ) -> AfterHeal | None:
         """Read for up to `within_s`, or longer if the system or the length of the run needs it.
 
-        If reads were still failing at that limit, returns what the clients learned. With a new
-        `router` each node is asked, but the clients of one that refuses soon move on.
+        If reads were still failing at that limit, returns what the clients learned. Otherwise the
+        final writes follow, and it is returned if no node accepts them. With a new `router` each
+        node is asked, but the clients of one that refuses soon move on.
         """
         needed_s = self._scenario.system.healthy_within_s, self._spec.time_limit * _SHARE_OF_RUN
         until_s = self._clock_ns() / 1e9 + max(within_s, *needed_s)
@@ -66,7 +73,30 @@ class FinalReads:
             return until_s - self._clock_ns() / 1e9
 
         after = self._read(left_s, without, router)
-        return after if left_s() <= _LAST_TRY_S else None
+        if after is not None and left_s() <= _LAST_TRY_S:
+            return after
+        return self._write(within_s, without)
+
+    def _write(self, within_s: float, without: Collection[str]) -> AfterHeal | None:
+        """Perform the final writes, unless a key or a node could not be read.
+
+        If the cluster has become read-only as a whole, returns what the clients learned.
+        """
+        history = self._recorded()
+        after = self._after_heal(history)
+        if after.unread() or after.silent():
+            return None
+        writes = Writes(self._workload, self._scenario.options, history.ops)
+        final = FinalWrites(
+            self._scenario,
+            self._interpreter,
+            after,
+            recorded=self._recorded,
+            clock_ns=self._clock_ns,
+            within_s=max(within_s, self._scenario.system.healthy_within_s),
+            without=without,
+        )
+        return None if final.perform(writes) else after
 
     def _read(
         self, left_s: Callable[[], float], without: Collection[str], router: Router | None
@@ -113,10 +143,15 @@ class FinalReads:
         self._play(generator.time_limit(seconds, reads), without={*nodes} - {*last})
         return self._after_heal()
 
-    def _after_heal(self) -> AfterHeal:
-        faults = read_ledger(self._directory.ledger)
-        after = AfterHeal(faults, self._workload.has_no_effect, is_scripted=self._is_scripted)
-        history = self._recorded()
+    def _after_heal(self, history: History | LongHistory | None = None) -> AfterHeal:
+        system = self._scenario.system
+        after = AfterHeal(
+            read_ledger(self._directory.ledger),
+            self._workload.has_no_effect,
+            Declared(system.followers_refuse, system.harmless_errors),
+            is_scripted=self._is_scripted,
+        )
+        history = self._recorded() if history is None else history
         for operation in paired(history.ops):
             after.see(operation, history.phases.of(operation.call))
         return after

@@ -6,7 +6,7 @@ class is accepted: in case of doubt, the file is needed.
 """
 
 import ast
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
@@ -24,13 +24,14 @@ from labrys.control.systems.registry import find_workload
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.store import Consistency
 
-_SETTINGS: Final = {
+_SETTINGS: Final[Mapping[str, Callable[[Any], bool]]] = {
     "crash_logs": _is_patterns,
     "harmless_logs": _is_patterns,
     "harmless_exit_logs": _is_patterns,
     "harmless_exit_codes": _is_codes,
     "harmless_errors": is_words,
     "progress_within_s": _is_seconds,
+    "followers_refuse": lambda value: isinstance(value, bool),
 }
 """The attributes of a system that bear on a verdict, each with the test of a valid value."""
 _JUDGING: Final = frozenset({"checkers", "_checkers_with", "events", "_has_events", *_SETTINGS})

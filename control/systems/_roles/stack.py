@@ -35,7 +35,7 @@ _POLL_S: Final = 0.1
 _OF_SERVING: Final = (
     *("offers", "port", "health_path", "pypi_package", "progress_within_s", "keeps_data_mib"),
     *("redirects_clients", "data_outlives_runs", "image", "releases", "bugs", "probes", "aims"),
-    *("transaction_level", "swarm_options", "_has_client_command"),
+    *("transaction_level", "swarm_options", "followers_refuse", "_has_client_command"),
 )
 """What the role that serves the clients says for the whole."""
 

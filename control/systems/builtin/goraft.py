@@ -48,6 +48,7 @@ class Goraft(ProcessSystem):
     """`binary`: path of the program on this machine. `relaxed`: whether reads use
     `relaxed=true`."""
     needs_odd = True
+    followers_refuse = True
 
     @classmethod
     def parse_options(cls, options: Mapping[str, Any]) -> dict[str, Option]:

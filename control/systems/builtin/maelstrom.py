@@ -77,6 +77,7 @@ class Maelstrom(ProcessSystem):
 
     offers = frozenset({"request"})
     option_defaults: ClassVar[Mapping[str, Option]] = msgspec.to_builtins(Settings())
+    followers_refuse = True  # Maelstrom accepts a node that answers with errors alone
     _speaks_lines = True
     _refused_faults: ClassVar = {
         "reset": "messages have no connections; use --faults loss",

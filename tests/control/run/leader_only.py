@@ -1,4 +1,4 @@
-"""A store in which only n2 serves, and that does not say so."""
+"""A store in which only n2 serves, and that does not name its leader."""
 
 import json
 import socket
@@ -27,6 +27,7 @@ while True:
 
 class LeaderOnly(ProcessSystem):
     offers = frozenset({"get", "put"})
+    followers_refuse = True
     option_defaults = {"followers_read": False, "redirects": False}  # noqa: RUF012 (as users do)
 
     def install(self, node):

@@ -96,7 +96,7 @@ def test_a_sound_store_is_valid_until_its_run_is_cut_short(run, capsys, monkeypa
     checkers = outcome.results["checkers"]
     assert outcome.exit_code == 0, checkers
     items = checkers["evidence"]["data"]
-    assert {*items} == {"whole", "ends", "keys", "nodes", "faults", "checkers"}
+    assert {*items} == {"whole", "ends", "keys", "nodes", "writes", "faults", "checkers"}
     assert all(item["holds"] for item in items.values())
     everything = str(items["whole"]["operations"])
     assert checkers["linearizable-2"]["summary"] == everything, "beside ours, not in its place"

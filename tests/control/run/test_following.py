@@ -159,11 +159,16 @@ def test_a_simulated_client_that_finds_the_leader_itself_names_it(tmp_path: Path
     assert {op.node for op in main_phase(outcome) if op.type is OpType.OK} == {"n2"}
 
 
-@pytest.mark.parametrize(("follows", "verdict"), [(True, "valid"), (False, "unknown")])
+@pytest.mark.parametrize("follows", [True, False])
+@pytest.mark.parametrize(("declares", "verdict"), [(True, "valid"), (False, "unknown")])
 def test_the_final_reads_of_a_single_client_reach_the_leader(
-    tmp_path: Path, verdict: str, *, follows: bool
+    tmp_path: Path, verdict: str, *, follows: bool, declares: bool
 ) -> None:
-    """And a regression test that follows it need not show how followers refuse."""
+    """A regression test need not show how followers refuse, if the system declares that they do."""
+    system = tmp_path / "db.py"
+    system.write_text(
+        Path(LEADER_ONLY).read_text().replace("refuse = True", f"refuse = {declares}")
+    )
     write = {"at_s": 0.1, "worker": 0, "f": "write", "key": "k0", "value": 1}
     listed = {
         "operations": [write, write | {"at_s": 0.3, "value": 2}],
@@ -171,7 +176,7 @@ def test_the_final_reads_of_a_single_client_reach_the_leader(
         "regression": True,
     }
     outcome = small(
-        tmp_path, system=LEADER_ONLY, concurrency=1, time_limit=1, follow_leader=follows, **listed
+        tmp_path, system=str(system), concurrency=1, time_limit=1, follow_leader=follows, **listed
     )
     assert outcome.results["verdict"] == verdict
     ops = outcome.run.read_history().ops

@@ -109,7 +109,7 @@ def test_correct_cluster_under_kills_is_valid_and_the_run_is_complete(rig: Rig) 
     }  # fmt: skip
     history = read_history(outcome.run.history)
     phases = [op.value for op in history.ops if op.f == "phase"]
-    assert phases == ["main", "heal", "final"]
+    assert phases == ["main", "heal", "final", *["final-writes", "rereads"] * 2]
     assert any(op.process == "nemesis" and op.f == "kill" for op in history.ops)
     assert outcome.run.read_results() == outcome.results
     rig.assert_nothing_runs()

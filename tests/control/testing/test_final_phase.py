@@ -75,14 +75,23 @@ def test_followers_that_the_test_never_asked_may_refuse(tmp_path, capsys):
     assert (evidence["keys"]["read"], evidence["nodes"]["refusing"]) == (1, ["n1", "n3"])
 
 
-def test_a_node_that_only_times_out_is_not_taken_for_a_follower(tmp_path, capsys):
-    text = (TESTS / "control/run/leader_only.py").read_text().replace("not-leader", "timeout")
+@pytest.mark.parametrize(
+    ("change", "words"),
+    [
+        (("not-leader", "timeout"), "n1, n3 answered nothing after the heal"),
+        (("refuse = True", "refuse = False"), "n1, n3 served nothing in the whole run"),
+    ],
+)
+def test_a_node_that_times_out_or_refuses_undeclared_is_no_follower(
+    tmp_path, capsys, change, words
+):
+    text = (TESTS / "control/run/leader_only.py").read_text().replace(*change)
     (tmp_path / "db.py").write_text(text)
     fields = {"system": str(tmp_path / "db.py"), "env": "sim", "seed": 1}
     with labrys.cluster(**fields, runs_dir=tmp_path) as cluster:
         cluster.client("n2").put("x", 1)
     assert outcome(cluster, capsys) == ("unknown", set())
-    assert "n1, n3 answered nothing after the heal" in cluster.judged.reason
+    assert words in cluster.judged.reason
 
 
 def test_data_that_the_test_may_have_changed_itself_is_not_read_back(tmp_path):

@@ -1,0 +1,138 @@
+"""The writes after the final reads. They show whether a cluster that answers reads still works.
+
+1. One key is written through every node.
+2. The old keys are read again. An acknowledged write that appears now was late, and not lost.
+3. The old keys are written.
+4. All these keys are read again.
+
+The final reads come first, so that a write cannot hide a loss. A write that fails is repeated, with
+a new value, until the time limit of its step.
+"""
+
+from collections.abc import Callable, Collection, Sequence
+from itertools import count
+from typing import Final
+
+from msgspec.structs import replace
+
+from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
+from labrys.checkers.history import PHASE, History, Operation
+from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.op import Op
+from labrys.checkers.run._facts.after_heal import AfterHeal
+from labrys.control.clients.interpreter import Interpreter
+from labrys.control.clients.router import Router
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import stream
+from labrys.workloads import generator
+from labrys.workloads._final.writes import Writes
+from labrys.workloads.generator import Source
+
+_FIRST_PAUSE_S: Final = 0.05
+_PAUSE_MAX_S: Final = 2.0
+_ROUNDS_MIN: Final = 3
+"""A write is tried at least this often, even if each try takes up the whole time limit."""
+_KEYS_PER_READER: Final = 16
+"""Step 2 needs no read at every node, so it uses few workers."""
+
+
+class FinalWrites:
+    """Performs the final writes of a run, or of a test with the fixture."""
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        interpreter: Interpreter,
+        after: AfterHeal,
+        *,
+        recorded: Callable[[], History | LongHistory],
+        clock_ns: Callable[[], int],
+        within_s: float,
+        without: Collection[str],
+    ) -> None:
+        """`after` has seen the history so far, and is also given the operations from now on."""
+        self._scenario = scenario
+        self._interpreter = interpreter
+        self._after = after
+        self._recorded = recorded
+        self._clock_ns = clock_ns
+        self._within_s = within_s
+        self._without = without
+        self._nodes = [node for node in scenario.client_nodes if node not in without]
+        self._router = _Directing(self._nodes, scenario)
+        self._is_stopped = False
+
+    def perform(self, writes: Writes) -> bool:
+        """Do the four steps. Returns False if the cluster has refused all writes to a new key."""
+        if not writes.first_keys:
+            return True
+        (first,), old, after = writes.first_keys, writes.old_keys, self._after
+
+        def through_nodes(round_: int) -> Source:
+            nodes = after.read_only_nodes() if round_ else self._nodes
+            ops = [replace(writes.write(first), node=node) for node in nodes]
+            return generator.on_threads([0], ops) if ops else None  # one after the other
+
+        def to_old_keys(round_: int) -> Source:
+            if not round_:
+                ops = [writes.write(key) for key in old if key != first]
+                return generator.time_limit(self._within_s, ops)
+            # The leader may have changed, so each key tries all nodes in turn.
+            node = self._nodes[round_ % len(self._nodes)]
+            ops = [replace(writes.write(key), node=node) for key in after.read_only_keys()]
+            return generator.time_limit(self._within_s, ops) if ops else None
+
+        self._write(through_nodes)
+        if self._is_stopped or not after.writable:
+            return self._is_stopped or not writes.has_new_key
+        if any(key != first for key in old):
+            self._read(writes, old, 1 + len(old) // _KEYS_PER_READER)
+            self._write(to_old_keys)
+        keys = [*dict.fromkeys([*old[:1], first, *old])]
+        self._read(writes, keys, max(len(self._nodes), len(keys) // _KEYS_PER_READER))
+        return True
+
+    def _write(self, ops_of: Callable[[int], Source]) -> None:
+        """Play one round of writes after another, until there are none or the time is over."""
+        until_ns = self._clock_ns() + self._within_s * 1e9
+        pause_s = _FIRST_PAUSE_S
+        for round_ in count():
+            is_late = round_ >= _ROUNDS_MIN and self._clock_ns() >= until_ns
+            if self._is_stopped or is_late or (ops := ops_of(round_)) is None:
+                return
+            before = generator.sleep(pause_s) if round_ else generator.mark(PHASE, FINAL_WRITES)
+            for operation in self._play([before, generator.clients(ops)]):
+                self._after.see(operation, FINAL_WRITES)
+            pause_s = min(2 * pause_s, _PAUSE_MAX_S)
+
+    def _read(self, writes: Writes, keys: Sequence[str | None], workers: int) -> None:
+        scenario = self._scenario
+        concurrency = scenario.spec.concurrency
+        if writes.is_built_in:
+            reads = writes.reads(keys, min(workers, concurrency))
+        else:  # its generator may need the whole history, and all workers
+            recorded = self._recorded().ops
+            reads = scenario.workload.final_generator(scenario.options, concurrency, recorded)
+        limited = generator.time_limit(self._within_s, generator.clients(reads))
+        self._play([generator.mark(PHASE, REREADS), limited])
+
+    def _play(self, source: Source) -> list[Operation]:
+        self._router.ended = []
+        summary = self._interpreter.run(source, without=self._without, _router=self._router)
+        self._is_stopped = summary.is_stopped
+        return self._router.ended
+
+
+class _Directing(Router):
+    """Sends an operation to the node that it names, and others to a node that serves."""
+
+    def __init__(self, nodes: Sequence[str], scenario: Scenario) -> None:
+        super().__init__(nodes, scenario.workload, stream(scenario.spec.seed or 0, FINAL_WRITES))
+        self.ended: list[Operation] = []
+
+    def node_for(self, op: Op, worker: int) -> str:
+        return op.node or super().node_for(op, worker)
+
+    def see(self, invocation: Op, completion: Op, worker: int) -> None:
+        super().see(invocation, completion, worker)
+        self.ended.append(Operation(invocation, completion))

@@ -1,0 +1,1 @@
+"""The part of the final phase that all workloads share."""
