@@ -30,7 +30,7 @@ class During(NamedTuple):
     began: int
     ended: int
     key: str | None
-    is_final: bool = False
+    node: str | None = None
 
 
 class Exchange(NamedTuple):

@@ -70,11 +70,13 @@ class Run:
         return min(results, key=lambda result: _WORST_FIRST.index(result.verdict))
 
     def is_possible(self, key: str | None) -> bool | None:
-        """Ask the oracle about one key. With eventual consistency only the final reads count."""
+        """Ask the oracle about a key. In an eventual store, only each node's last read counts."""
         model = self.promise.model
         exchanges = [one for one in self.store.exchanges if one.op.key == key]
         if self.promise.is_eventual:
-            exchanges = [o for o in exchanges if o.op.is_final or not model.only_reads(o.call)]
+            last_reads = {one.op.node: one for one in exchanges if model.only_reads(one.call)}
+            writes = [one for one in exchanges if not model.only_reads(one.call)]
+            exchanges = [*writes, *last_reads.values()]
         return is_possible(model, exchanges)
 
     def _client(self) -> Client:
@@ -91,7 +93,7 @@ class Run:
             if events and events[0][0] <= self._context.time:
                 _, index, op, ends = heapq.heappop(events)
                 if op.type is OpType.INVOKE:
-                    self.store.during = During(index, op.time, ends, op.key, phase != MAIN)
+                    self.store.during = During(index, op.time, ends, op.key, op.node)
                     completion, _ = self._workers[int(op.process) % _CLIENTS](op)
                     heapq.heappush(events, (ends, index, completion, ends))
                 else:

@@ -6,7 +6,9 @@ from random import Random
 from typing import Any
 
 from tests.mutation.model import (
+    DONE,
     FAILED,
+    NOT_FOUND,
     UNKNOWN,
     Call,
     Model,
@@ -103,7 +105,9 @@ class Connection:
         return partial(self._ask, f)
 
     def attempt(self, f: str, *arguments: Any) -> dict[str, Any]:
-        return dict([self._store.execute((f, *frozen(arguments)))])
+        response = self._store.execute((f, *frozen(arguments)))
+        # This interface has only one way to say that a read found nothing.
+        return dict([DONE if (f, response) == ("get", NOT_FOUND) else response])
 
     def request(self, body: Mapping[str, Any]) -> dict[str, Any]:
         """Answer a request as a Maelstrom node does."""
