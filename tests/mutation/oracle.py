@@ -3,7 +3,7 @@
 It knows only the calls and the model, and uses nothing of labrys.
 """
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from typing import NamedTuple
 
 from tests.mutation.model import (
@@ -26,7 +26,7 @@ _STATES_MAX = 5_000
 class During(NamedTuple):
     """The operation that made a call. Its calls take effect in order, between its two times."""
 
-    index: int
+    index: Hashable
     began: int
     ended: int
     key: str | None
@@ -47,7 +47,7 @@ def is_possible(model: Model, exchanges: Sequence[Exchange]) -> bool | None:
         if one.response != FAILED and not (one.response == UNKNOWN and model.only_reads(one.call))
     ]
     # Sets of calls are bit masks. A call needs the earlier calls of its operation that returned.
-    certain, needs, of_op = 0, [], dict[int, int]()
+    certain, needs, of_op = 0, [], dict[Hashable, int]()
     for number, one in enumerate(calls):
         needs.append(of_op.get(one.op.index, 0))
         if one.response != UNKNOWN:

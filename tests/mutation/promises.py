@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from tests.mutation.model import BUILT_IN, Model
+from tests.mutation.oracle import Exchange
 from tests.mutation.store import Connection, Store
 
 from labrys.workloads.registry import WORKLOADS
@@ -23,6 +24,8 @@ class Promise(NamedTuple):
     nodes: tuple[str, ...] = ("n1", "n2", "n3")
     renamed: Mapping[str, str] = {}
     """The calls of the model that stand for some methods of the connection."""
+    atomic_parts: Callable[[Exchange], list[Exchange]] = lambda exchange: [exchange]
+    """Splits a call whose parts need not take effect at the same moment."""
     model: Model = BUILT_IN
     connection: Callable[[Store, Workload[Any], Mapping[str, str]], Any] = Connection
 
@@ -38,6 +41,21 @@ def _of(name: str, allows: Mapping[str, str], **more: Any) -> Promise:
 def _eventual(name: str, allows: Mapping[str, str], **more: Any) -> Promise:
     options = {"converge_s": 2} | ({} if name.startswith("maelstrom") else {"level": "eventual"})
     return _of(name, _BEHIND | allows, options=options, is_eventual=True, **more)
+
+
+def _for_each_log(exchange: Exchange) -> list[Exchange]:
+    """Split a request of the kafka workload, in which each log is served by itself."""
+    (f, subjects, *_), (code, value), op = exchange
+    if f == "send":
+        return [exchange]
+    parts = []
+    for place, subject in enumerate(subjects):
+        log = subject if f == "marks" else subject[0]
+        answer = value and tuple(part for part in value if part[0] == log)
+        parts.append(
+            Exchange((f, (subject,)), (code, answer), op._replace(index=(op.index, place)))
+        )
+    return parts
 
 
 _UNORDERED = _because("The elements have no order.", "reordered")
@@ -92,5 +110,6 @@ PROMISES = {name: Promise(workload) for name, workload in WORKLOADS.items()} | {
     "maelstrom-kafka": _of(
         "maelstrom-kafka",
         _LATE | _because("A node may list an older committed offset.", "write-lost:mark"),
+        atomic_parts=_for_each_log,
     ),
 }

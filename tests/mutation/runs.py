@@ -21,6 +21,8 @@ from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.clients.worker import ByClient
 from labrys.workloads import generator
 from labrys.workloads._eventual.converging import ConvergingReads
+from labrys.workloads._exposure.exposing import Exposing
+from labrys.workloads._exposure.unusual import TEXTS, Unusual
 from labrys.workloads.client import Client
 from labrys.workloads.generator.context import context
 from labrys.workloads.workload import parse_options
@@ -51,8 +53,10 @@ class Run:
         self._latencies = Random(f"latencies {seed}")
         self._context = context(_CLIENTS, Random(seed))
 
-        main = generator.limit(_OPERATIONS, workload.generator(self._options, _CLIENTS))
-        self._play(MAIN, generator.stagger(1 / _RATE, main))
+        main = workload.generator(self._options, _CLIENTS)
+        if isinstance(main, Exposing):  # the store offers deletes and accepts any text
+            main = main.sending({*main.accepted, Unusual.DELETE, *TEXTS})
+        self._play(MAIN, generator.stagger(1 / _RATE, generator.limit(_OPERATIONS, main)))
         self.store.faults = None
         final = workload.final_generator(self._options, _CLIENTS, list(self.ops))
         if isinstance(final, ConvergingReads):
@@ -72,7 +76,8 @@ class Run:
     def is_possible(self, key: str | None) -> bool | None:
         """Ask the oracle about a key. In an eventual store, only each node's last read counts."""
         model = self.promise.model
-        exchanges = [one for one in self.store.exchanges if one.op.key == key]
+        of_key = (one for one in self.store.exchanges if one.op.key == key)
+        exchanges = [part for one in of_key for part in self.promise.atomic_parts(one)]
         if self.promise.is_eventual:
             last_reads = {one.op.node: one for one in exchanges if model.only_reads(one.call)}
             writes = [one for one in exchanges if not model.only_reads(one.call)]
