@@ -9,7 +9,7 @@ that the search has to decide.
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from labrys.checkers._responses.calls import CLAIMS, FAILED, MISMATCH, OK, UNKNOWN, Call
+from labrys.checkers._responses.calls import CLAIMS, FAILED, MISMATCH, NOT_FOUND, OK, UNKNOWN, Call
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.linearizability.distinct import register
 from labrys.checkers.linearizability.distinct.outcome import Linearizable
@@ -17,6 +17,7 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import error_code
 
 _METHODS: Final = {"read": "get", "write": "put", "cas": "cas", "delete": "delete"}
+_CLAIMS: Final = {**CLAIMS, "read": (NOT_FOUND,)}
 _NEAR: Final = 10
 """A guess looks at this many operations on either side of a refusal."""
 
@@ -24,7 +25,7 @@ _NEAR: Final = 10
 def is_refusal(operation: Operation) -> bool:
     """Return whether an operation failed with a claim about the register."""
     end = operation.completion
-    return end is not None and end.type is OpType.FAIL and error_code(end) in CLAIMS.get(end.f, ())
+    return end is not None and end.type is OpType.FAIL and error_code(end) in _CLAIMS.get(end.f, ())
 
 
 def call_of(operation: Operation) -> Call | None:
@@ -40,6 +41,8 @@ def call_of(operation: Operation) -> Call | None:
         return Call(method, arguments, OK, end.value if method == "get" else None)
     if not is_refusal(operation):
         return Call(method, arguments, FAILED)
+    if method == "get":
+        return Call(method, arguments, OK)  # it has read that there is no such key
     return Call(method, arguments, error_code(end), end._calls[-1].value if end._calls else None)
 
 

@@ -308,6 +308,8 @@ def _assert_read_as_recorded(run: "RunDirectory", reading: Reading) -> None:
 def _judged_again(
     run: "RunDirectory", spec: "Spec", results: Results, budget: Limits
 ) -> dict[str, CheckResult]:
+    from labrys.checkers._responses.calls_file import CALLS
+    from labrys.checkers._responses.checker import Responses
     from labrys.checkers.run.evidence import recorded_in
     from labrys.checkers.run.liveness import NotRecovered
     from labrys.control.nemesis.ledger import _read_losses, read_ledger
@@ -330,6 +332,10 @@ def _judged_again(
         not_recovered=msgspec.convert(results.not_recovered, NotRecovered | None),
         recorded=recorded_in(results.checkers, has_ended=results.verdict is not None),
     )
+    if Responses.name in results.checkers.keys() - checkers and not (run.path / CALLS).exists():
+        checkers[Responses.name] = CheckResult(
+            Verdict.UNKNOWN, f"{CALLS} is missing", hint="keep the files of a run together"
+        )
     if results.ended_at_violation:
         return judge.ended_early(checkers, main, was_read="final_s" in results.timings)
     return checkers

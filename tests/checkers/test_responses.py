@@ -65,6 +65,13 @@ def test_refusal_of_a_register_is_a_claim(steps, verdict):
     assert [one.kind for one in result.findings] == ["untrue-refusal"] * (verdict is INVALID)
 
 
+def test_read_that_is_refused_with_not_found_claims_a_missing_key():
+    steps = ("read", None, "not-found"), ("write", 1)
+    checker = Responses(of_registers=True)
+    assert checker.check(in_turn(*steps), Evidence()).verdict is VALID
+    assert checker.check(in_turn(*reversed(steps)), Evidence()).verdict is INVALID
+
+
 def test_refusal_is_blamed_when_only_a_later_read_contradicts_it():
     steps = ("write", 1), ("write", 5, INFO), ("cas", [1, 2], "mismatch"), ("read", 1)
     (finding,) = Responses(of_registers=True).check(in_turn(*steps), Evidence()).findings

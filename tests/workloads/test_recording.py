@@ -20,8 +20,11 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.clients.guarded import GuardedClient
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.worker import ByClient
+from labrys.control.interruption import Interruption
 from labrys.control.judging._large.long_run import judge_long
+from labrys.control.judging.check import check_paths
 from labrys.control.judging.check_file import check_file
+from labrys.control.run.lifecycle import run_test
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import Recorder
@@ -192,3 +195,19 @@ def test_only_a_variant_of_a_built_in_workload_inherits_its_promise():
 def test_bank_is_checked_at_the_level_that_the_system_declares(fields, checker):
     scenario = Scenario.of(resolve({"env": "netns", "workload": "bank", **fields}))
     assert type(scenario.workload.also_checked(scenario.options)[-1]).__name__ == checker
+
+
+def test_run_whose_calls_are_gone_is_not_valid(tmp_path):
+    spec = {"env": "sim", "seed": 1, "nodes": 3, "workload": "counter", "faults": []}
+    outcome = run_test(
+        resolve(spec | {"time_limit": 0.3}),
+        tmp_path,
+        interruption=Interruption(),
+        say=lambda line: None,
+        draw=False,
+    )
+    paths = [str(outcome.run.path)]
+    assert outcome.results["checkers"]["responses"]["verdict"] == "valid"
+    assert check_paths(paths, tmp_path, reading(), as_json=True) == 0
+    (outcome.run.path / "calls.jsonl").unlink()
+    assert check_paths(paths, tmp_path, reading(), as_json=True) == 3
