@@ -144,12 +144,20 @@ def reordered(moment: Moment) -> Outcome | None:
     return _edited_list(moment, 2, swapped)
 
 
+def _miscounted(moment: Moment, error: int) -> Outcome | None:
+    is_counted = moment.call[0] in ("add", "send", "marks")
+    return _edited(moment, lambda number: max(number + error, 0)) if is_counted else None
+
+
 @_lie
-def miscounted(moment: Moment) -> Outcome | None:
-    """A sum or an offset is off by one."""
-    if moment.call[0] not in ("add", "send", "marks"):
-        return None
-    return _edited(moment, lambda number: number + (moment.rng.choice((-1, 1)) if number else 1))
+def too_high(moment: Moment) -> Outcome | None:
+    """A sum or an offset is one too high."""
+    return _miscounted(moment, 1)
+
+
+@_lie
+def too_low(moment: Moment) -> Outcome | None:
+    return _miscounted(moment, -1)
 
 
 @_lie

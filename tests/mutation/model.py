@@ -147,7 +147,10 @@ def _sql(state: State, statement: str) -> Outcome:
     if statement.startswith("CREATE"):
         return ("ok", ()), state
     name = re.findall(r"\bk\d+\b", statement)[0]
-    answer, rows = _executed(name, state.get(name, ()), statement)
+    try:
+        answer, rows = _executed(name, state.get(name, ()), statement)
+    except sqlite3.IntegrityError:
+        return FAILED, state
     return ("ok", answer), state if rows == state.get(name, ()) else {**state, name: rows}
 
 

@@ -104,12 +104,16 @@ PROMISES = {name: Promise(workload) for name, workload in WORKLOADS.items()} | {
         _NO_TYPES
         | _because(
             "An id may be any value that is not given out twice.",
-            *("invented", "miscounted", "garbled", "boolean", "write-twice", "failed-but-done"),
+            *("invented", "too-high", "too-low", "garbled", "boolean"),
+            *("write-twice", "failed-but-done"),
         ),
     ),
     "maelstrom-kafka": _of(
         "maelstrom-kafka",
-        _LATE | _because("A node may list an older committed offset.", "write-lost:mark"),
+        _LATE
+        | _because(
+            "A node may list an older committed offset.", "write-lost:mark", "too-low:marks"
+        ),
         atomic_parts=_for_each_log,
     ),
 }

@@ -14,6 +14,7 @@ from tests.mutation.oracle import During, is_possible
 from tests.mutation.promises import Promise
 from tests.mutation.store import Store
 
+from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.checker import Evidence, run_checker
 from labrys.checkers.history import FINAL, MAIN, PHASE, History
 from labrys.checkers.op import Op, OpType
@@ -23,6 +24,7 @@ from labrys.workloads import generator
 from labrys.workloads._eventual.converging import ConvergingReads
 from labrys.workloads._exposure.exposing import Exposing
 from labrys.workloads._exposure.unusual import TEXTS, Unusual
+from labrys.workloads._final.writes import Writes
 from labrys.workloads.client import Client
 from labrys.workloads.generator.context import context
 from labrys.workloads.workload import parse_options
@@ -58,10 +60,11 @@ class Run:
             main = main.sending({*main.accepted, Unusual.DELETE, *TEXTS})
         self._play(MAIN, generator.stagger(1 / _RATE, generator.limit(_OPERATIONS, main)))
         self.store.faults = None
-        final = workload.final_generator(self._options, _CLIENTS, list(self.ops))
-        if isinstance(final, ConvergingReads):
-            final = final.at(promise.nodes)
-        self._play(FINAL, generator.time_limit(_FINAL_S, final))
+        self._read(FINAL, workload.final_generator(self._options, _CLIENTS, list(self.ops)))
+        writes = Writes(workload, self._options, self.ops)
+        if keys := [*dict.fromkeys([*writes.first_keys, *writes.old_keys])]:
+            self._play(FINAL_WRITES, [writes.write(key) for key in keys])
+            self._read(REREADS, writes.reads(keys, 1))
 
     def result(self) -> CheckResult:
         """Return the worst result of the workload's checkers."""
@@ -88,6 +91,11 @@ class Run:
         promise = self.promise
         connection = promise.connection(self.store, promise.workload, promise.renamed)
         return promise.workload.client_of(self._options, connection)
+
+    def _read(self, phase: str, reads: generator.Source) -> None:
+        if isinstance(reads, ConvergingReads):
+            reads = reads.at(self.promise.nodes)
+        self._play(phase, generator.time_limit(_FINAL_S, reads))
 
     def _play(self, phase: str, source: generator.Source) -> None:
         self._record(generator.mark(PHASE, phase))
