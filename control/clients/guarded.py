@@ -10,11 +10,7 @@ answer of the service.
 """
 
 import re
-import sysconfig
-import traceback
 from collections.abc import Callable, Iterable
-from pathlib import Path
-from types import FrameType
 from typing import Final
 
 from labrys.checkers._responses.calls import Call
@@ -22,14 +18,13 @@ from labrys.checkers.op import Op
 from labrys.checkers.run.assertions import FAILED_ASSERT
 from labrys.checkers.run.errors import _REFUSED, ANSWERS
 from labrys.control.errors import UsageError
-from labrys.control.systems._clients.http_answer import NotServedError
-from labrys.control.systems.own_file import _loaded, _shown, in_words, place, place_of
+from labrys.control.systems._clients.raised import failed_assertion, is_unserved, name_of
+from labrys.control.systems.own_file import in_words, place, place_of
 from labrys.workloads.client import (
     REFUSALS,
     Client,
     DefiniteError,
     IndefiniteError,
-    UnavailableError,
 )
 
 _EXPECTED = (DefiniteError, IndefiniteError)
@@ -43,9 +38,6 @@ _INVOKE = (
 _CLOSE = "close() must not raise, not even after open() has failed"
 _ASSERT = "a failed assertion makes the run invalid"
 
-_WORDS_CHARS_MAX: Final = 1_000
-_LIBRARY_FOLDERS: Final = frozenset({"site-packages", "dist-packages"})
-_STANDARD_LIBRARY: Final = sysconfig.get_path("stdlib")
 _CANNOT_SERVE: Final = re.compile(
     r"unavailable|unreachable|time.?d?.?out|deadline|conn(ect|\b)|network|leader|primary|master"
     r"|quorum|follower|redirect|read.?only|busy|overload|throttl|rate.?limit|too.?many.?requests"
@@ -122,7 +114,7 @@ class GuardedClient:
                 self._tell(f"{in_words(error)}; {_INVOKE}")
             where = place(error)
             message = f"{error} ({where})" if where else str(error)
-            raise IndefiniteError(_name_of(type(error)), message) from error
+            raise IndefiniteError(name_of(error), message) from error
 
     def _abandon(self) -> tuple[Call, ...] | None:
         """See `RecordingClient`."""
@@ -140,17 +132,9 @@ class GuardedClient:
 
     def _failed_assertion(self, error: BaseException) -> str | None:
         """Report a failed assertion in the user's code, and return it as `FILE:LINE: WORDS`."""
-        if not isinstance(error, AssertionError):
-            return None
-        frames = [*traceback.walk_tb(error.__traceback__)]
-        frame, line = next(each for each in reversed(frames) if not _asserts_for_caller(each[0]))
-        if not _is_users(frame):
-            return None
-        file = frame.f_code.co_filename
-        words = str(error).strip() or traceback.FrameSummary(file, line, "").line or "no message"
-        where = f"{_shown(Path(file))}:{line}"
-        self._tell(f"{where}: {_ASSERT}")
-        return f"{where}: {words[:_WORDS_CHARS_MAX]}"
+        if assertion := failed_assertion(error):
+            self._tell(f"{assertion.partition(': ')[0]}: {_ASSERT}")
+        return assertion
 
 
 def assert_has(connection: object, operations: Iterable[str], workload: str) -> None:
@@ -166,40 +150,9 @@ def assert_has(connection: object, operations: Iterable[str], workload: str) -> 
         )
 
 
-def _asserts_for_caller(frame: FrameType) -> bool:
-    """Whether it is a helper such as `assertEqual`, by the conventions of unittest and pytest."""
-    return "__unittest" in frame.f_globals or bool(frame.f_locals.get("__tracebackhide__"))
-
-
-def _is_users(frame: FrameType) -> bool:
-    """Whether the code is not part of labrys, of Python or of an installed package."""
-    file = frame.f_code.co_filename
-    if file in _loaded:
-        return True
-    if str(frame.f_globals.get("__name__")).startswith("labrys.") or file.startswith("<"):
-        return False
-    path = Path(file)
-    return _LIBRARY_FOLDERS.isdisjoint(path.parts) and not path.is_relative_to(_STANDARD_LIBRARY)
-
-
 def _is_own_refusal(error: DefiniteError) -> bool:
     """Whether the service looked at the request and refused it, with a code of the user's own."""
     code = str(error.code)
     if code in ANSWERS | REFUSALS or _CANNOT_SERVE.search(code.replace("_", "-")):
         return False
-    link: BaseException | None = error
-    while link is not None:
-        # The errors of HTTP libraries for a status are OSErrors too, but they have a response.
-        has_response = getattr(link, "response", None) is not None or hasattr(link, "headers")
-        is_broken = isinstance(link, OSError | EOFError) and not has_response
-        if is_broken or isinstance(link, UnavailableError | NotServedError | IndefiniteError):
-            return False
-        link = link.__context__
-    return True
-
-
-def _name_of(kind: type[BaseException]) -> str:
-    """Return the name of an exception; with its module if it says nothing alone: `struct.error`."""
-    return (
-        f"{kind.__module__}.{kind.__name__}" if kind.__name__.lower() == "error" else kind.__name__
-    )
+    return not is_unserved(error)

@@ -5,9 +5,11 @@ Alone in a module: the clients' program imports it, and needs nothing else of th
 
 from typing import Final
 
+from labrys.control.systems._clients.http_answer import NotServedError
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 OUTCOMES: Final = {
-    kind.__name__: kind for kind in (UnavailableError, DefiniteError, IndefiniteError)
+    kind.__name__: kind
+    for kind in (UnavailableError, NotServedError, DefiniteError, IndefiniteError)
 }
 """By name; subclasses first."""

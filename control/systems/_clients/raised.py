@@ -1,0 +1,75 @@
+"""What an exception of a client means, judged by its traceback and its context.
+
+Both exist only in the process that raised it, which in a simulation is the program of the clients.
+"""
+
+import os
+import traceback
+from pathlib import Path
+from types import FrameType
+from typing import Final
+
+from labrys.control.systems._clients.http_answer import NotServedError
+from labrys.control.systems.own_file import _loaded, _shown
+from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
+
+_WORDS_CHARS_MAX: Final = 1_000
+_LIBRARY_FOLDERS: Final = frozenset({"site-packages", "dist-packages"})
+
+
+class RelayedError(RuntimeError):
+    """Stands for an exception that a client raised in another process."""
+
+    assertion: str | None = None
+    """What `failed_assertion` returned there."""
+
+
+def failed_assertion(error: BaseException) -> str | None:
+    """Return `FILE:LINE: WORDS` if the error is a failed assertion in the user's own code."""
+    if isinstance(error, RelayedError):
+        return error.assertion
+    if not isinstance(error, AssertionError):
+        return None
+    frames = [*traceback.walk_tb(error.__traceback__)]
+    frame, line = next(each for each in reversed(frames) if not _asserts_for_caller(each[0]))
+    if not _is_users(frame):
+        return None
+    file = frame.f_code.co_filename
+    words = str(error).strip() or traceback.FrameSummary(file, line, "").line or "no message"
+    return f"{_shown(Path(file))}:{line}: {words[:_WORDS_CHARS_MAX]}"
+
+
+def is_unserved(error: DefiniteError) -> bool:
+    """Whether a refusal comes from a connection error, or from a node that could not serve."""
+    link: BaseException | None = error
+    while link is not None:
+        # The errors of HTTP libraries for a status are OSErrors too, but they have a response.
+        has_response = getattr(link, "response", None) is not None or hasattr(link, "headers")
+        is_broken = isinstance(link, OSError | EOFError) and not has_response
+        if is_broken or isinstance(link, UnavailableError | NotServedError | IndefiniteError):
+            return True
+        link = link.__context__
+    return False
+
+
+def name_of(error: BaseException) -> str:
+    """Return the name of an exception; with its module if it says nothing alone: `struct.error`."""
+    kind = type(error)
+    is_vague = kind.__name__.lower() == "error"
+    return f"{kind.__module__}.{kind.__name__}" if is_vague else kind.__name__
+
+
+def _asserts_for_caller(frame: FrameType) -> bool:
+    """Whether it is a helper such as `assertEqual`, by the conventions of unittest and pytest."""
+    return "__unittest" in frame.f_globals or bool(frame.f_locals.get("__tracebackhide__"))
+
+
+def _is_users(frame: FrameType) -> bool:
+    """Whether the code is not part of labrys, of Python or of an installed package."""
+    file = frame.f_code.co_filename
+    if file in _loaded:
+        return True
+    if str(frame.f_globals.get("__name__")).startswith("labrys.") or file.startswith("<"):
+        return False
+    path, standard_library = Path(file), os.path.dirname(traceback.__file__)
+    return _LIBRARY_FOLDERS.isdisjoint(path.parts) and not path.is_relative_to(standard_library)
