@@ -5,7 +5,9 @@ mean the same in every dialect: no division, no text in capitals, and an order f
 """
 
 import re
+import sqlite3
 from collections.abc import Iterable
+from contextlib import closing
 from random import Random
 from typing import Any, Final, Protocol, cast
 
@@ -36,6 +38,8 @@ from labrys.workloads.workload import Workload
 QUERY_SHARE: Final = 0.4
 _IDS: Final = 8
 """So few rows that many statements change the same ones."""
+
+_Rows = tuple[tuple[Any, ...], ...]
 _UNKNOWN_MAX: Final = 3
 """A table is replaced after this many changes of unknown outcome, because the checker has to try
 them in every order."""
@@ -77,29 +81,53 @@ def _has_no_booleans(row: list[Any]) -> bool:
 
 
 class Statements(Generator, frozen=True):
-    """Changes and queries of one table, until too many changes have an unknown outcome."""
+    """Changes and queries of one table, until too many changes have an unknown outcome.
+
+    A change can hide the loss of an earlier one. So after a fault or a failure all rows are read
+    first. If that fails, the table is left as it is for the final reads.
+    """
 
     table: str
     is_there: bool = False
     """Whether the table certainly exists: a database may have lost it."""
     unknown: int = 0
     """The number of changes with an unknown outcome."""
+    _is_changed: bool = False
+    """Whether a change was acknowledged."""
+    _rows: _Rows = ()
+    """What the table holds if only the acknowledged changes took effect."""
+    _next_rows: _Rows = ()
+    """What it holds after the change that was sent last."""
+    _fault_steps: int = 0
+    """The steps of the nemesis when the last operation began."""
+    _is_over: bool = False
 
     def op(self, ctx: Context) -> Step | None:
-        if self.unknown >= _UNKNOWN_MAX:
+        if self.unknown >= _UNKNOWN_MAX or self._is_over:
             return None
+        if self._is_changed and (not self.is_there or ctx._fault_steps != self._fault_steps):
+            return assign(ctx, _all_rows(self.table)), self
         if not self.is_there:
             return assign(ctx, _creation(self.table)), self
-        is_query = ctx.rng.random() < QUERY_SHARE
-        draw = draw_query if is_query else draw_change
-        op = template("query" if is_query else "execute", draw(ctx.rng, self.table))
-        return assign(ctx, op), self
+        if ctx.rng.random() < QUERY_SHARE:
+            return assign(ctx, template("query", draw_query(ctx.rng, self.table))), self
+        statement, rows = _effective_change(ctx.rng, self.table, self._rows)
+        op = assign(ctx, template("execute", statement))
+        return op, msgspec.structs.replace(self, _next_rows=rows)
 
     def update(self, ctx: Context, event: Op) -> Generator:
         if event.type is OpType.INVOKE:
-            return self
-        unknown = self.unknown + (self.is_there and event.type is OpType.INFO)
-        return Statements(self.table, event.type is OpType.OK, unknown)
+            return msgspec.structs.replace(self, _fault_steps=ctx._fault_steps)
+        is_ok = event.type is OpType.OK
+        has_changed = is_ok and self.is_there and event.f == "execute"
+        return msgspec.structs.replace(
+            self,
+            is_there=is_ok,
+            unknown=self.unknown + (self.is_there and event.type is OpType.INFO),
+            _is_changed=self._is_changed or has_changed,
+            _rows=self._next_rows if has_changed else self._rows,
+            _is_over=not is_ok and event.value == _all_rows(self.table).value,
+        )
 
 
 def draw_change(rng: Random, table: str) -> str:
@@ -117,6 +145,21 @@ def draw_change(rng: Random, table: str) -> str:
             return f"UPDATE {table} SET {new} WHERE {where}"
         case _:
             return f"DELETE FROM {table} WHERE {where}"
+
+
+def _effective_change(rng: Random, table: str, rows: _Rows) -> tuple[str, _Rows]:
+    """Return a statement that changes `rows`, and the rows after it.
+
+    Nobody could notice the loss of a statement that changes nothing.
+    """
+    with closing(sqlite3.connect(":memory:")) as database:
+        database.execute(_creation(table).value)
+        database.executemany(f"INSERT INTO {table} VALUES (?, ?, ?)", rows)
+        while True:
+            statement = draw_change(rng, table)
+            database.execute(statement)
+            if (after := tuple(database.execute(_all_rows(table).value))) != rows:
+                return statement, after
 
 
 def draw_query(rng: Random, table: str) -> str:
@@ -164,6 +207,10 @@ def _creation(table: str) -> Op:
     return template("execute", f"CREATE TABLE IF NOT EXISTS {table} ({columns})", key=table)
 
 
+def _all_rows(table: str) -> Op:
+    return template("query", f"SELECT * FROM {table} ORDER BY id", key=table)
+
+
 def main_ops(options: CompareOptions, concurrency: int) -> Source:
     """Return the ops of the main phase."""
     return independent_keys(Statements, threads_per_key=1, ops_per_key=options.statements_per_table)
@@ -174,8 +221,8 @@ def final_ops(options: CompareOptions, concurrency: int, recorded: Iterable[Op])
     tables = last_used(recorded)
 
     def read(table: str) -> Source:
-        query = template("query", f"SELECT * FROM {table} ORDER BY id", key=table)
-        return [until_ok(delay(FINAL_RETRY_S, repeat(op))) for op in (_creation(table), query)]
+        ops = _creation(table), _all_rows(table)
+        return [until_ok(delay(FINAL_RETRY_S, repeat(op))) for op in ops]
 
     return any_of(
         *[

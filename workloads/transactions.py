@@ -69,12 +69,20 @@ class TransactionOps(Generator, frozen=True):
     """The keys in use, the oldest first: the number of each, and its updates so far."""
     replaced: tuple[int, ...] = ()
     """Keys that were in use after the last checkpoint, but are no longer."""
+    _fault_steps: int = 0
 
     def op(self, ctx: Context) -> Step | None:
         process = ctx.free_process()
         if not isinstance(process, int):
             return PENDING, self
         keys, replaced = list(self.keys), self.replaced
+        if self.update_by is Update.WRITE and ctx._fault_steps != self._fault_steps:
+            # A write without a read would hide what the fault has lost, so those keys end here.
+            for number, updates in self.keys:
+                if number % 2 and updates:
+                    keys.append(((1 + keys[-1][0]) | 1, 0))
+                    keys.remove((number, updates))
+                    replaced += (number,)
         micros: list[list[Any]] = []
         for _ in range(ctx.rng.randint(1, self.options.micros)):
             place = _newer_more_often(ctx, len(keys))
@@ -92,13 +100,16 @@ class TransactionOps(Generator, frozen=True):
                 keys.pop(place)
                 replaced += (number,)
         op = Op(type=OpType.INVOKE, process=process, f="txn", value=micros, time=ctx.time)
-        return op, TransactionOps(self.update_by, self.options, tuple(keys), replaced)
+        after = TransactionOps(
+            self.update_by, self.options, tuple(keys), replaced, ctx._fault_steps
+        )
+        return op, after
 
     def checkpoint(self) -> tuple["TransactionOps", tuple[Op, ...]]:
         """Read all keys that were in use, those that still are last and together."""
         in_use = [_name(number) for number, _ in self.keys]
         reads = [*_read([_name(number) for number in self.replaced]), _reading(in_use)]
-        after = TransactionOps(self.update_by, self.options, self.keys)
+        after = msgspec.structs.replace(self, replaced=())
         return after, (*reads, mark(CHECKPOINT, in_use))
 
 
