@@ -8,6 +8,8 @@ lock has one holder. Each sentence is built from the operations that prove it, a
 from collections.abc import Collection
 from typing import NamedTuple
 
+import msgspec
+
 from labrys.checkers import kinds, wording
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.linearizability.distinct.outcome import Violation
@@ -123,7 +125,7 @@ class _Register:
     def _never_written(self) -> Headline:
         """The value was not there at first, and no write of it can have taken effect."""
         found, functions = self._found(), self._subject.model.functions
-        alike = None
+        alike = cut = None
         for operation in self._subject.operations:
             f, written = functions.get(operation.f), operation.invoke.value
             if f == "cas" and isinstance(written, list | tuple):
@@ -133,6 +135,8 @@ class _Register:
             if (text := json_text(written)) != self._value:
                 if text.strip('"') == str(self._value).strip('"'):
                     alike = text
+                elif isinstance(written, str) and text.startswith(self._value[:-1]):
+                    cut = len(written)
                 continue
             if operation.is_fail and operation.call > self._steps.ret[self._number]:
                 continue  # nobody found what it had not begun to write
@@ -152,6 +156,9 @@ class _Register:
             sentence += (
                 f" {alike} was, which is another value: does the client decode what it reads?"
             )
+        elif cut is not None and self._value.startswith('"'):
+            kept = len(msgspec.json.decode(self._value))
+            sentence += f" It is the first {kept:,} characters of a written text of {cut:,}."
         return self._headline(sentence, kind=kinds.UNWRITTEN)
 
     def _last_written(self) -> int:
