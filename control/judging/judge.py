@@ -347,6 +347,7 @@ def _of_scenario(
     from labrys.checkers.run.availability import Availability
     from labrys.checkers.run.coverage import FaultCoverage
     from labrys.checkers.run.errors import UnhandledErrors
+    from labrys.checkers.run.exercise import Exercise
     from labrys.checkers.run.perf import Perf
     from labrys.checkers.run.stats import Stats
 
@@ -366,7 +367,9 @@ def _of_scenario(
     if is_scripted:  # its author decides how much load and which faults are enough
         return [*of_data, *of_nodes, *([] if spec.availability is None else [availability]), errors]
     stats = Stats(scenario.workload.has_no_effect, system.harmless_errors)
-    return [*of_data, stats, FaultCoverage(), availability, *of_nodes, errors, Perf()]
+    workload = scenario.workload
+    exercise = Exercise(workload.model, workload.reads | workload.writes, system.offers)
+    return [*of_data, stats, FaultCoverage(), availability, *of_nodes, errors, Perf(), exercise]
 
 
 def _model_of(checker: DataChecker) -> tuple[str, object]:

@@ -11,7 +11,7 @@ from labrys.control.judging._failures.names import ERROR, in_plain_words
 from labrys.control.judging.judge import checkers_of
 from labrys.control.spec.spec import Spec
 
-_NEVER_INVALID: Final = {"stats", "coverage", "availability", "errors", "perf"}
+_NEVER_INVALID: Final = {"stats", "coverage", "availability", "errors", "perf", "exercise"}
 _OF_NODES: Final = ("logs", "properties", "agreement")
 _KINDS: Final[Mapping[str, Collection[str]]] = {
     "linearizable": (
