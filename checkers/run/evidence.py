@@ -243,8 +243,8 @@ def _writes(after: AfterHeal) -> dict[str, Any]:
     elif unread:
         says = f"{_named(unread)} could not be read after the final writes"
     else:
-        says = f"{counted(len(after.rewritten), 'key')} written through "
-        says += f"{counted(len(after.writable), 'node')} and read again"
+        says = f"{counted(len(after.rewritten), 'key')} written again through "
+        says += f"{counted(len(after.writable), 'node')}"
     return _item(
         not (nodes or keys or unread),
         says,

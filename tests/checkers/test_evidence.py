@@ -105,6 +105,11 @@ def test_a_node_has_to_accept_writes_as_before_the_faults(errors_at_first, error
     assert missing(evidence(run)) == lacks
 
 
+def test_the_final_writes_can_show_that_several_nodes_accept_writes():
+    run = rewritten(None).op("write", "n1", error="read-only").op("write", "n2").op("write", "n3")
+    assert evidence(run).data["writes"]["read_only_nodes"] == ["n1"]
+
+
 def test_some_node_has_to_accept_writes_whatever_is_declared():
     run = rewritten(None).op("write", error=["no", "disk\nfull"])
     result = evidence(run, Declared(followers_refuse=True))

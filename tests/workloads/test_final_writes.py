@@ -16,7 +16,7 @@ from labrys.workloads.registry import WORKLOADS
 OWN = replace(READ_WRITE, name="own")
 IN_MEMORY = (
     *("register", "read-write", "set", "append", "counter", "list-append", "rw-register"),
-    *("bank", "lock", "queue", "mixed"),
+    *("bank", "lock", "queue", "mixed", "log"),
 )
 
 
@@ -34,7 +34,7 @@ def test_a_correct_store_accepts_the_final_writes_and_stays_valid(name):
     ops = whole_run(workload, seconds=0.3, lost=0, store=store)
     writes = writes_after(ops, workload)
     keys = writes.first_keys + writes.old_keys
-    assert len({*keys}) == len(keys) > 1
+    assert len({*keys}) == len(keys) > (name != "log")
     source = gen.phases([*map(writes.write, keys)], writes.reads(keys, 3))
     system = played(workload.client, workload.has_no_effect, lost=0, store=store)
     last = simulate(gen.clients(source), clients=3, system=system)
@@ -53,11 +53,11 @@ def test_values_are_new_and_of_the_type_that_was_written():
 
 
 def test_of_many_keys_the_oldest_the_newest_and_the_last_before_a_fault_are_chosen():
-    ops = [op for n in range(500) for op in done("write", f"k{n}", 1)]
+    ops = [op for n in range(2500) for op in done("write", f"k{n}", 1)]
     ops.insert(2 * 124, Op(OpType.INFO, NEMESIS, "kill"))
-    chosen = writes_after(ops).old_keys
-    assert len(chosen) <= 64
-    assert {"k0", "k123", "k499"} <= {*chosen}
+    writes = writes_after(ops)
+    assert len(writes.reread_keys) <= 64 < len(writes.old_keys) <= 2000
+    assert {"k0", "k123", "k2499"} <= {*writes.reread_keys} & {*writes.old_keys}
 
 
 def test_keys_that_a_checkpoint_has_left_behind_are_not_used_again():
@@ -82,4 +82,5 @@ def test_a_workload_with_an_unknown_model_needs_one_line():
 def test_eventual_consistency_and_maelstrom_have_no_final_writes():
     ops = done("write", "a", 1)
     assert writes_after(ops, level="eventual").first_keys == []
+    assert writes_after(done("add", "a", 1), replace(OWN, model="set-full")).first_keys == []
     assert writes_after(ops, WORKLOADS["maelstrom-lin-kv"]).first_keys == []

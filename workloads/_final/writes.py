@@ -20,11 +20,10 @@ from labrys.workloads.mixed import NAMES
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
 
-_KEYS_ALWAYS: Final = 64
+_KEYS_MAX: Final = 2_000
 """Up to this number of old keys, all are written again."""
-_WRITES_PER_KEY: Final = 10
-"""Beyond it, one key is written again for this number of writes in the run."""
-_KEYS_MAX: Final = 1_000
+_REREAD_MAX: Final = 64
+"""A run leaves many registers with a single write, so only this number is read twice more."""
 _BEFORE_FAULT: Final = 2
 """At each event of the nemesis, the keys of this number of last writes are preferred, together with
 the keys of the writes in progress."""
@@ -82,6 +81,7 @@ _RECIPES: Final[Mapping[object, _Recipe]] = {
     "log": _Recipe("send", _distinct, is_general=False, has_old_keys=False),
 }
 """By model. The final generators of `watch` and `unique-ids` write through every worker anyway."""
+_OF_REGISTERS: Final = ("register", "cas-register")
 _OF_TRANSACTIONS: Final = ("list-append", "rw-register")
 
 
@@ -96,14 +96,16 @@ class Writes:
         self._recipe = _RECIPES.get(workload.model) if isinstance(workload.model, str) else None
         self._is_of_transactions = workload.model in _OF_TRANSACTIONS
         self._past = past = _Past(workload, self._keys_of, self._recipe and self._recipe.f)
-        is_left_out = "request" in workload.needs or workload.level(options) == EVENTUAL
+        # The level may be the default of the model, which the workload does not name.
+        levels = workload.level(options), getattr(workload.checker(options), "level", None)
+        is_left_out = "request" in workload.needs or EVENTUAL in levels
         past.read(() if is_left_out else recorded)
         self._numbers = count(past.highest + 1)
         recipe = self._recipe
         if recipe and not self.is_built_in and (past.ends_with_writes or not recipe.is_general):
             self._recipe = recipe = None
         is_possible = past.writes and past.last and self._write(next(iter(past.last)), 0)
-        self.old_keys = past.chosen() if is_possible else []
+        self.old_keys = past.chosen(_KEYS_MAX) if is_possible else []
         """The keys that are written again, the newest first."""
         self.has_new_key = bool(self.is_built_in and recipe and recipe.has_new_key)
         self.first_keys = self.old_keys[-1:]
@@ -115,6 +117,10 @@ class Writes:
             self.first_keys = [next(name for name in names if name not in past.used)]
         if recipe and not recipe.has_old_keys:
             self.old_keys = []
+        self.reread_keys = self.old_keys
+        """The old keys that are read before and after that."""
+        if self.old_keys and workload.model in _OF_REGISTERS:
+            self.reread_keys = past.chosen(_REREAD_MAX)
 
     def write(self, key: str | None) -> Op:
         """Return a write to `key` with a new value."""
@@ -150,7 +156,7 @@ class Writes:
 
 
 class _Past:
-    """What the run has written. The memory grows with the keys, as that of the final reads does."""
+    """What the run has written. Like the final reads, it needs memory for each key."""
 
     def __init__(
         self, workload: Workload[Any], keys_of: Callable[[Op], list[str | None]], f: str | None
@@ -201,14 +207,13 @@ class _Past:
         if write.f == self._f and (self.sample is None or type(write.value) is int):
             self.sample = write
 
-    def chosen(self) -> list[str | None]:
-        """Return the keys to write again, the newest first.
+    def chosen(self, limit: int) -> list[str | None]:
+        """Return up to `limit` written keys, the newest first.
 
-        If all would cost too much, half are those that were written just before a fault. The others
-        are spread evenly from the newest key to the oldest.
+        If there are more, up to half are keys that were written just before a fault. The others are
+        spread evenly from the newest key to the oldest.
         """
         keys = [*self.last][::-1]
-        limit = min(_KEYS_MAX, max(_KEYS_ALWAYS, self.writes // _WRITES_PER_KEY))
         if len(keys) <= limit:
             return keys
         at_risk = [key for key in dict.fromkeys(reversed(self._before_faults)) if key in self.last]

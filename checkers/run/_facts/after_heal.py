@@ -265,10 +265,11 @@ class AfterHeal:
         """Say how each node failed that has to accept a final write, and accepted none.
 
         While another node accepts writes, that is asked only of a node that once accepted them, in
-        a cluster that showed before the first fault that several nodes do.
+        a cluster where several nodes do, before the first fault or now.
         """
         writes = self._of_writes
-        has_one_writer = self._followers_refuse or len(writes.serving_at_first) < 2
+        writers = max(len(writes.serving_at_first), len(self.writable))
+        has_one_writer = self._followers_refuse or writers < 2
         usual = writes.usual_refusals()
 
         def is_excused(node: str, failures: _Failures) -> bool:

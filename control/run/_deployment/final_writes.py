@@ -3,7 +3,7 @@
 1. One key is written through every node.
 2. The old keys are read again. An acknowledged write that appears now was late, and not lost.
 3. The old keys are written.
-4. All these keys are read again.
+4. The keys are read once more.
 
 The final reads come first, so that a write cannot hide a loss. A write that fails is repeated, with
 a new value, until the time limit of its step.
@@ -85,10 +85,11 @@ class FinalWrites:
         self._write(through_nodes)
         if self._is_stopped or not after.writable:
             return self._is_stopped or not writes.has_new_key
+        keys = writes.reread_keys
         if any(key != first for key in old):
-            self._read(writes, old, 1 + len(old) // _KEYS_PER_READER)
+            self._read(writes, keys, 1 + len(keys) // _KEYS_PER_READER)
             self._write(to_old_keys)
-        keys = [*dict.fromkeys([*old[:1], first, *old])]
+        keys = [*dict.fromkeys([*keys[:1], first, *keys])]  # every worker reads the first few
         self._read(writes, keys, max(len(self._nodes), len(keys) // _KEYS_PER_READER))
         return True
 
