@@ -23,7 +23,7 @@ from labrys.workloads.generator.context import Context
 SECONDS_MAX: Final = 1e6
 DRAWS: Final = 60
 """This many drawn plans contain every form that a plan of one kind can have."""
-_OPTIONAL: Final = frozenset({"role", "also", "towards", "others"})
+_OPTIONAL: Final = frozenset({"role", "also", "towards", "others", "flush_set_up"})
 """The fields that a plan has only for some words of its options."""
 
 
@@ -87,6 +87,9 @@ def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
     """Return the kinds of a list, each with the events that its faults ask for."""
     options: dict[str, dict[str, Any]] = {fault.kind: {} for fault in faults}
     for fault in faults:
+        # The set-up comes before any fault, so one fault that asks for this decides for all.
+        if as_boolean((fault.plan or fault.options).get("flush_set_up")) is False:
+            options[fault.kind]["flush_set_up"] = False
         plan = _of_event(fault)
         if not as_boolean((plan or fault.options).get("optional")):
             for event in events.asked(fault.options or events.options_in(plan)):

@@ -105,7 +105,8 @@ class Power(CrashFault):
         """Return the target, and what happens to writes that were not flushed."""
         unsynced = random.Random(f"{seed}/unsynced/{turn}").choice(self._unsynced)
         lie = {} if self._writeback_s is None else {"lie": True}
-        return {**super().plan(turn, seed), "unsynced": unsynced, "seed": f"{seed}/{turn}", **lie}
+        more = lie if self._flush_set_up else {**lie, "flush_set_up": False}
+        return {**super().plan(turn, seed), "unsynced": unsynced, "seed": f"{seed}/{turn}", **more}
 
     def apply(self, planned: Planned) -> Outcome:
         """Stop the disks of the targets, kill their databases, and drop unflushed writes."""

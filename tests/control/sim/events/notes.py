@@ -64,6 +64,12 @@ def tick() -> None:
 os.makedirs(DATA, exist_ok=True)
 flush_folder(os.path.dirname(DATA))
 flush_folder(DATA)
+if MODE == "unflushed-settings":
+    if not os.path.exists(f"{DATA}/settings"):
+        with open(f"{DATA}/settings", "w") as settings:
+            settings.write("{}")
+    if not os.path.getsize(f"{DATA}/settings"):
+        sys.exit("the settings are empty")
 state = {}
 if os.path.exists(PATH):
     with open(PATH) as stored:

@@ -33,3 +33,20 @@ def test_power_failures_tell_a_store_that_saves_in_time(
     assert run.results()["verdict"] == verdict, said
     is_posix = "names_a_journal_keeps" in (run.directory / "faults.jsonl").read_text()
     assert is_posix == ("posix" in options)
+
+
+@pytest.mark.parametrize(
+    ("option", "verdict"),
+    [("", "valid"), pytest.param("flush_set_up: false", "invalid", marks=pytest.mark.nightly)],
+)
+def test_the_files_of_the_set_up_are_durable_as_on_real_nodes(
+    option: str, verdict: str, tmp_path: Path
+) -> None:
+    power = f"[{{at_s: 0.2, hold_s: 0.1, kind: power, options: {{unsynced: [lose], {option}}}}}]"
+    run = WholeRun(
+        tmp_path,
+        *("--env", "sim", "--system", str(SYSTEM), "--system-option", "mode=unflushed-settings"),
+        *("--fault-plan", power, "--rate", "50", "--time-limit", "1", "--seed", "1"),
+    )
+    said = run.end()
+    assert run.results()["checkers"]["logs"]["verdict"] == verdict, said
