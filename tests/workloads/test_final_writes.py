@@ -33,8 +33,9 @@ def test_a_correct_store_accepts_the_final_writes_and_stays_valid(name):
     workload, store = WORKLOADS[name], WatchedStore()
     ops = whole_run(workload, seconds=0.3, lost=0, store=store)
     writes = writes_after(ops, workload)
-    keys = writes.first_keys + writes.old_keys
+    keys = [writes.new_key, *writes.old_keys]
     assert len({*keys}) == len(keys) > (name != "log")
+    assert writes.first_keys[0] in keys
     source = gen.phases([*map(writes.write, keys)], writes.reads(keys, 3))
     system = played(workload.client, workload.has_no_effect, lost=0, store=store)
     last = simulate(gen.clients(source), clients=3, system=system)
@@ -64,7 +65,7 @@ def test_keys_that_a_checkpoint_has_left_behind_are_not_used_again():
     ops = done("txn", None, [["append", "x0", 1], ["append", "x1", 1]])
     writes = writes_after([*ops, gen.mark(CHECKPOINT, ["x1"])], WORKLOADS["list-append"])
     assert writes.old_keys == ["x1"]
-    assert writes.first_keys not in (["x0"], ["x1"])
+    assert writes.new_key not in (None, "x0", "x1")
 
 
 def test_a_workload_of_a_user_writes_only_to_its_own_keys():

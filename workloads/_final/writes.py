@@ -41,6 +41,8 @@ class _Recipe(NamedTuple):
     """`(key, number, value of an earlier write)`: the new value, or None if there is none."""
     is_general: bool = True
     """Whether it also fits the workloads of users."""
+    overwrites: bool = False
+    """Whether a write hides earlier ones, so that a late write would stay unseen."""
     has_new_key: bool = True
     has_old_keys: bool = True
 
@@ -60,16 +62,21 @@ def _micro(word: str) -> Callable[[Any, int, Any], Any]:
 
 
 _RECIPES: Final[Mapping[object, _Recipe]] = {
-    "register": _Recipe("write", _distinct),
-    "cas-register": _Recipe("write", _distinct),
+    "register": _Recipe("write", _distinct, overwrites=True),
+    "cas-register": _Recipe("write", _distinct, overwrites=True),
     "set-full": _Recipe("add", _distinct),
     "append": _Recipe("append", _distinct),
     "counter": _Recipe("add", _same),
     "total-queue": _Recipe("enqueue", _distinct),
     "list-append": _Recipe("txn", _micro("append")),
-    "rw-register": _Recipe("txn", _micro("w")),
+    "rw-register": _Recipe("txn", _micro("w"), overwrites=True),
     "bank": _Recipe("transfer", _same, is_general=False),
-    "mixed": _Recipe("txn", lambda _, n, __: [["w", name, n] for name in NAMES], is_general=False),
+    "mixed": _Recipe(
+        "txn",
+        lambda _, n, __: [["w", name, n] for name in NAMES],
+        is_general=False,
+        overwrites=True,
+    ),
     "bookings": _Recipe("book", lambda _, n, __: [n, n + 1, n], is_general=False),
     "sql": _Recipe(
         "execute",
@@ -107,14 +114,16 @@ class Writes:
         is_possible = past.writes and past.last and self._write(next(iter(past.last)), 0)
         self.old_keys = past.chosen(_KEYS_MAX) if is_possible else []
         """The keys that are written again, the newest first."""
-        self.has_new_key = bool(self.is_built_in and recipe and recipe.has_new_key)
+        self.new_key: str | None = None
+        """A key that the run has not used, if the workload can take one."""
+        if self.old_keys and self.is_built_in and recipe and recipe.has_new_key:
+            prefix = "x" if self._is_of_transactions else "k"
+            names = (f"{prefix}{number}" for number in count(len(past.used)))
+            self.new_key = next(name for name in names if name not in past.used)
         self.first_keys = self.old_keys[-1:]
         """The key that is written first, through every node; empty if nothing can be written."""
-        if self.old_keys and self.has_new_key:
-            names = (
-                f"{'x' if self._is_of_transactions else 'k'}{n}" for n in count(len(past.used))
-            )
-            self.first_keys = [next(name for name in names if name not in past.used)]
+        if self.new_key and recipe and (recipe.overwrites or not recipe.has_old_keys):
+            self.first_keys = [self.new_key]
         if recipe and not recipe.has_old_keys:
             self.old_keys = []
         self.reread_keys = self.old_keys

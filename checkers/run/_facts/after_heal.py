@@ -125,7 +125,9 @@ class AfterHeal:
     ) -> None:
         """A scripted test need not have asked every node before its first fault."""
         self._is_scripted = is_scripted
-        self._followers_refuse, self._harmless = declared
+        self._followers_refuse = declared.followers_refuse
+        # A client that a fault has hit may have left a lock held.
+        self._harmless = {"held", *declared.harmless_errors}
         self._is_read = is_read
         self._first_fault_ns = min((event.time for event in faults), default=FOREVER)
         self.written: dict[str | None, None] = {}

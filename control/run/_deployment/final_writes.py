@@ -66,16 +66,19 @@ class FinalWrites:
         """Do the four steps. Returns False if the cluster has refused all writes to a new key."""
         if not writes.first_keys:
             return True
-        (first,), old, after = writes.first_keys, writes.old_keys, self._after
+        first, after = [*writes.first_keys], self._after
 
         def through_nodes(round_: int) -> Source:
-            nodes = after.read_only_nodes() if round_ else self._nodes
-            ops = [replace(writes.write(first), node=node) for node in nodes]
+            nodes = [*after.read_only_nodes()] if round_ else self._nodes
+            if round_ and not after.writable and writes.new_key not in (None, *first):
+                first.append(writes.new_key)  # perhaps only the old key refuses writes
+                nodes = self._nodes
+            ops = [replace(writes.write(first[-1]), node=node) for node in nodes]
             return generator.on_threads([0], ops) if ops else None  # one after the other
 
         def to_old_keys(round_: int) -> Source:
             if not round_:
-                ops = [writes.write(key) for key in old if key != first]
+                ops = [writes.write(key) for key in old]
                 return generator.time_limit(self._within_s, ops)
             # The leader may have changed, so each key tries all nodes in turn.
             node = self._nodes[round_ % len(self._nodes)]
@@ -84,12 +87,13 @@ class FinalWrites:
 
         self._write(through_nodes)
         if self._is_stopped or not after.writable:
-            return self._is_stopped or not writes.has_new_key
+            return self._is_stopped or writes.new_key is None or not after.read_only_nodes()
+        old = [key for key in writes.old_keys if key not in after.rewritten]
         keys = writes.reread_keys
-        if any(key != first for key in old):
+        if old:
             self._read(writes, keys, 1 + len(keys) // _KEYS_PER_READER)
             self._write(to_old_keys)
-        keys = [*dict.fromkeys([*keys[:1], first, *keys])]  # every worker reads the first few
+        keys = [*dict.fromkeys([*keys[:1], *first, *keys])]  # every worker reads the first few
         self._read(writes, keys, max(len(self._nodes), len(keys) // _KEYS_PER_READER))
         return True
 
