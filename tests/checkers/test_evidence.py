@@ -128,8 +128,8 @@ def test_each_old_key_has_to_accept_a_write(key, value):
 
 
 def test_a_lock_that_was_left_held_is_not_read_only():
-    run = rewritten(None).op("write").op("write", key="old", error="held")
-    assert missing(evidence(run)) == []
+    run = rewritten(None).op("write").op("write", key="old", error="busy")
+    assert missing(evidence(run.op("write", key="old", error="held"))) == []
 
 
 def test_the_keys_have_to_be_readable_after_the_last_write():

@@ -192,7 +192,12 @@ class AfterHeal:
         if operation.is_ok:
             self.writable.add(node)
             self.rewritten.add(key)
-        elif (completion := operation.completion) and error_code(completion) not in self._harmless:
+        elif (completion := operation.completion) is None:
+            return
+        elif error_code(completion) in self._harmless:  # it also settles the failures before it
+            self._refused_by_node.pop(node, None)
+            self._refused_by_key.pop(key, None)
+        else:
             self._refused_by_node.setdefault(node, _Failures()).add(operation, completion)
             self._refused_by_key.setdefault(key, _Failures()).add(operation, completion)
 

@@ -80,10 +80,12 @@ class FinalWrites:
             if not round_:
                 ops = [writes.write(key) for key in old]
                 return generator.time_limit(self._within_s, ops)
-            # The leader may have changed, so each key tries all nodes in turn.
+            # The leader may have changed, so each key tries all nodes in turn. The store may be
+            # overloaded, so one worker does it.
             node = self._nodes[round_ % len(self._nodes)]
             ops = [replace(writes.write(key), node=node) for key in after.read_only_keys()]
-            return generator.time_limit(self._within_s, ops) if ops else None
+            in_turn = generator.on_threads([0], ops)
+            return generator.time_limit(self._within_s, in_turn) if ops else None
 
         self._write(through_nodes)
         if self._is_stopped or not after.writable:
