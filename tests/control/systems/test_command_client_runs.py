@@ -31,6 +31,7 @@ class Flawed(mydb_rust.MyDb):
 
 class Troubled(mydb_rust.MyDb):
     offers = {"request"}
+    harmless_errors = ["client-ended"]
     def client_command(self, node):  # it starts slowly, and ends before its tenth answer
         return ["sh", "-c", "sleep 2; sed -u 10q | ./mydb_client; echo enough >&2; exit 7"]
 """  # noqa: E501 - a user's file
