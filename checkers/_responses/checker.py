@@ -2,10 +2,11 @@
 
 The history of a workload keeps only what its own checker needs. This checker takes the calls behind
 the operations instead, with their refusals and sums, and searches for an order in which `Store`
-gives the same responses. A call may take effect at any time during its operation.
+gives the same responses. The calls of an operation take effect in order, at any time during it.
 """
 
 from collections.abc import Iterable, Sequence
+from itertools import pairwise
 from typing import Any, Final
 
 import msgspec
@@ -100,8 +101,11 @@ class Responses(Supplement):
 
 
 def _independent(made: Sequence[Made]) -> Iterable[list[Made]]:
-    """Group calls by their key in the store. Transactions tie all keys together."""
-    if any(one.call.method == "txn" for one in made):
+    """Group calls by their key in the store. An operation on several keys ties all together."""
+    if any(one.call.method == "txn" for one in made) or any(
+        one.operation is other.operation and keys_of(one.call) != keys_of(other.call)
+        for one, other in pairwise(made)
+    ):
         return [list(made)]
     groups: dict[str, list[Made]] = {}
     for one in made:

@@ -1,9 +1,11 @@
 """The search for an order of recorded calls in which a correct store gives the same responses."""
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from labrys.checkers._responses.calls import OK, UNKNOWN, Call
+from labrys.checkers._responses.in_order import InOrder, in_turn
 from labrys.checkers._responses.store import Store, in_words, only_reads
 from labrys.checkers.budget import Budget
 from labrys.checkers.history import Operation
@@ -16,6 +18,8 @@ _CALLS_BEFORE: Final = 4
 """How many of the calls before a wrong response its proof lists."""
 _SUSPECTS_MAX: Final = 10
 """How many refusals are tried as the cause when the search stops at a later call."""
+_MOVES_PER_CALL: Final = 200
+"""The limit of the search that keeps the calls of each operation in order."""
 
 
 class Made(NamedTuple):
@@ -52,13 +56,40 @@ class CallSearch:
                 steps.append(Step(action, one.operation.call * scale + number, ret))
                 self._made.append(one)
         self._steps = Steps.of(steps)
-        self.outcome = self._decided(self._steps)
+        in_order = self._decided_in_order(steps)
+        # Without that order the search is cheaper, and its result is easier to explain.
+        self.outcome = in_order if isinstance(in_order, Survived) else self._decided(self._steps)
+        self._needs_order = isinstance(in_order, Stuck) and not isinstance(self.outcome, Stuck)
+        if isinstance(in_order, Stuck) and self._needs_order:
+            self.outcome = in_order
+
+    def _decided_in_order(self, steps: Sequence[Step]) -> Survived | Stuck | GaveUp | None:
+        """Search with the calls of each operation in order; None if no operation has several."""
+        operations = [one.operation.call for one in self._made]
+        counts = Counter(op for op, step in zip(operations, steps, strict=True) if step.ret)
+        if counts.total() == len(counts):
+            return None
+        ordered, places = list(steps), Counter[int]()
+        for number, (op, step) in enumerate(zip(operations, steps, strict=True)):
+            if step.ret and counts[op] > 1:
+                action = in_turn(step.action, op, places[op], counts[op])
+                ordered[number] = step._replace(action=action)
+                places[op] += 1
+        budget = self._budget.part(min(_MOVES_PER_CALL * len(steps), self._budget.moves_left))
+        return decide(Search(InOrder(self._store), Steps.of(ordered), budget), budget)
 
     def _decided(self, steps: Steps) -> Survived | Stuck | GaveUp:
         return decide(Search(self._store, steps, self._budget), self._budget)
 
     def explain(self, stuck: Stuck) -> Impossible:
         """Return the response that is impossible."""
+        if self._needs_order:
+            made = self._made[stuck.step]
+            own = [one for one in self._made if one.operation is made.operation]
+            calls = ", then ".join(in_words(one.call) for one in own)
+            return Impossible(
+                made, f"no correct store gives its client this sequence: {calls}", own
+            )
         number = self._culprit(stuck)
         if number == stuck.step and stuck.dead_ends:
             _, state = order(self._store, self._steps, stuck.dead_ends[0], stuck.event)
