@@ -18,7 +18,13 @@ from labrys.control.systems.packages import conda, conda_releases, debian, libra
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.role import Role
 from labrys.workloads import generator
-from labrys.workloads.client import Client, DefiniteError, IndefiniteError, UnavailableError
+from labrys.workloads.client import (
+    Client,
+    DefiniteError,
+    IndefiniteError,
+    RefusedError,
+    UnavailableError,
+)
 from labrys.workloads.compare import SqlStore
 from labrys.workloads.log import LogStore
 from labrys.workloads.messages import Broker
@@ -51,6 +57,7 @@ __all__ = [
     "OpType",
     "PackagedSystem",
     "ProcessSystem",
+    "RefusedError",
     "Role",
     "SqlStore",
     "UnavailableError",
