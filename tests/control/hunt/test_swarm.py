@@ -8,6 +8,7 @@ from labrys.control.nemesis.schedule import Rounds, Timetable
 from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 from labrys.control.spec.spec import resolve
 from labrys.control.systems.builtin.raftkv_swarm import LIMITS, SYSTEM_OPTIONS
+from labrys.control.systems.example import mydb
 
 PLAIN = resolve({"env": "sim", "seed": 1})
 
@@ -34,6 +35,15 @@ def test_a_seed_draws_the_same_test_again() -> None:
 def test_transactions_are_checked_at_the_level_that_the_system_promises(given, level) -> None:
     spec = resolve({"env": "sim", "seed": 1, "workload": "list-append", **given})
     assert {vary(spec, seed, ()).workload_options.get("level") for seed in (1, 2, 3)} == {level}
+
+
+@pytest.mark.parametrize(
+    ("given", "drawn"), [({}, {None, False}), ({"flush_set_up": True}, {True})]
+)
+def test_some_seeds_can_lose_the_files_of_the_set_up(given, drawn):
+    fields = {"env": "sim", "seed": 1, "system": mydb.__file__, "faults": {"power": given}}
+    seeds = [vary(resolve(fields), seed, ["faults"]) for seed in range(12)]
+    assert {spec.faults["power"].get("flush_set_up") for spec in seeds} == drawn
 
 
 def test_every_choice_comes_up_and_can_be_run() -> None:
