@@ -3,11 +3,13 @@
     python -m benchmarks.release PATH      # a checkout whose .venv exists
 
 The simulations run in both checkouts by turns; their figures are CPU seconds, including child
-processes, and the least of several runs. `benchmarks.checkers` runs in both at the same time, and
-reports its own times. A ratio above 1 means that this checkout is slower.
+processes, and the least of several runs. The check at the end of a run is timed by the run itself.
+`benchmarks.checkers` runs in both at the same time, and reports its own times. A ratio above 1
+means that this checkout is slower.
 """
 
 import argparse
+import json
 import os
 import re
 import subprocess
@@ -43,6 +45,11 @@ def cpu_seconds(checkout: Path, arguments: tuple[str, ...]) -> float:
     return used - before.children_user - before.children_system
 
 
+def check_seconds(runs: Path) -> float:
+    """Return how long the latest run took to check its history."""
+    return float(json.loads((runs / "latest/results.json").read_text())["timings"]["check_s"])
+
+
 def checker_seconds(checkout: Path) -> dict[str, float]:
     """Return the time of each case of the checker benchmark."""
     printed = output(checkout, ("-m", "benchmarks.checkers"))
@@ -72,9 +79,12 @@ def main() -> None:
         print(f"{'':54}{'this':>8}{'other':>8}{'ratio':>7}")
         for name, arguments in cases.items():
             turns = [
-                [cpu_seconds(each, arguments) for each in checkouts] for _ in range(wish.turns)
+                [(cpu_seconds(each, arguments), check_seconds(Path(runs))) for each in checkouts]
+                for _ in range(wish.turns)
             ]
-            show(name, *map(min, zip(*turns, strict=True)))
+            for place, what in enumerate((name, "  the check at its end")):
+                least = (min(one[place] for one in each) for each in zip(*turns, strict=True))
+                show(what, *least)
     with ThreadPoolExecutor() as pool:
         these, others = pool.map(checker_seconds, checkouts)
     shared = [name for name in these if name in others]
