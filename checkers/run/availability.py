@@ -28,18 +28,13 @@ class Availability(Measuring):
 
     name = "availability"
 
-    def __init__(self, least: float = 0.0, *, _counts_answers: bool = False) -> None:
-        """`least` is the fraction of the operations of the main phase that have to be ok.
-
-        With `_counts_answers`, a refusal that is an answer counts too.
-        """
-        self._counts_answers = _counts_answers
+    def __init__(self, least: float = 0.0) -> None:
+        """`least` is the fraction of the operations of the main phase that have to be ok."""
         self._least = least
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Measure the clients' operations against the heal that the ledger tells of."""
-        demand = _Demand(self._least, counts_answers=self._counts_answers)
-        return _Availability(evidence, phases.began_ns, demand)
+        return _Availability(evidence, phases.began_ns, _Demand(self._least))
 
 
 class _Answers:
@@ -125,29 +120,25 @@ class _WorstSecond:
 class _Demand:
     """Holds the operations that ended against the fraction that has to be ok."""
 
-    def __init__(self, least: float, *, counts_answers: bool) -> None:
+    def __init__(self, least: float) -> None:
         self._least = least
-        self._counts_answers = counts_answers
-        self._ended = self._served = 0
+        self._ended = _Answers()
         self._first_failure: Operation | None = None
 
     def see(self, operation: Operation) -> None:
         if operation.completion is not None:
-            self._ended += 1
-            if operation.is_ok or (self._counts_answers and was_answered(operation)):
-                self._served += 1
-            elif self._first_failure is None:
+            self._ended.see(operation)
+            if not operation.is_ok and self._first_failure is None:
                 self._first_failure = operation
 
     def applied_to(self, figures: CheckResult) -> CheckResult:
-        first = self._first_failure
-        if first is None or self._served / self._ended >= self._least:
+        first, ended = self._first_failure, self._ended
+        if first is None or ended.ok / ended.ops >= self._least:
             return figures
         end = first.completion
         assert end is not None, "only those are seen"
         wanted = "all" if self._least == 1 else f"{self._least * 100:g}%"
-        served = "got an answer" if self._counts_answers else "succeeded"
-        short = f"{self._served} of {counted(self._ended, 'operation')} {served}, but {wanted} must"
+        short = f"{ended.ok} of {counted(ended.ops, 'operation')} succeeded, but {wanted} must"
         finding = Finding(
             f"Unavailable: {short}; the first that did not is the {first.f}{on_node(first)}"
             f"{began_at(first)} ({error_code(end)}{_example(end)}).",

@@ -163,8 +163,7 @@ _OPTIONS: Final = (
         "--availability",
         metavar="total|FRACTION",
         callback=lambda context, option, text: _availability(text),
-        help="Invalid unless all operations of the main phase get an answer, or this fraction of "
-        "them.",
+        help="Invalid unless all operations of the main phase succeed, or this fraction of them.",
     ),
     click.option(
         "--seed",

@@ -361,8 +361,7 @@ def _of_scenario(
         *(() if spec.no_invariants else system.checkers()),
     ]
     of_data.append(Assertions())
-    # Maelstrom counts only successes.
-    availability = Availability(spec._least_ok, _counts_answers=spec.system != "maelstrom")
+    availability = Availability(spec._least_ok)
     errors = UnhandledErrors(system.harmless_errors)
     if is_scripted:  # its author decides how much load and which faults are enough
         return [*of_data, *of_nodes, *([] if spec.availability is None else [availability]), errors]

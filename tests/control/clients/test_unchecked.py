@@ -217,10 +217,9 @@ def test_fault_does_not_excuse_garbage_of_the_announced_length(
 )
 def test_refusal_is_an_answer_unless_the_node_could_not_serve(act: Act, is_answer: bool) -> None:
     run = Run().do("spend").do("spend", act)
-    result = run.checked_by(Availability(1, _counts_answers=True))
+    result = run.checked_by(Availability())
     assert result.data["answered_rate"] == (1 if is_answer else 0.5)
-    assert (result.verdict is Verdict.VALID) == is_answer
-    assert run.checked_by(Availability(1)).verdict is Verdict.INVALID, "as in Maelstrom"
+    assert run.checked_by(Availability(1)).verdict is Verdict.INVALID, "that demands successes"
 
 
 def stats(run: Run, harmless: Sequence[str] = ()) -> CheckResult:

@@ -218,7 +218,8 @@ def test_a_cluster_is_hurt_by_hand_and_what_it_did_is_judged(
     assert found["verdict"] == "valid"
     assert found["environment"] == env
     assert found["faults"] == ["kill", "partition", "pause"]
-    assert set(found["checkers"]) == {"linearizable", "agreement", "raft", "logs", "evidence"}
+    checkers = {"linearizable", "responses", "agreement", "raft", "logs", "evidence"}
+    assert set(found["checkers"]) == checkers
     (ledger,) = pytester.path.glob("runs/*/*Z-*/faults.jsonl")
     events = [json.loads(line) for line in ledger.read_text().splitlines()]
     planned = [event["id"] for event in events if event["stage"] == "planned"]
