@@ -150,6 +150,19 @@ def test_stored_calls_are_checked(tmp_path, monkeypatch, long_bytes, verdict):
     assert (result.verdict, result.data) == (verdict, {"checked": 30})
 
 
+def test_calls_of_format_version_1_can_be_read(tmp_path):
+    path = recorded(tmp_path, wrong_sum=False)
+    path.with_name("calls.jsonl").write_text(
+        '{"op":1,"calls":[["get",["k0"],"ok",[4,5]],["cas",["k0",[4,5],[5]],"unknown"]]}\n'
+        '{"op":3,"calls":[]}\n{"op":5,"calls":[["ad'
+    )
+    assert [one.completion._calls for one in read_with_calls(path).operations[:3]] == [
+        (Call("get", ["k0"], "ok", [4, 5]), Call("cas", ["k0", [4, 5], [5]], "unknown")),
+        (),
+        None,
+    ]
+
+
 @pytest.mark.parametrize(
     "line", ["nonsense", '{"op":1,"calls":[["add",[],"ok"]]}', '{"op":1,"calls":[["x",[1],"ok"]]}']
 )
