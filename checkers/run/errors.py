@@ -1,6 +1,7 @@
 """The errors checker: what went wrong for the clients, by kind, the most frequent kind first."""
 
 import builtins
+import re
 from collections.abc import Collection
 from typing import Any, Final
 
@@ -34,6 +35,11 @@ _UNREADABLE: Final = frozenset(
     {"JSONDecodeError", "DecodeError", "ValidationError", "ParseError", "UnpicklingError"}
     | {"BadStatusLine", "InvalidResponse", "struct.error", "binascii.Error"}
 )
+_SAYS_UNREADABLE: Final = re.compile(
+    r"unreadable|garb(age|led)|malformed|unpars|undecod|(bad|invalid).(json|reply|response)",
+    re.IGNORECASE,
+)
+"""Matches the codes that clients choose for such a response by themselves."""
 _ON_PURPOSE: Final = frozenset({"Exception", "RuntimeError"})
 """Clients raise these in place of IndefiniteError, after they have read an error response."""
 _KINDS_NAMED: Final = 3
@@ -117,7 +123,8 @@ class _Errors:
         code = error_code(op)
         if code in self._harmless or code in _ON_PURPOSE:
             return False
-        return code == _BAD_ANSWER or _is_mistake(code) or _message(op).startswith(_MALFORMED)
+        is_unreadable = code == _BAD_ANSWER or _SAYS_UNREADABLE.search(code) is not None
+        return is_unreadable or _is_mistake(code) or _message(op).startswith(_MALFORMED)
 
     def result(self) -> CheckResult:
         listed, first = self._listed(), self._first_unchecked

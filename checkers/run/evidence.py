@@ -236,8 +236,9 @@ def _writes(after: AfterHeal) -> dict[str, Any]:
     nodes, keys, unread = after.read_only_nodes(), after.read_only_keys(), after.not_reread()
     if not after.writable and not nodes:
         return _item(None, "there were no final writes")
-    if nodes:
-        says = f"{', '.join(nodes)} accepted no write after the heal: {next(iter(nodes.values()))}"
+    lack = "accepted no write" if nodes else "answered no cas"
+    if nodes := nodes or after.nodes_without_cas():
+        says = f"{', '.join(nodes)} {lack} after the heal: {next(iter(nodes.values()))}"
     elif keys:
         says = f"{_named([*keys])} could not be written after the heal: {next(iter(keys.values()))}"
     elif unread:

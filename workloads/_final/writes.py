@@ -139,6 +139,12 @@ class Writes:
         self._past.last[key] = op
         return op
 
+    def cas(self, key: str | None) -> Op | None:
+        """Return a cas that a correct store refuses; None if the workload may not know one."""
+        if not self.is_built_in or self._workload.model != "cas-register":
+            return None
+        return template("cas", [next(self._numbers), next(self._numbers)], key=key)
+
     def reads(self, keys: Iterable[str | None], workers: int) -> Source:
         """Return the final reads of a built-in workload for these keys alone."""
         recorded = [self._past.last[key] for key in keys][::-1]

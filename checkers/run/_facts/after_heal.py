@@ -147,6 +147,10 @@ class AfterHeal:
         """The keys of these writes."""
         self._refused_by_node: dict[str, _Failures] = {}
         self._refused_by_key: dict[str | None, _Failures] = {}
+        self._has_done_cas: set[str] = set()
+        self.owing_cas: dict[str, _Failures] = {}
+        """The nodes that once accepted a cas and left their last one unanswered, each with its
+        failures after the heal."""
 
     def see(self, operation: Operation, phase: str) -> None:
         """Take one more operation."""
@@ -172,9 +176,19 @@ class AfterHeal:
         self._of_all.see(node, completion, is_served=is_served, is_at_first=is_at_first)
         if not is_served:
             self._failed_in_main[node] += 1
+        if invoke.f == "cas":
+            self._see_cas(node, operation)
         # A read-only replica may report a mismatch, or that a queue is empty.
         if is_write and (not is_served or (is_ok and invoke.value is not None)):
             self._of_writes.see(node, completion, is_served=is_served, is_at_first=is_at_first)
+
+    def _see_cas(self, node: str, operation: Operation) -> None:
+        if operation.is_ok:
+            self._has_done_cas.add(node)
+        if was_answered(operation):
+            self.owing_cas.pop(node, None)
+        elif node in self._has_done_cas:
+            self.owing_cas.setdefault(node, _Failures())
 
     def _see_final_read(self, operation: Operation) -> None:
         self._reads.see(operation)
@@ -189,7 +203,11 @@ class AfterHeal:
     def _see_final_write(self, operation: Operation) -> None:
         self._rereads = _Reads(self._is_read)  # the reads after the last write count
         node, key = str(operation.invoke.node), _target_of(operation.invoke)
-        if operation.is_ok:
+        if operation.f == "cas" and node in self.owing_cas and operation.completion is not None:
+            self.owing_cas[node].add(operation, operation.completion)
+            if was_answered(operation) or error_code(operation.completion) in self._harmless:
+                del self.owing_cas[node]
+        elif operation.is_ok:
             self.writable.add(node)
             self.rewritten.add(key)
         elif (completion := operation.completion) is None:
@@ -287,6 +305,14 @@ class AfterHeal:
             node: failures.in_words("writes")
             for node, failures in sorted(self._refused_by_node.items())
             if node not in self.writable and not is_excused(node, failures)
+        }
+
+    def nodes_without_cas(self) -> dict[str, str]:
+        """Say how each node failed that accepted a final write, but answered no cas."""
+        return {
+            node: failures.in_words("tries")
+            for node, failures in sorted(self.owing_cas.items())
+            if node in self.writable and failures.codes
         }
 
     def read_only_keys(self) -> dict[str | None, str]:

@@ -1,6 +1,6 @@
 """The writes after the final reads. They show whether a cluster that answers reads still works.
 
-1. One key is written through every node.
+1. One key is written through every node. A node whose last cas got no answer is sent another.
 2. The old keys are read again. An acknowledged write that appears now was late, and not lost.
 3. The old keys are written.
 4. The keys are read once more.
@@ -74,6 +74,8 @@ class FinalWrites:
                 first.append(writes.new_key)  # perhaps only the old key refuses writes
                 nodes = self._nodes
             ops = [replace(writes.write(first[-1]), node=node) for node in nodes]
+            owing = [node for node in after.owing_cas if node in after.writable]
+            ops += [replace(cas, node=node) for node in owing if (cas := writes.cas(first[-1]))]
             return generator.on_threads([0], ops) if ops else None  # one after the other
 
         def to_old_keys(round_: int) -> Source:

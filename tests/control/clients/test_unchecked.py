@@ -141,6 +141,7 @@ def test_assertion_that_is_not_the_users_only_leaves_the_response_unchecked(act:
         (lambda: struct.unpack("I", b"1"), "struct.error"),
         (raises(KeyError("value")), "KeyError"),
         (raises(IndefiniteError("bad-answer")), "bad-answer"),
+        (raises(IndefiniteError("unreadable")), "unreadable"),
         (raises(IndefiniteError("client-ended")), "client-ended"),
     ],
 )

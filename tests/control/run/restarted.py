@@ -18,6 +18,7 @@ while True:
         try:
             via, f, key, value = json.loads(link.makefile().readline())
             is_refused = f == "put" and flaw in ("all", via, key)
+            is_refused |= f == "compare" and flaw == f"cas at {via}"
             if f == "put" and not is_refused:
                 data |= held | {key: value}
                 held = {}
@@ -30,9 +31,9 @@ while True:
 
 
 class Restarted(ProcessSystem):
-    offers = frozenset({"get", "put"})
+    offers = frozenset({"get", "put", "cas"})
     option_defaults = {"flaw": "none"}  # noqa: RUF012 (as users do)
-    """late or lost: the last write; all, a node or a key: what is read-only."""
+    """late or lost: the last write; all, a node or a key: what is read-only; cas at a node."""
 
     def install(self, node):
         self.upload(node, {"node.py": NODE.encode()})
@@ -59,6 +60,12 @@ class Client:
 
     def put(self, key, value):
         self._ask("put", key, value)
+
+    def cas(self, key, expect, value):
+        """Not atomic, so a test must not send two at a time."""
+        if self._ask("compare", key, None) != expect:
+            raise DefiniteError("mismatch")
+        self.put(key, value)
 
     def _ask(self, *request):
         try:

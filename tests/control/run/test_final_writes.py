@@ -56,3 +56,21 @@ def test_the_fixture_finds_it_too(tmp_path, flaw, verdict, words):
         db.restart("n1")
     assert db.judged.verdict == verdict
     assert words in db.judged.reason
+
+
+@pytest.mark.parametrize(
+    ("flaw", "verdict", "words"),
+    [("none", "valid", ""), ("cas at n2", "unknown", "n2 answered no cas after the heal")],
+)
+def test_node_whose_last_cas_failed_has_to_answer_one(tmp_path, flaw, verdict, words):
+    operations = [
+        {"at_s": at_s, "worker": 1, "f": "cas", "key": "b", "value": [expect, expect + 1]}
+        for at_s, expect in ((0.3, 2), (0.45, 3))  # the second one meets the kill
+    ]
+    fields = {"seed": 1, "system_options": {"flaw": flaw}}
+    spec = resolve(SYSTEM | LISTED | fields | {"operations": LISTED["operations"] + operations})
+    results = lifecycle.run_test(
+        spec, tmp_path, interruption=Interruption(), say=lambda line: None, draw=False
+    ).results
+    assert results["verdict"] == verdict
+    assert words in reason(results)
