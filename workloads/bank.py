@@ -10,8 +10,8 @@ Each key is a separate bank, which is replaced by a new one while its lists are 
 
 from typing import Any, Final
 
+from labrys.checkers._responses.transfers import Transfers
 from labrys.checkers.checker import Checker
-from labrys.checkers.counting._transfers import Transfers
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.transactions.level_names import _level_named
 from labrys.checkers.transactions.levels import STRONGEST

@@ -3,7 +3,7 @@
 from typing import Any, Final
 
 from labrys.workloads._maelstrom.registry import MAELSTROM
-from labrys.workloads._responses import with_responses
+from labrys.workloads._responses.choice import with_responses
 from labrys.workloads.append import APPEND
 from labrys.workloads.bank import BANK
 from labrys.workloads.bookings import BOOKINGS

@@ -18,7 +18,7 @@ from labrys.checkers.catalogue import Kind, checker_for
 from labrys.checkers.checker import Checker, DataChecker
 from labrys.checkers.op import Op
 from labrys.workloads import option_error
-from labrys.workloads._recording import RecordingClient
+from labrys.workloads._responses.recording import RecordingClient
 from labrys.workloads.booleans import with_booleans
 from labrys.workloads.client import Client
 from labrys.workloads.generator import Source

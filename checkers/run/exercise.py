@@ -108,7 +108,8 @@ class _Exercised:
         missing = [*self._missing()]
         says = f"not exercised: {', '.join(missing)}" if missing else "nothing was left out"
         data: dict[str, Any] = {"not_exercised": missing}
-        if (share := self._survivors and self._survivors.share()) is not None:
+        share = None if self._survivors is None else self._survivors.share()
+        if share is not None:
             says += f"; {share:.1%} of the acknowledged writes were read after a later fault"
             data["read_after_fault"] = round(share, 4)
         return CheckResult(Verdict.VALID, says, data=data)

@@ -138,7 +138,9 @@ def _check(events: EventFile, reading: Reading, limits: Limits) -> Checked:
         readings, events.more = dict(events.readings), None
         for other in how._supplements if events.form == "jsonl" else ():
             if not is_needless(other, results.values()):
-                results[other.name] = judge_events(other, events, evidence)
+                result = judge_events(other, events, evidence)
+                if result.verdict is not Verdict.VALID or result.data:  # else it has nothing to say
+                    results[other.name] = result
     return _checked(events.name, how, readings, results)
 
 

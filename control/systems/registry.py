@@ -14,7 +14,7 @@ from labrys.control.systems._roles.stack import stacked
 from labrys.control.systems.file_names import is_file, short_name, split
 from labrys.control.systems.own_fault import Fault
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.workloads._responses import as_its_original
+from labrys.workloads._responses.choice import as_its_original
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
 

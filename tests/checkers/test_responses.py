@@ -8,9 +8,9 @@ import pytest
 from labrys.checkers._responses import registers
 from labrys.checkers._responses.calls import Call
 from labrys.checkers._responses.checker import Responses
+from labrys.checkers._responses.transfers import Transfers
 from labrys.checkers._responses.wrong_types import WrongTypes
 from labrys.checkers.checker import Evidence, Limits
-from labrys.checkers.counting._transfers import Transfers
 from labrys.checkers.history import History
 from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.op import NEMESIS, Op, OpType

@@ -28,7 +28,7 @@ from labrys.control.run.lifecycle import run_test
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import Recorder
-from labrys.workloads._responses import as_its_original
+from labrys.workloads._responses.choice import as_its_original
 from labrys.workloads.client import DefiniteError, RefusedError
 from labrys.workloads.counter import COUNTER
 from labrys.workloads.generator import clients, template

@@ -4,6 +4,7 @@ import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers._responses.checker import Responses
+from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.run import evidence as _evidence
 from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.assertions import Assertions
@@ -56,7 +57,10 @@ def name_unproven_losses(results: Results, facts: Facts) -> Results:
     main = results[facts.main]
 
     def named(finding: Finding) -> Finding:
-        if finding.kind == kinds.LOST and not _evidence.was_read_again(evidence, finding.key):
+        # A final write is read right away, so even a store that is only slow may not show it.
+        is_final_write = facts.history.phases.of(finding.moment or 0) in (FINAL_WRITES, REREADS)
+        is_proven = not is_final_write and _evidence.was_read_again(evidence, finding.key)
+        if finding.kind == kinds.LOST and not is_proven:
             return _as_missing(finding, "Lost", "Missing")
         if finding.data.get("may_be_lost"):
             return _as_missing(finding, "Stale read", "Missing write")

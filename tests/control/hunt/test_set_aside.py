@@ -131,8 +131,10 @@ def test_a_known_failure_is_counted_and_decides_nothing(
     }
     assert all(seed["simulated_s"] > 3 for seed in seeds), "it does not end the run"
     assert (last["hunt"], last["exit"], last["set_aside"]) == ("valid", 0, 2)
-    group = last["groups"][0]
-    assert (group["name"], group["count"], group["is_set_aside"]) == ("linearizable:stale", 2, True)
+    groups = {group["name"]: group for group in last["groups"]}
+    group = groups["linearizable:stale"]
+    assert (group["count"], group["is_set_aside"]) == (2, True)
+    assert "linearizable:lost" not in groups, "a stale read of a final write proves no loss"
     assert group["smallest"]["operations"] == min(seed["operations"] for seed in seeds) > 0
     assert not [*tmp_path.glob("*/*Z-*")]
 

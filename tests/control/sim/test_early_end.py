@@ -26,7 +26,8 @@ def test_a_seed_of_a_hunt_ends_early_and_begins_like_the_whole_run(tmp_path: Pat
     assert early == again
     pairs = enumerate(zip(whole, early, strict=False))
     same = next(place for place, (one, other) in pairs if one != other)
-    assert 0.9 * len(early) < same < 0.9 * len(whole), "then it was healed"
+    healed = next(place for place, line in enumerate(early) if '"value":"heal"' in line)
+    assert 0.9 * healed < same < 0.9 * len(whole), "then it was healed"
 
 
 def test_stale_reads_of_a_set_are_not_called_a_loss_after_an_early_end(tmp_path: Path) -> None:

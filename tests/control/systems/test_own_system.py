@@ -187,7 +187,9 @@ def test_client_that_raises_leaves_its_operations_open_and_is_told_once(rig: Own
         "        with LOCK:\n            VALUES[key] = value; {}['lost'] if value % 5 == 0 else 0"
     )
     outcome = rig.run_db(("        with LOCK:\n            VALUES[key] = value", raises))
-    assert outcome.results["verdict"] == "valid", "an unknown write is no wrong one"
+    verdicts = {name: each["verdict"] for name, each in outcome.results["checkers"].items()}
+    assert verdicts["linearizable"] == "valid", "an unknown write is no wrong one"
+    assert outcome.results["verdict"] == verdicts["errors"] == "unknown", "but it was not checked"
     told = [line for line in rig.said if "KeyError" in line]
     assert len(told) == 1
     where = rig.line("['lost']")
