@@ -141,7 +141,9 @@ def test_clients_and_default_targets_go_to_the_leader_only_if_asked(
     assert outcome.results["verdict"] == "valid"
     assert bool(aims(outcome)) is follows
     assert (outcome.results["checkers"]["availability"]["data"]["answered_rate"] > 0.6) is follows
-    final = outcome.run.read_history().ops[len(main_phase(outcome)) :]
+    history = outcome.run.read_history()
+    # The final writes go through every node on purpose, so only the final reads count.
+    final = [op for op in history.ops if history.phase_of(op.index) == "final"]
     assert (sum(op.type is OpType.FAIL for op in final) < 15) is follows
 
 
