@@ -12,6 +12,7 @@ time does not run backwards. Checkers then trust it.
 import bisect
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Final, NamedTuple, cast
 
@@ -56,6 +57,8 @@ _COMPARED: Final = ARGUED | _REFUSABLE
 """Functions whose ok can say that something else happened than was asked for, or nothing."""
 _ACCUMULATING: Final = frozenset({"add", "append"})
 """Those whose answer is often the new total, or length."""
+_OK, _FAIL, _INFO = OpType.OK, OpType.FAIL, OpType.INFO
+"""Looking up a member of an enum is slow, and every checker asks these of every operation."""
 
 
 class HistoryError(ValueError):
@@ -88,7 +91,7 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
     @property
     def ret(self) -> int | None:
         """Index of the completion, or None while the outcome is open: it may still take effect."""
-        if self.completion is None or self.completion.type is OpType.INFO:
+        if self.completion is None or self.completion.type is _INFO:
             return None
         return self.completion.index
 
@@ -110,24 +113,24 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
     @property
     def value(self) -> Any:
         """The value of the completion if it is ok, else the one invoked with."""
-        if self.completion is not None and self.completion.type is OpType.OK:
+        if self.completion is not None and self.completion.type is _OK:
             return self.completion.value
         return self.invoke.value
 
     @property
     def is_ok(self) -> bool:
         """Whether it certainly happened."""
-        return self.completion is not None and self.completion.type is OpType.OK
+        return self.completion is not None and self.completion.type is _OK
 
     @property
     def is_fail(self) -> bool:
         """Whether it certainly did not happen."""
-        return self.completion is not None and self.completion.type is OpType.FAIL
+        return self.completion is not None and self.completion.type is _FAIL
 
     @property
     def is_info(self) -> bool:
         """Whether nobody knows."""
-        return self.completion is None or self.completion.type is OpType.INFO
+        return self.completion is None or self.completion.type is _INFO
 
 
 class Doubt(NamedTuple):
@@ -219,6 +222,11 @@ class History:
             else:
                 known.append(operation)
         return keys
+
+    @cached_property
+    def _operation_phases(self) -> list[str]:
+        """The phase of each operation. Many checkers need it, so it is looked up once."""
+        return [self.phases.of(operation.invoke.index) for operation in self.operations]
 
     def phase_of(self, index: int) -> str:
         """Return the phase that the event `index` falls into: setup, main, heal or final.

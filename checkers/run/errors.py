@@ -202,7 +202,8 @@ def error_code(op: Op) -> str:
 
 def was_answered(operation: Operation) -> bool:
     """Whether the object answered: with success, or with a definite no such as a cas mismatch."""
-    return operation.completion is not None and _is_answer(operation.completion)
+    end = operation.completion
+    return end is not None and (operation.is_ok or _is_answer(end))
 
 
 def _is_answer(completion: Op) -> bool:

@@ -29,6 +29,6 @@ class Measuring:
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """Measure all of `history`."""
         measure = self.measure(evidence, history.phases)
-        for operation in history.operations:
-            measure.see(operation, history.phases.of(operation.call))
+        for operation, phase in zip(history.operations, history._operation_phases, strict=True):
+            measure.see(operation, phase)
         return measure.result()
