@@ -4,9 +4,10 @@ It speaks HTTP/1.1 itself: `requests`, and even the reader of `http.client`, too
 time of the clients.
 """
 
+import re
 import select
 import socket
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from http.client import HTTPConnection, HTTPSConnection
 from typing import Any, Final
 from urllib.parse import quote, urlsplit
@@ -20,6 +21,7 @@ from labrys.workloads.http_store import json_object
 
 CONNECT_TIMEOUT_S = 1.0
 _UNQUOTED: Final = "!$%&'()*+,/:;=?@[]"
+_HEADER_NAME: Final = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 
 
 class JsonClient:
@@ -41,19 +43,31 @@ class JsonClient:
         self._connection.close()
 
     def call(
-        self, method: str, path: str, body: Any = None, *, refusals: Mapping[int, str] | None = None
+        self,
+        method: str,
+        path: str,
+        body: Any = None,
+        *,
+        refusals: Mapping[int, str] | None = None,
+        successes: Collection[int] = (),
+        headers: Mapping[str, object] | None = None,
+        raw: bool = False,
     ) -> Any:
         """Send a request, with a JSON body unless it is None, and return the JSON of a success.
 
+        A success has the status 200, 201 or 204, or one in `successes`. 202 has to be listed there,
+        because it says that the request is not done yet. With `raw`, the result is the response
+        itself, with its `status`, its `headers` by their names in lower case, and its `content`.
+
         `refusals` has the statuses that certainly had no effect, each with the code of its
         DefiniteError. Raises UnavailableError if there was no connection, and IndefiniteError for
-        everything else, also for 202, which says that the request is not done yet. Once an
-        operation has sent a request that was not refused, a lack of connection is indefinite too.
+        everything else. Once an operation has sent a request that was not refused, a lack of
+        connection is indefinite too.
         """
         content = b"" if body is None else msgspec.json.encode(body)
-        answer = self._exchange(method, path, content)
-        if answer.status in (200, 201, 204):
-            return answer.decoded()
+        answer = self._exchange(method, path, content, headers)
+        if answer.status in (200, 201, 204, *successes):
+            return answer.raw() if raw else answer.decoded()
         if refusals and answer.status in refusals:
             operation.count(-1)
             raise answer.refusal(refusals[answer.status])
@@ -77,11 +91,15 @@ class JsonClient:
         answer = self._exchange(method, path, msgspec.json.encode(body))
         return answer.status, answer.content
 
-    def _exchange(self, method: str, path: str, content: bytes) -> Answer:
+    def _exchange(
+        self, method: str, path: str, content: bytes, headers: Mapping[str, object] | None = None
+    ) -> Answer:
+        fields = {"Host": self._place.netloc, "Content-Type": "application/json"}
+        fields.update(_header(name, value) for name, value in (headers or {}).items())
+        lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
         head = (
             f"{method} {quote(self._place.path + path, _UNQUOTED)} HTTP/1.1\r\n"
-            f"Host: {self._place.netloc}\r\n"
-            f"Content-Type: application/json\r\nContent-Length: {len(content)}\r\n\r\n"
+            f"{lines}Content-Length: {len(content)}\r\n\r\n"
         )
         connected = self._connected()
         operation.count(1)
@@ -118,6 +136,17 @@ class JsonClient:
         connected: socket.socket = self._connection.sock
         connected.settimeout(self._timeout_s)
         return connected
+
+
+def _header(name: str, value: object) -> tuple[str, str]:
+    """Return a header as it is sent. An error does not show the value, which may be a secret."""
+    if not _HEADER_NAME.fullmatch(name):
+        raise ValueError('headers: a name is not valid; write {"Idempotency-Key": value}')
+    if name.lower() in ("content-length", "transfer-encoding"):
+        raise ValueError(f"headers: leave out {name}; JsonClient sends the length of the body")
+    if not isinstance(value, str | int) or not str(value).isprintable():
+        raise ValueError(f"headers: {name} must be a whole number or a string without line breaks")
+    return name.title(), str(value)
 
 
 def _has_news(idle: socket.socket) -> bool:

@@ -1,5 +1,6 @@
 """Reads an answer of HTTP/1.1 (RFC 9112)."""
 
+from collections.abc import Mapping
 from http import HTTPStatus
 from io import BufferedIOBase
 from typing import Any, Final, NamedTuple
@@ -20,6 +21,15 @@ class NotServedError(DefiniteError):
     """A refusal whose status says that the server did not look at the data."""
 
 
+class Response(NamedTuple):
+    """What `JsonClient.call` returns with `raw=True`."""
+
+    status: int
+    headers: Mapping[str, str]
+    """By their names in lower case."""
+    content: bytes
+
+
 class Answer(NamedTuple):
     """What a server has answered."""
 
@@ -29,12 +39,22 @@ class Answer(NamedTuple):
     """Whether the server closes the connection after it."""
     has_length: bool = True
     """False if the content ends with the connection, so that it may have been cut short."""
+    fields: Mapping[bytes, bytes] = {}
+    """Its headers, by their names in lower case."""
 
     def refusal(self, code: str) -> DefiniteError:
         """Return the error for a status that certainly had no effect."""
         is_about_data = 400 <= self.status < 500 and self.status not in _NOT_NOW
         kind = DefiniteError if is_about_data else NotServedError
         return kind(code, self.content[:200].decode(errors="replace"))
+
+    def raw(self) -> Response:
+        """Return the answer without decoding its content."""
+        headers = {
+            name.decode("latin-1"): value.strip().decode("latin-1")
+            for name, value in self.fields.items()
+        }
+        return Response(self.status, headers, self.content)
 
     def decoded(self) -> Any:
         """Return the content of a success as a JSON value. Raises IndefiniteError."""
@@ -62,23 +82,24 @@ def _answer(stream: BufferedIOBase) -> Answer:
     if version not in (b"HTTP/1.1", b"HTTP/1.0") or not code.isdigit():
         raise ValueError(f"not an answer of HTTP: {first[:100]!r}")
     status, fields = int(code), _fields(stream)
-    is_last = version == b"HTTP/1.0" or b"close" in fields.get(b"connection", b"")
+    is_last = version == b"HTTP/1.0" or b"close" in fields.get(b"connection", b"").lower()
     if status < HTTPStatus.OK:
         return _answer(stream)
     if status in _WITHOUT_CONTENT:
-        return Answer(status, b"", is_last)
-    if b"chunked" in fields.get(b"transfer-encoding", b""):
-        return Answer(status, _chunks(stream), is_last)
+        return Answer(status, b"", is_last, fields=fields)
+    if b"chunked" in fields.get(b"transfer-encoding", b"").lower():
+        return Answer(status, _chunks(stream), is_last, fields=fields)
     if b"content-length" in fields:
-        return Answer(status, _exactly(stream, int(fields[b"content-length"])), is_last)
-    return Answer(status, stream.read(), is_last=True, has_length=False)
+        content = _exactly(stream, int(fields[b"content-length"]))
+        return Answer(status, content, is_last, fields=fields)
+    return Answer(status, stream.read(), is_last=True, has_length=False, fields=fields)
 
 
 def _fields(stream: BufferedIOBase) -> dict[bytes, bytes]:
     fields = {}
     while line := _line(stream):
-        name, _, value = line.lower().partition(b":")
-        fields[name] = value
+        name, _, value = line.partition(b":")
+        fields[name.lower()] = value
     return fields
 
 

@@ -170,3 +170,38 @@ def test_a_refused_connection_is_definite_only_if_the_operation_has_had_no_effec
         second = nullcontext() if is_same_operation else operation.running()
         with second, pytest.raises(error, match="no-connection"):
             JsonClient(server.url, 30).call("GET", "/status")
+
+
+def test_headers_are_sent_with_one_request_and_replace_the_usual_ones(server, client):
+    served = server.serve(OK, OK)
+    client.call("PATCH", "/x", {}, headers={"Idempotency-Key": 7, "content-type": "a/b+json"})
+    client.call("GET", "/x")
+    first, second = (request.split(b"\r\n")[2:-2] for request in served.result())
+    assert first == [b"Content-Type: a/b+json", b"Idempotency-Key: 7", b"Content-Length: 2"]
+    assert second == [b"Content-Type: application/json", b"Content-Length: 0"]
+
+
+@pytest.mark.parametrize(
+    "headers",
+    [{"Token": "s3cret\n"}, {"Token": None}, {"Token: s3cret": ""}, {"content-length": 1}],
+)
+def test_a_header_that_would_garble_the_request_is_refused_without_its_value(client, headers):
+    with pytest.raises(ValueError, match="headers: ") as caught:
+        client.call("GET", "/x", headers=headers)
+    assert "s3cret" not in str(caught.value)
+
+
+def test_other_statuses_are_successes_if_they_are_listed(server, client):
+    server.serve(answer_of(202, b'{"job": 1}'), OK)
+    assert client.call("POST", "/jobs", {}, successes=[202]) == {"job": 1}
+    assert client.call("POST", "/jobs", {}, successes=[202]) == {}
+
+
+def test_a_raw_response_has_its_headers_and_need_not_be_json(server, client):
+    created = b"HTTP/1.1 201\r\nLocation: /orders/Ab1\r\nContent-Length: 7\r\n\r\nCreated"
+    server.serve(created, answer_of(500))
+    response = client.call("POST", "/orders", {}, raw=True)
+    assert (response.status, response.content) == (201, b"Created")
+    assert response.headers["location"] == "/orders/Ab1"
+    with pytest.raises(IndefiniteError, match="http-500"):
+        client.call("POST", "/orders", {}, raw=True)
