@@ -13,6 +13,7 @@ from typing import Any, ClassVar, Final
 
 import msgspec
 
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import on_nodes
 from labrys.control.systems.builtin.redis_wire import Refusal, Resp
 from labrys.control.systems.leading import Endpoint, LeaderClient
@@ -112,8 +113,11 @@ class Redis(PackagedSystem):
         """Write by way of the node's sentinel, and check the whole cluster from there.
 
         There must be one master with an up-to-date replica, and the sentinel must know all others.
-        Otherwise a failover is in progress or still to come.
+        Otherwise a failover is in progress or still to come. A user's single container, such as
+        the cache in an application's compose file, needs no sentinel.
         """
+        if len(self.nodes) == 1 and backend_of(self.env.name).uses_given_containers:
+            return self._server_problem(node)
         client = RedisClient(*self.endpoint(node), _ASKED_WITHIN_S)
         try:
             client.put("labrys-health", node)
@@ -154,6 +158,13 @@ class Redis(PackagedSystem):
         newest = max(seen.values(), key=lambda found: found[1], default=("", 0, False))[0]
         masters = [node for node, (_, _, is_master) in seen.items() if is_master]
         return tuple(sorted(masters, key=lambda node: self.address(node) != newest))
+
+    def _server_problem(self, node: str) -> str | None:
+        try:
+            _once(*self.endpoint(node), "PING")
+        except (DefiniteError, IndefiniteError, Refusal) as error:
+            return f"no response to PING: {error}"
+        return None
 
     def _seen(self, node: str) -> tuple[str, int, bool] | None:
         """Return the master according to the node's sentinel, its epoch, and its own role."""
