@@ -4,20 +4,15 @@ the example of docs/roles.md on PostgreSQL."""
 import json
 import re
 import shutil
-from importlib.metadata import distribution
 from itertools import product
 from pathlib import Path
-from secrets import token_hex
 from typing import NamedTuple
 
 import pytest
-from tests.containers import compose_command
-from tests.containers.engine import node_image
+from tests.containers import compose_command, images
 from tests.containers.own_cluster import docker
 from tests.control.systems.needs import needs_package_of
 from tests.matrix import starts, table
-
-from labrys.system import debian
 
 TIERS = Path(__file__).parents[1] / "control/systems/tiers"
 BOOKING = Path(__file__).parents[2] / "docs/examples/booking"
@@ -156,40 +151,15 @@ def tier_image(tmp_path_factory):
     folder = tmp_path_factory.mktemp("tier")
     shutil.copy(TIERS / "tier.py", folder)
     start = 'ENTRYPOINT ["python3", "/tier.py"]'
-    yield from image_of(folder, "COPY tier.py /", "WORKDIR /var/lib/labrys", start)
+    yield from images.image_of(folder, "COPY tier.py /", "WORKDIR /var/lib/labrys", start)
 
 
 @pytest.fixture(scope="session")
 def postgres_image(tmp_path_factory):
-    """In place of the published image: the packages of this machine's Debian."""
-    folder = tmp_path_factory.mktemp("postgres")
-    packages = debian(["postgresql"], "the image needs them", with_dependencies=True)
-    shutil.copytree(packages / "usr", folder / "usr", symlinks=True)
-    (folder / "serve").write_text(
-        "PATH=$(echo /usr/lib/postgresql/*/bin):$PATH\n"
-        "[ -e /tmp/db ] || initdb -D /tmp/db -U postgres -A $POSTGRES_HOST_AUTH_METHOD\n"
-        "echo host all all all $POSTGRES_HOST_AUTH_METHOD >/tmp/db/pg_hba.conf\n"
-        "exec postgres -D /tmp/db -h '*' -k /tmp\n"
-    )
-    yield from image_of(folder, "COPY . /", "USER nobody", 'CMD ["sh", "/serve"]')
+    yield from images.postgres(tmp_path_factory.mktemp("postgres"))
 
 
 @pytest.fixture(scope="session")
 def python_image(tmp_path_factory):
-    """With the driver, so that the example's Dockerfile downloads nothing."""
-    folder = tmp_path_factory.mktemp("python")
-    for name in ("pg8000", "scramp", "asn1crypto", "python-dateutil"):
-        for file in distribution(name).files:
-            if file.locate().is_file() and ".." not in file.parts:
-                (folder / file).parent.mkdir(parents=True, exist_ok=True)
-                shutil.copy(file.locate(), folder / file)
-    yield from image_of(folder, "COPY . /usr/lib/python3/dist-packages/")
+    yield from images.python(tmp_path_factory.mktemp("python"))
     docker("rmi", "-f", "booking-app")  # which compose has built from it
-
-
-def image_of(folder, *lines):
-    tag = f"labrys-test-roles:{token_hex(4)}"
-    (folder / "Dockerfile").write_text("\n".join([f"FROM {node_image()}", *lines]))
-    docker("build", "-q", "-t", tag, str(folder))
-    yield tag
-    docker("rmi", "-f", tag)

@@ -1,0 +1,54 @@
+"""Images that stand in for published ones, made from this machine's packages.
+
+Each function builds an image in an empty folder, yields its tag and then removes it.
+"""
+
+import shutil
+from collections.abc import Iterator
+from importlib.metadata import distribution
+from pathlib import Path
+from secrets import token_hex
+
+from tests.containers.engine import node_image
+from tests.containers.own_cluster import docker
+
+from labrys.control.systems.builtin.redis import Redis
+from labrys.system import debian
+
+
+def postgres(folder: Path) -> Iterator[str]:
+    packages = debian(["postgresql"], "the image needs them", with_dependencies=True)
+    shutil.copytree(packages / "usr", folder / "usr", symlinks=True)
+    (folder / "serve").write_text(
+        "PATH=$(echo /usr/lib/postgresql/*/bin):$PATH\n"
+        "[ -e /tmp/db ] || initdb -D /tmp/db -U postgres -A $POSTGRES_HOST_AUTH_METHOD\n"
+        "echo host all all all $POSTGRES_HOST_AUTH_METHOD >/tmp/db/pg_hba.conf\n"
+        "exec postgres -D /tmp/db -h '*' -k /tmp\n"
+    )
+    yield from image_of(folder, "COPY . /", "USER nobody", 'CMD ["sh", "/serve"]')
+
+
+def redis(folder: Path) -> Iterator[str]:
+    packages = debian(Redis.packages, "the image needs them")
+    shutil.copytree(packages / "usr", folder / "usr", symlinks=True)
+    start = 'CMD ["redis-server", "--protected-mode", "no"]'
+    yield from image_of(folder, "COPY . /", "WORKDIR /tmp", start)
+
+
+def python(folder: Path) -> Iterator[str]:
+    """It has the driver for PostgreSQL, so that nothing needs to be downloaded."""
+    for name in ("pg8000", "scramp", "asn1crypto", "python-dateutil"):
+        for file in distribution(name).files:
+            if file.locate().is_file() and ".." not in file.parts:
+                (folder / file).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy(file.locate(), folder / file)
+    yield from image_of(folder, "COPY . /usr/lib/python3/dist-packages/")
+
+
+def image_of(folder: Path, *lines: str) -> Iterator[str]:
+    """Add these lines of a Dockerfile to the node image."""
+    tag = f"labrys-test-roles:{token_hex(4)}"
+    (folder / "Dockerfile").write_text("\n".join([f"FROM {node_image()}", *lines]))
+    docker("build", "-q", "-t", tag, str(folder))
+    yield tag
+    docker("rmi", "-f", tag)
