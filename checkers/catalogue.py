@@ -4,6 +4,7 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from labrys.checkers._support.model_source import mistakes, place_of
 from labrys.checkers.checker import DataChecker
 from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.models import MODELS
@@ -148,8 +149,11 @@ def _own(
     make: Callable[..., Model] = model
     try:
         made = make() if initial is None else make(initial=initial)
-    except TypeError as error:
-        raise ValueError(f"{model.__name__} cannot be made: {error}") from error
+    except Exception as error:
+        where = place_of(model, "__init__")
+        raise ValueError(f"{where}: {model.__name__} cannot be made: {error}") from error
+    for member, mistake in mistakes(made):
+        raise ValueError(f"{place_of(model, member)}: {model.__name__}: {mistake}")
     return Linearizable(made, all_keys=all_keys)
 
 

@@ -2,11 +2,13 @@
 
 import sys
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
 
 from labrys.checkers._support.final_phases import FINAL_WRITES
+from labrys.checkers._support.own_model import GuardedModel, ModelError, guarded
 from labrys.checkers.budget import Budget, BudgetSpent, _Overdue
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FOREVER, History, HistoryError
@@ -73,6 +75,7 @@ class Linearizable:
         else:
             self._model = model
             self._model_name = type(model).__name__
+        self._guarded = guarded(self._model)
         self._how = {name: value for name, value in how.items() if value is not None}
         self._all_keys = all_keys
         self._prepared: tuple[History, list[Subject]] | None = None
@@ -89,10 +92,14 @@ class Linearizable:
 
     def assert_fits(self, history: History) -> None:
         """Raise `HistoryError` naming the first operation that the model does not know."""
+        with suppress(ModelError):  # It is not the history's fault; `check` reports it.
+            self._prepare(history)
+
+    def _prepare(self, history: History) -> None:
         if self._model.is_register:
             assert_unversioned(history)
         try:
-            found = subjects(self._model, history.operations_by_key(), history.operations)
+            found = subjects(self._guarded, history.operations_by_key(), history.operations)
             self._prepared = (history, found)
         except RecursionError:
             raise _nested(self._model, history) from None
@@ -104,8 +111,15 @@ class Linearizable:
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """Judge `history`, each key by itself."""
         try:
+            return self._check(history, evidence)
+        except ModelError as mistake:
+            hint = f"the mistake is in the model: {mistake.advice}"
+            return CheckResult(Verdict.ERROR, mistake.message, hint=hint)
+
+    def _check(self, history: History, evidence: Evidence) -> CheckResult:
+        try:
             if self._prepared is None or self._prepared[0] is not history:
-                self.assert_fits(history)
+                self._prepare(history)
             assert self._prepared is not None, "just prepared"
             found = self._prepared[1]
             self._prepared = None
@@ -126,7 +140,7 @@ class Linearizable:
         found.sort(key=lambda subject: len(subject.operations))
         judged = self._judge_all(found, evidence)
         verdict = combine(one.verdict for one in judged)
-        missing = what_is_missing(self._model, found)
+        missing = what_is_missing(self._guarded, found)
         if missing is not None and verdict in (Verdict.VALID, Verdict.UNKNOWN):
             return vacuous(missing, _figures(found, []))
         findings = [one.finding for one in judged if one.finding is not None]
@@ -220,7 +234,7 @@ def judge(subject: Subject, budget: Budget) -> Judged:
             return _blind(subject, spare) if spare else Judged(Verdict.VALID)
         if isinstance(decided, GaveUp):
             return _undecided(subject, decided)
-        return Judged(Verdict.INVALID, explained(subject, decided, budget))
+        return _unless_in_doubt(subject, decided, explained(subject, decided, budget))
     if not isinstance(outcome, Violation):
         return Judged(Verdict.VALID)
     try:
@@ -230,6 +244,21 @@ def judge(subject: Subject, budget: Budget) -> Judged:
     return Judged(
         Verdict.INVALID, Finding(message, ops=outcome.ops, key=subject.key, kind=outcome.kind)
     )
+
+
+def _unless_in_doubt(subject: Subject, stuck: Stuck, finding: Finding) -> Judged:
+    """Convict an object, unless a mistake in a user's model may be the cause of the finding."""
+    model = subject.model
+    if not isinstance(model, GuardedModel):
+        return Judged(Verdict.INVALID, finding)
+    if model.mistake is not None:  # It was raised while the finding was explained.
+        raise model.mistake
+    doubt = model.doubt(subject.operations, stuck.event)
+    if doubt is None:
+        return Judged(Verdict.INVALID, finding)
+    message = f"{subject.name()} is undecided: {doubt.message}"
+    undecided = Finding(message, ops=finding.ops, key=subject.key, kind="undecided")
+    return Judged(Verdict.UNKNOWN, undecided, doubt.advice)
 
 
 def _convicted(subject: Subject, violation: Violation, budget: Budget) -> Judged:
