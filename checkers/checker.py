@@ -1,5 +1,6 @@
 """The checker: what it is given and what it must answer."""
 
+import os
 import traceback
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
@@ -9,7 +10,6 @@ import msgspec
 
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import ORDER, UNTIMED, Doubt, History
-from labrys.checkers.models.model import Model
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import with_op_numbers
 
@@ -165,16 +165,17 @@ def _run_within_memory(checker: Checker, history: History, evidence: Evidence) -
         return CheckResult(
             verdict=Verdict.ERROR,
             summary=f"the {checker.name} checker failed: {type(crash).__name__}: {crash}",
-            hint=_own_model(crash)
+            hint=_in_own_code(crash)
             or "this is a bug in labrys: please report it with the history file",
         )
 
 
-def _own_model(crash: Exception) -> str | None:
-    """Say where the model of somebody's own is that a crash came out of; None: it is ours."""
+def _in_own_code(crash: Exception) -> str | None:
+    """Name the line of a user's model, checker or workload that a crash came from, if any."""
+    standard_library = os.path.dirname(traceback.__file__)
     for frame, line in reversed(list(traceback.walk_tb(crash.__traceback__))):
-        if str(frame.f_globals.get("__name__")).startswith("labrys."):
-            return None
-        if isinstance(model := frame.f_locals.get("self"), Model):
-            return f"it came from {type(model).__name__}, {frame.f_code.co_filename}:{line}"
+        file, module = frame.f_code.co_filename, str(frame.f_globals.get("__name__"))
+        is_library = file.startswith((standard_library, "<")) or "-packages/" in file
+        if not is_library and not module.startswith("labrys."):
+            return f"the mistake is in your code: {frame.f_code.co_qualname}, {file}:{line}"
     return None

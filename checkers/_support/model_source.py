@@ -66,7 +66,8 @@ def place_of(model: type, member: str) -> str:
 
     own = [each for each in model.__mro__[:-1] if not each.__module__.startswith("labrys.")]
     owner = next((each for each in own if member in vars(each)), model)
-    if code := getattr(vars(owner).get(member), "__code__", None):
+    code = getattr(vars(owner).get(member), "__code__", None)
+    if code is not None and vars(owner)[member] is not getattr(Model, member, None):
         return f"{short_path(code.co_filename)}:{code.co_firstlineno}"
     file = getattr(sys.modules.get(owner.__module__), "__file__", None) or owner.__module__
     for node in ast.walk(ast.parse("".join(linecache.getlines(file)))):

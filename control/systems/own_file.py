@@ -40,8 +40,8 @@ from labrys.control.systems.own_results import check_results, is_words
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.role import _marks, _roles_of, _serving
 from labrys.moved import own_names
+from labrys.workloads import made
 from labrys.workloads._lines.asked_store import OFFERS
-from labrys.workloads.made import functions_made
 from labrys.workloads.workload import Workload
 
 _PATTERNS: Final = "a list of regular expressions, e.g. ['^bye']"
@@ -492,13 +492,8 @@ def _assert_sound(workload: Workload[Any], where: str) -> None:
         catalogue.checker_for(workload.model)
     except ValueError as error:
         raise UsageError(f"{where}: workload {workload.name}: {error}") from error
-    made, listed = functions_made(workload), {*workload.reads, *workload.writes}
-    unlisted, unmade = sorted(made - listed), sorted(listed - made)
-    if unlisted and unmade:  # one of them alone may be intended, or rare
-        raise UsageError(
-            f"{where}: workload {workload.name}: its generators make {unlisted[0]!r}, which is "
-            f"neither in reads nor in writes, and never {unmade[0]!r}, which is"
-        )
+    for mistake in made.mistakes(workload):
+        raise UsageError(f"{where}: workload {workload.name}: {mistake}")
 
 
 def _module_name(path: Path) -> str:
