@@ -240,7 +240,7 @@ class GuardedModel(Model):
                 self._handles_no_result.add(action.f)
                 return self._step(state, action)
         probe = _Probe()
-        blindly = self._tried(state, action._replace(result=probe))  # type: ignore[arg-type]
+        blindly = self._tried(state, action._replace(result=probe))
         if blindly is not _FAILED and not probe.candidates and not call.is_made_up:
             return self._step(state, action, _NO_RESULT)
         tried = [self._tried(state, action._replace(result=each)) for each in probe.candidates]
@@ -313,7 +313,7 @@ class GuardedModel(Model):
     def _assert_comparable(self, state: Hashable, action: Action) -> None:
         """Raise ModelError if `step` rejected a result only because of the form that it has."""
         probe = _Probe()
-        self._tried(state, action._replace(result=probe))  # type: ignore[arg-type]
+        self._tried(state, action._replace(result=probe))
         for expected in probe.candidates:
             if isinstance(self._tried(state, action._replace(result=expected)), Illegal):
                 continue
@@ -416,7 +416,7 @@ def _text(value: Any) -> str:
 
 
 def _printable(value: Any) -> Hashable:
-    return value if _is_hashable(value) else _text(value)  # type: ignore[no-any-return]
+    return value if _is_hashable(value) else _text(value)
 
 
 def _at(state: Hashable, action: Action) -> str:
