@@ -8,6 +8,7 @@ from typing import Any, Final
 import msgspec
 
 _EVENT_WORDS: Final = {
+    "request": "{after_ms:.1f} ms after {place} was sent to {node}",
     "ack": "right after {node} acknowledged one {place}",
     "log": 'right after {node} logged "{place}"',
     "file": "with {node} {place}",
@@ -52,7 +53,7 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     error: str | None = None
     at: dict[str, Any] = {}
     """On applied, if the fault waited for an event: `event` and `waited_s`; and if it came, `node`
-    and `place`."""
+    and `place`, and for a request `after_s`."""
 
 
 def _event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:
@@ -63,4 +64,4 @@ def _event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:
     if is_brief and event in _WAY_THERE:
         place = _WAY_THERE[event].sub("", place)
     words = _EVENT_WORDS.get(event, "at an event of {node}: {place}")
-    return words.format(node=at.get("node"), place=place)
+    return words.format(node=at.get("node"), place=place, after_ms=1e3 * at.get("after_s", 0))

@@ -85,6 +85,13 @@ _OPTIONS: Final = (
         "them. kill:all+leader limits the targets of a kind. A YAML mapping sets every detail.",
     ),
     click.option(
+        "--fault-timing",
+        metavar="application|cluster",
+        help="application: one short fault at a time, aimed at requests in flight, and time to "
+        "recover. cluster: overlapping faults, at fixed times or in rounds.  [default: application "
+        "for a system with roles or marked methods, unless you set the times]",
+    ),
+    click.option(
         "--fault-interval",
         type=float,
         metavar="S",

@@ -13,14 +13,15 @@ from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
 from labrys.control.nemesis._targeting.target_words import roles_of
 from labrys.control.nemesis._timing import events
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.nemesis.process.crash import CrashFault
 from labrys.control.nemesis.targets import WITH_LEADER, WITHOUT_LEADER
 from labrys.workloads.booleans import as_boolean
 from labrys.workloads.generator import MARKS, Generator, Pending, Step, assign, template
 from labrys.workloads.generator.context import Context
 
 SECONDS_MAX: Final = 1e6
+_MOMENT_S: Final = 1e-6
 DRAWS: Final = 60
 """This many drawn plans contain every form that a plan of one kind can have."""
 _OPTIONAL: Final = frozenset({"role", "also", "towards", "others", "flush_set_up"})
@@ -149,15 +150,22 @@ def _at_their_places(
     for fault in faults:
         plan = _of_event(fault)
         at = {} if plan.get("at", events.TIME) == events.TIME else next(waits, {})
-        if "place" in at:
+        if "after_s" in at:  # of all requests of that name it has to be the same
+            plan = plan | {"matching": f"^{re.escape(at['place'])}$", "after_s": at["after_s"]}
+            fault = _later(fault, max(0, at["waited_s"] - at["after_s"] - _MOMENT_S), plan)
+        elif "place" in at:
             fault = msgspec.structs.replace(fault, plan=plan | {"matching": re.escape(at["place"])})
         elif at:
-            plan = events.without_event(plan)
-            at_s = min(round(fault.at_s + at["waited_s"], 9), round(fault.until_s - 1e-6, 9))
-            hold_s = round(fault.until_s - at_s, 9)
-            fault = msgspec.structs.replace(fault, at_s=at_s, hold_s=hold_s, plan=plan)
+            fault = _later(fault, at["waited_s"], events.without_event(plan))
         found.append(fault)
     return found
+
+
+def _later(fault: PlannedFault, by_s: float, plan: dict[str, Any]) -> PlannedFault:
+    """Return a fault with another plan, which begins later and ends at the same time."""
+    at_s = min(round(fault.at_s + by_s, 9), round(fault.until_s - _MOMENT_S, 9))
+    hold_s = round(fault.until_s - at_s, 9)
+    return msgspec.structs.replace(fault, at_s=at_s, hold_s=hold_s, plan=plan)
 
 
 class FixedSchedule(Generator, frozen=True, kw_only=True):
@@ -212,7 +220,7 @@ def play(faults: Sequence[PlannedFault], plans: Sequence[FaultPackage], seed: st
 def _check_plan(number: int, kind: str, plan: Mapping[str, Any], package: FaultPackage) -> None:
     where = f"fault_plan: fault {number} ({kind})"
     drawn = [package.plan(turn, "") for turn in range(DRAWS)]
-    of_event = events.PLAN_FIELDS if isinstance(package, CrashFault) else ()
+    of_event = events.PLAN_FIELDS if isinstance(package, EventFault) else ()
     fields, forms = plan.keys() - {*of_event, *_OPTIONAL}, [one.keys() - _OPTIONAL for one in drawn]
     if plan.get("targets") in (WITH_LEADER, WITHOUT_LEADER):  # these are not drawn by default
         forms = [form - {"fallback"} | {"order"} for form in forms if "fallback" in form]

@@ -67,7 +67,7 @@ _REAL: Final = Backend(
     name="",
     env="",
     refused_events=dict.fromkeys(
-        _SIMULATED_EVENTS, "only --env sim sees it; here there are ack, log and file"
+        _SIMULATED_EVENTS, "only --env sim sees it; here there are request, ack, log and file"
     ),
 )
 
@@ -162,7 +162,7 @@ SIM_RAFTKV: Final = replace(
         "answers": "the clients of raftkv have no network there; use --env netns or docker"
     },
     refused_events=dict.fromkeys(
-        ("file", *_SIMULATED_EVENTS), "for raftkv it has only ack and log"
+        ("file", *_SIMULATED_EVENTS), "for raftkv it has only request, ack and log"
     ),
 )
 SIM_MAELSTROM: Final = replace(

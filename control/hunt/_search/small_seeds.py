@@ -110,7 +110,7 @@ def is_small(spec: Spec, seed: int) -> bool:
     """Whether a seed is small in the hunt that begins with the seed of `spec`."""
     if spec.pivots is not None:
         return True
-    growth = (_place(spec, seed) - _ONLY_SMALL) / (_LARGER_MAX_AFTER - _ONLY_SMALL)
+    growth = (place_of(spec, seed) - _ONLY_SMALL) / (_LARGER_MAX_AFTER - _ONLY_SMALL)
     if Scenario.of(spec).system.aims():  # only larger seeds follow them
         growth = 1.0
     return suit(spec) and stream(seed, "swarm/small").random() >= _LARGER_MAX * min(1.0, growth)
@@ -119,7 +119,7 @@ def is_small(spec: Spec, seed: int) -> bool:
 def sort_of(spec: Spec, seed: int) -> Sort:
     """Return the sort of a small seed in that hunt, if the user has left all choices open."""
     sorts = [(sort,) for sort in _SORTS if spec.pivots in (None, sort.pivots)]
-    place = _place(spec, seed)
+    place = place_of(spec, seed)
     return deal(sorts, place, f"{spec.seed}/swarm/sort")._replace(is_late=place >= _ONLY_SMALL)
 
 
@@ -193,7 +193,7 @@ def faults(
     return {kind: given.get(kind) or _seen_in(spec, options) for kind, options in drawn.items()}
 
 
-def _place(spec: Spec, seed: int) -> int:
+def place_of(spec: Spec, seed: int) -> int:
     """Return how many seeds of the hunt come before this one."""
     return 0 if spec.seed is None else seed - spec.seed
 

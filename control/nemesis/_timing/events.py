@@ -1,4 +1,4 @@
-"""Events at which a kill or a power failure falls: the options, and their part of a plan.
+"""Events at which a fault can be injected: the options, and their part of a plan.
 
     {"targets": "one", "nodes": ["n2"], "at": "file", "within_s": 2.0, "draw": "5f0c/kill/3"}
 
@@ -17,14 +17,14 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.package import deal
 
-KINDS: Final = ("kill", "power")
+KINDS: Final = ("kill", "power", "pause", "answers")
 """The faults that know events. The plans of others may use the same fields in their own way."""
-TIME, ACK, LOG, FILE = "time", "ack", "log", "file"
+TIME, REQUEST, ACK, LOG, FILE = "time", "request", "ack", "log", "file"
 SEND, UNFLUSHED, STALL = "send", "unflushed", "stall"
-EVENTS: Final = (TIME, ACK, LOG, FILE, SEND, UNFLUSHED, STALL)
+EVENTS: Final = (TIME, ACK, LOG, FILE, SEND, UNFLUSHED, STALL, REQUEST)
 OF_FILES: Final = (FILE, SEND, UNFLUSHED, STALL)
 """The events that need to know the data folder."""
-PLAN_FIELDS: Final = ("at", "within_s", "matching", "draw", "optional")
+PLAN_FIELDS: Final = ("at", "within_s", "matching", "after_s", "draw", "optional")
 
 _WITHIN_S: Final = 2.0
 _OPTIONAL_WITHIN_S: Final = 0.5
@@ -36,13 +36,17 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     """Options of faults that can fall at an event."""
 
     at: tuple[str, ...] | None = None
-    """The events to draw from: `ack`, `log`, `file`, `send`, `unflushed`, `stall`, or `time` for
-    none. By default `time`; for a simulated program other than raftkv, a mix."""
+    """The events to draw from: `request`, `ack`, `log`, or `time` for none; for `kill` and `power`
+    also `file`, `send`, `unflushed` and `stall`. By default `time`, but a mix for an application
+    and for crashes of a simulated program other than raftkv."""
     within_s: float | None = None
     """How long a fault waits for its event before it falls without it: 2 s; in the mix 0.5 s."""
     matching: str | None = None
     """A regular expression: the fault falls at the first event whose place matches, such as a line
     of the log."""
+    after_s: float | None = None
+    """With `at: [request]`: how long after the request began the fault is injected (default: a
+    random part of the time that such requests take)."""
     optional: bool = False
     """Whether the run may be valid although an event of `at` never came."""
 
@@ -60,6 +64,10 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             raise UsageError(
                 f"within_s: must be above 0 and at most {WITHIN_MAX_S}, not {self.within_s:g}"
             )
+        if self.after_s is not None and REQUEST not in (self.at or ()):
+            raise UsageError(f"after_s: has no effect without at: [{REQUEST}]")
+        if self.after_s is not None and not 0 <= self.after_s <= WITHIN_MAX_S:
+            raise UsageError(f"after_s: must be from 0 to {WITHIN_MAX_S}, not {self.after_s:g}")
         try:
             re.compile(self.matching or "")
         except re.error as error:
@@ -83,7 +91,7 @@ def obstacle(event: str, backend: Backend) -> str | None:
 
 def options_in(plan: Mapping[str, Any]) -> dict[str, Any]:
     """Return the options that ask for the event of a plan."""
-    options = {name: plan[name] for name in ("within_s", "matching") if name in plan}
+    options = {name: plan[name] for name in ("within_s", "matching", "after_s") if name in plan}
     return options | ({"at": [plan["at"]]} if "at" in plan else {})
 
 
@@ -95,6 +103,8 @@ def draw(options: EventOptions, mix: Sequence[str], turn: int, seed: str) -> dic
     plan = {"at": event, "within_s": options.within_s or _WITHIN_S, "draw": f"{seed}/{turn}"}
     if options.at is None:
         return plan | {"within_s": _OPTIONAL_WITHIN_S, "optional": True}
+    if event == REQUEST and options.after_s is not None:
+        plan["after_s"] = options.after_s
     more = {"matching": options.matching, "optional": options.optional}
     return plan | {name: value for name, value in more.items() if value}
 

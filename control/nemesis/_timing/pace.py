@@ -6,8 +6,8 @@ acknowledged writes, and all times are multiples of the election time. At first 
 from the start of the nodes to the first write. It is measured whenever writes stay away during a
 fault, and then come back.
 
-Which faults come is up to a script: `rounds` or `pivots`. Nothing but the seed and the history
-decides. So a simulated run repeats exactly, also from the list of its faults.
+Which faults come is up to a script: `rounds`, `pivots` or `application`. Nothing but the seed and
+the history decides. So a simulated run repeats exactly, also from the list of its faults.
 """
 
 import random
@@ -102,14 +102,14 @@ class Pace:
 
     # ---- steps ----
 
-    def begin(self) -> Steps:
+    def begin(self, patience_ns: int = _LONG_WAIT_NS) -> Steps:
         """Wait until the cluster has shown how it works without a fault."""
         progress = self.progress
-        yield from self.wait(lambda: bool(progress.writes), _LONG_WAIT_NS)
+        yield from self.wait(lambda: bool(progress.writes), patience_ns)
         first_ns = progress.writes[0] if progress.writes else self.now_ns
         self._elections_ns.append(first_ns - progress.started_ns)
         # How nodes answer without a fault tells a follower from a broken node; see `AfterHeal`.
-        yield from self.wait(lambda: progress.ended >= OK_MIN, _LONG_WAIT_NS)
+        yield from self.wait(lambda: progress.ended >= OK_MIN, patience_ns)
         yield from self.wait(lambda: len(progress.asked) > 1, self.election_ns)
 
     def end(self, writes: int) -> Steps:

@@ -1,5 +1,6 @@
 """What the clients have achieved so far, for faults that wait for it; see `pace`."""
 
+from collections import Counter
 from collections.abc import Callable
 
 from labrys.checkers.op import Op, OpType
@@ -22,16 +23,23 @@ class Progress:
         """When writes were acknowledged that began after the last `mark`."""
         self.writer: str | None = None
         """The node that acknowledged the last of them."""
+        self.answers: Counter[str | None] = Counter()
+        """By node: how many operations got an answer that began after the last `mark`."""
+        self.serving: set[str | None] = set()
+        """The nodes that have ever answered."""
         self.begun_ns = self.answered_ns = started_ns
         """When an operation last began, and when one last got an answer."""
         self.unanswered = 0
         """How many have begun since then."""
         self._is_write = is_write
         self._writing: set[int | str] = set()
+        self._asking: set[int | str] = set()
 
     def mark(self) -> None:
-        """Count writes anew."""
+        """Count writes and answers anew."""
         self.writes = []
+        self.answers.clear()
+        self._asking.clear()
         self._writing.clear()
 
     def see(self, op: Op) -> None:
@@ -40,6 +48,7 @@ class Progress:
             self.begun_ns = op.time
             self.unanswered += 1
             self.is_answered.setdefault(op.f, False)
+            self._asking.add(op.process)
             if self._is_write(op):
                 self._writing.add(op.process)
             return
@@ -49,6 +58,9 @@ class Progress:
         self.asked.add(op.node)
         if _is_answer(op):
             self.is_answered[op.f], self.answered_ns, self.unanswered = True, op.time, 0
+            self.serving.add(op.node)
+            if op.process in self._asking:
+                self.answers[op.node] += 1
         if is_ok and op.process in self._writing:
             self.writes.append(op.time)
             self.writer = op.node

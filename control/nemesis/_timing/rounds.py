@@ -76,7 +76,7 @@ class MixedRounds:
         owed = pace.rng.choice(_WRITES)
         yield from self._strike(package)
         began_ns = pace.now_ns
-        is_failover = pace.in_force == [package] and _loses_minority(package, pace.done)
+        is_failover = pace.in_force == [package] and loses_minority(package, pace.done)
         if (brief_ns := self._brief_ns(package)) is not None:
             is_failover = False
             yield from pace.sleep(brief_ns)
@@ -127,12 +127,12 @@ class MixedRounds:
             return round(own_s * SECOND_NS)
         if package.kind not in _STOPPING:
             return None
-        if _loses_minority(package, self._pace.done) and self._pace.rng.random() >= _BRIEF:
+        if loses_minority(package, self._pace.done) and self._pace.rng.random() >= _BRIEF:
             return None
         return self._pace.span_ns(_HOLD)
 
 
-def _loses_minority(package: FaultPackage, done: Mapping[str, Any]) -> bool:
+def loses_minority(package: FaultPackage, done: Mapping[str, Any]) -> bool:
     """Whether a fault takes some nodes away altogether, and leaves a majority of each role."""
     is_loss = package.kind in _STOPPING or done.get("shape", "").endswith("isolate-leader")
     lost, roles = by_role(done.get("nodes", ())), by_role(package.env.nodes)

@@ -5,12 +5,15 @@ event. Only a faulty disk stops the program right there. Those for simulated pro
 `labrys.control.sim.own._watches`.
 """
 
+import random
 import re
+import threading
+from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from labrys.checkers.op import Op
+from labrys.checkers.op import Op, OpType
 from labrys.control.disks.layer import Layer
 from labrys.control.disks.places import Places, without_numbers
 from labrys.control.environments.base import Environment
@@ -23,6 +26,11 @@ _ACK_POLL_S: Final = 0.0005
 _POLL_S: Final = 0.02
 _LINES_MAX: Final = 1000
 """How many new lines of a log are read at one look."""
+_DURATIONS_KEPT: Final = 8
+_FIRST_DURATION_S: Final = 0.002
+"""How long a request is assumed to take before one of its kind has succeeded."""
+_AT_READS: Final = 0.2
+"""How often a fault also accepts a read, which may fill a cache, say."""
 
 
 class Wish(NamedTuple):
@@ -33,6 +41,7 @@ class Wish(NamedTuple):
     within_s: float
     matching: str | None
     seed: str
+    after_s: float | None = None
 
     def matches(self, place: str) -> bool:
         """Whether an event at this place may be the one."""
@@ -49,6 +58,8 @@ class Sighting(NamedTuple):
 
     node: str
     place: str
+    after_s: float | None = None
+    """For a request: how long it has been in flight."""
 
 
 class Watch:
@@ -63,6 +74,84 @@ class Watch:
 
     def acknowledged(self, op: Op) -> None:
         """Learn, during `wait`, that a write has succeeded. May be called from another thread."""
+
+    def see(self, op: Op, *, is_write: bool) -> None:
+        """Learn of each invocation and completion. May be called from another thread."""
+
+
+class _Request(NamedTuple):
+    op: Op
+    began_s: float
+    is_write: bool
+
+    @property
+    def place(self) -> str:
+        return self.op.f if self.op.key is None else f"{self.op.f} on {self.op.key}"
+
+
+class RequestWatch(Watch):
+    """Waits until a request of a client is partly done.
+
+    It follows one request after the other, each for a random part of the time that such requests
+    have taken. So every step of their handling is hit, in proportion to its length.
+    """
+
+    def __init__(self, system: System) -> None:
+        self._system = system
+        self._in_flight: dict[int | str, _Request] = {}
+        """By process."""
+        self._durations_s: defaultdict[str, deque[float]] = defaultdict(
+            lambda: deque(maxlen=_DURATIONS_KEPT)
+        )
+        self._asked_nodes: set[str | None] = set()
+        self._has_begun = threading.Event()
+
+    def see(self, op: Op, *, is_write: bool) -> None:
+        now_s = self._system.monotonic_s()
+        if op.type is OpType.INVOKE:
+            self._in_flight[op.process] = _Request(op, now_s, is_write)
+            self._asked_nodes.add(op.node)
+            self._wake()
+        elif (request := self._in_flight.pop(op.process, None)) and op.type is OpType.OK:
+            self._durations_s[op.f].append(now_s - request.began_s)
+
+    def wait(self, wish: Wish) -> Sighting | None:
+        rng, clock = random.Random(wish.seed), self._system.monotonic_s
+        takes_reads = wish.matching is not None or rng.random() < _AT_READS
+        until_s, tried = clock() + wish.within_s, set[int]()
+        while (left_s := round(until_s - clock(), 6)) > 0:
+            # A target that no client talks to, such as a database, works for all requests.
+            is_behind = self._asked_nodes.isdisjoint(wish.nodes)
+            fitting = [
+                each
+                for each in list(self._in_flight.values())
+                if each.op.index not in tried and (each.is_write or takes_reads)
+                if (is_behind or each.op.node in wish.nodes) and wish.matches(each.place)
+            ]
+            if not fitting:
+                self._await_request(left_s)
+                continue
+            request = rng.choice(fitting)
+            tried.add(request.op.index)
+            after_s = self._draw_s(request.op.f, rng) if wish.after_s is None else wish.after_s
+            sleep_s = round(request.began_s + after_s - clock(), 9)
+            if 0 <= sleep_s <= left_s or after_s == 0:
+                self._system.sleep(max(sleep_s, 0))
+                if wish.after_s is not None or self._in_flight.get(request.op.process) is request:
+                    return Sighting(str(request.op.node), request.place, after_s)
+        return None
+
+    def _draw_s(self, f: str, rng: random.Random) -> float:
+        """Draw a moment within a request."""
+        return round(rng.random() * rng.choice([*self._durations_s[f]] or [_FIRST_DURATION_S]), 6)
+
+    def _wake(self) -> None:
+        self._has_begun.set()
+
+    def _await_request(self, within_s: float) -> None:
+        """Wait until a request begins, at most so long. It may return early."""
+        self._has_begun.wait(within_s)
+        self._has_begun.clear()
 
 
 class AckWatch(Watch):

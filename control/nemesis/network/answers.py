@@ -12,7 +12,9 @@ from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis._targeting import target_words
 from labrys.control.nemesis._targeting.target_words import BETWEEN, Target
+from labrys.control.nemesis._timing.events import EventOptions
 from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 from labrys.control.nemesis.package import Outcome, Planned
@@ -23,7 +25,7 @@ from labrys.control.systems.base import HasEndpoint, System
 from labrys.control.systems.role import _without_port
 
 
-class _AnswersOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+class _AnswersOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """Options of `faults: {answers: ...}`."""
 
     targets: tuple[str | tuple[str, ...], ...] = TARGETS
@@ -41,7 +43,7 @@ class _AnswersOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_
             raise UsageError(f"{word}: only the side that answers may depend on the leader")
 
 
-class Answers(AimedRuleFault):
+class Answers(EventFault, AimedRuleFault):
     """Drops what the targets send to clients, but not what they send to peers.
 
     The clients of a role that labrys does not talk to are the nodes of the other roles. Only

@@ -1,41 +1,21 @@
-"""The common part of kills and power failures: they can wait for an event, and fall at it."""
+"""The common part of kills and power failures: they can also wait for events of files."""
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from typing import Any, ClassVar, Final, cast
+from collections.abc import Mapping
+from typing import Any, cast
 
-from labrys.checkers.op import Op
 from labrys.control.disks.layer import Layer
-from labrys.control.environments.base import Environment
-from labrys.control.errors import UsageError
 from labrys.control.nemesis._timing import events
-from labrys.control.nemesis._timing.events import ACK, FILE, LOG, OF_FILES, TIME, EventOptions
-from labrys.control.nemesis._timing.watches import AckWatch, DiskWatch, LogWatch, Watch, Wish
-from labrys.control.nemesis.aimed import AimedOptions
-from labrys.control.nemesis.package import Planned
+from labrys.control.nemesis._timing.events import FILE, OF_FILES
+from labrys.control.nemesis._timing.watches import DiskWatch, Watch
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.process.processes import ProcessFault
-from labrys.control.systems.base import DataSystem, KeepsData, System
-
-_PLACE_CHARS_MAX: Final = 200
+from labrys.control.systems.base import DataSystem, KeepsData
 
 
-class CrashFault(ProcessFault):
+class CrashFault(EventFault, ProcessFault):
     """Ends the database of some nodes, at a time or at an event."""
 
-    options_type: ClassVar[type[EventOptions]] = EventOptions
-    _mix: ClassVar[Sequence[str]] = (TIME,)
-    """The events to draw from by default, if all of them can be seen."""
-    _options: EventOptions
-
-    def __init__(self, env: Environment, system: System, options: AimedOptions) -> None:
-        super().__init__(env, system, options)
-        self._options = options if isinstance(options, EventOptions) else EventOptions()
-        self._asked = events.asked({"at": self._options.at})
-        self._watches = self._make_watches()
-        self._waiting: Watch | None = None
-        for event in self._asked:
-            if event not in self._watches:
-                raise UsageError(f"{self.kind}: at: {event}: not available with these nodes")
+    _events = events.EVENTS
 
     @classmethod
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
@@ -45,46 +25,8 @@ class CrashFault(ProcessFault):
                 return f"at: {event}: {system.__name__} has no data_dir"
         return super().refusal(system, given)
 
-    def plan(self, turn: int, seed: str) -> dict[str, Any]:
-        """Return the target, and the event if there is one."""
-        has_mix = {*self._mix} <= {TIME, *self._watches}
-        event = events.draw(self._options, self._mix if has_mix else (TIME,), turn, seed)
-        return super().plan(turn, seed) | event
-
-    def _free_events(self) -> Collection[str]:
-        """Return the events that can be seen, unless the options name some."""
-        return () if self._options.at else (TIME, *self._watches)
-
-    @contextmanager
-    def _at_event(self, planned: Planned) -> Iterator[dict[str, Any]]:
-        """Wait for the event of a plan; the fault falls in the block. See `FaultEvent.at`."""
-        plan = planned.plan
-        event = plan.get("at", TIME)
-        watch = self._watches.get(event)
-        if watch is None:
-            yield {} if event == TIME else {"event": event, "waited_s": 0}
-            return
-        wish = Wish(
-            planned.targets, events.within_s(plan), plan.get("matching"), str(plan.get("draw"))
-        )
-        began_s, self._waiting = self.system.monotonic_s(), watch
-        try:
-            seen = watch.wait(wish)
-            at = {"event": event, "waited_s": round(self.system.monotonic_s() - began_s, 6)}
-            if seen is not None:
-                at |= {"node": seen.node, "place": seen.place[:_PLACE_CHARS_MAX]}
-            yield at
-        finally:
-            self._waiting = None
-            watch.end()
-
-    def _acknowledged(self, op: Op) -> None:
-        if (watch := self._waiting) is not None:
-            watch.acknowledged(op)
-
     def _make_watches(self) -> dict[str, Watch]:
-        """Return a watch for each event that can be seen on these nodes."""
-        watches = {ACK: AckWatch(self.system), LOG: LogWatch(self.env, self.system)}
+        watches = super()._make_watches()
         if self._has_disks():
             watches[FILE] = DiskWatch(self._disks(), self.system)
         return watches

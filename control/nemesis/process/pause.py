@@ -2,10 +2,11 @@
 
 from labrys.control.environments.base import on_nodes
 from labrys.control.environments.process import State
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.process.processes import ProcessFault
 
 
-class Pause(ProcessFault):
+class Pause(EventFault, ProcessFault):
     """Stops the database of the targets; the undo continues it on all nodes."""
 
     kind = "pause"

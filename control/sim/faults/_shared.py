@@ -3,8 +3,10 @@
 from typing import Protocol, runtime_checkable
 
 from labrys.control.environments.base import Environment
-from labrys.control.nemesis._timing.events import ACK, LOG
-from labrys.control.nemesis._timing.watches import AckWatch, LogWatch, Watch
+from labrys.control.nemesis._timing.events import ACK, LOG, REQUEST
+from labrys.control.nemesis._timing.watches import AckWatch, LogWatch, RequestWatch, Watch
+from labrys.control.sim.base_environment import simulated
+from labrys.control.sim.simulator import SECOND_NS, Signal, World
 from labrys.control.systems.base import KeepsData, System
 
 
@@ -18,9 +20,26 @@ class _RunsPrograms(Protocol):
 
 def watches(env: Environment, system: System) -> dict[str, Watch]:
     """Return a watch for each event that can be seen on these nodes."""
+    requests = {REQUEST: _SimRequestWatch(simulated(env).world, system)}
     if isinstance(env, _RunsPrograms):
-        return env._watches(has_data=isinstance(system, KeepsData))
-    return {ACK: AckWatch(system), LOG: LogWatch(env, system)}
+        return env._watches(has_data=isinstance(system, KeepsData)) | requests
+    return {ACK: AckWatch(system), LOG: LogWatch(env, system), **requests}
+
+
+class _SimRequestWatch(RequestWatch):
+    """Waits in virtual time."""
+
+    def __init__(self, world: World, system: System) -> None:
+        super().__init__(system)
+        self._world = world
+        self._news = Signal()
+
+    def _wake(self) -> None:
+        self._world.set(self._news)
+
+    def _await_request(self, within_s: float) -> None:
+        self._news = Signal()
+        self._world.wait(self._news, within_s * SECOND_NS)
 
 
 class AlwaysAvailable:

@@ -41,6 +41,9 @@ class SimPause(Pause):
     mechanism = "the process does not run"
     cure_word = "continuing it"
 
+    def _make_watches(self) -> dict[str, Watch]:
+        return watches(self.env, self.system)
+
 
 class SimFreeze(AlwaysAvailable, Freeze):
     """Stops the machine: nothing runs, and no command works on it."""

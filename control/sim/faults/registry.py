@@ -9,7 +9,6 @@ from typing import Final
 
 from labrys.control.nemesis.cluster.leadership import Leadership
 from labrys.control.nemesis.cluster.membership import Membership
-from labrys.control.nemesis.network.answers import Answers
 from labrys.control.nemesis.network.bandwidth import Bandwidth
 from labrys.control.nemesis.network.delay import Delay
 from labrys.control.nemesis.network.flap import Flap
@@ -20,6 +19,7 @@ from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.storage.corrupt import Corrupt
 from labrys.control.sim.faults.clock import SimClock
 from labrys.control.sim.faults.disk import SimDiskFault, SimPower
+from labrys.control.sim.faults.network import SimAnswers
 from labrys.control.sim.faults.process import (
     SimFreeze,
     SimKill,
@@ -50,7 +50,7 @@ SIM_FAULTS: Final[Mapping[str, type[FaultPackage]]] = {
         Corrupt,
         Leadership,
         Membership,
-        Answers,
+        SimAnswers,
     )
 }
 """By kind: the faults that can be simulated."""

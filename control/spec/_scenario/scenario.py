@@ -20,6 +20,7 @@ from labrys.workloads._exposure.unusual import Unusual
 from labrys.workloads.bank import BankOptions
 from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.register import REGISTER
+from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload, parse_options
 
 if TYPE_CHECKING:
@@ -79,6 +80,12 @@ class Scenario:
     def backend(self) -> Backend:
         """How the nodes run."""
         return backend_for(self.spec.env, self.spec.system, self.system)
+
+    @cached_property
+    def is_application(self) -> bool:
+        """Whether the system is a service with operations or parts of its own, not a data store."""
+        is_own = WORKLOADS.get(self.workload.name) is not self.workload
+        return len(self.spec.roles) > 1 or (is_own and self.spec.nodes == 1)
 
     @cached_property
     def timing(self) -> Timing:

@@ -1,14 +1,15 @@
-"""The four ways to decide when the faults and operations of the main phase happen."""
+"""The five ways to decide when the faults and operations of the main phase happen."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from collections.abc import Collection, Mapping
+from typing import TYPE_CHECKING, Final
 
 from labrys.checkers.text import counted
 from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
 from labrys.control.nemesis._timing import pivots
+from labrys.control.nemesis._timing.application import ApplicationRounds
 from labrys.control.nemesis._timing.progress import Progress
 from labrys.control.nemesis._timing.rounds import MixedRounds
 from labrys.control.nemesis.fault_plan import _check_names, check_plan
@@ -19,6 +20,11 @@ from labrys.workloads.generator import Generator, operation_plan
 if TYPE_CHECKING:
     from labrys.control.spec._scenario.scenario import Scenario
     from labrys.control.spec.spec import Spec
+
+APPLICATION, CLUSTER = "application", "cluster"
+"""The values of `fault_timing`."""
+CLUSTER_FIELDS: Final = ("fault_interval", "fault_quiet", "faults_at_once", "pivots", "operations")
+"""The fields that `application` has no use for."""
 
 
 class FixedTimes:
@@ -93,11 +99,7 @@ class Rounds(FixedTimes):
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
         """See `FixedTimes`."""
-        spec, clients = self.spec, _workload_operations(scenario)
-        has_promise = bool(spec.progress_within or scenario.system.progress_within_s)
-        return nemesis._in_rounds(
-            self.script, spec.timetable, clients, progress, spec.rate, keeps_rate=has_promise
-        )
+        return _in_rounds(self.script, scenario, nemesis, progress)
 
 
 class PivotRounds(Rounds):
@@ -121,11 +123,53 @@ class PivotRounds(Rounds):
         super().check_faults(faults)
 
 
-Timing = FixedTimes | Listed | Rounds | PivotRounds
+class OneAtATime(FixedTimes):
+    """Each fault is short, and the next one waits until the application has recovered."""
+
+    @property
+    def length(self) -> str:
+        """See `FixedTimes`."""
+        return super().length if self.spec.fault_rounds is None else Rounds(self.spec).length
+
+    def check_flags(self) -> None:
+        """See `FixedTimes`."""
+        defaults = type(self.spec)()
+        for field in CLUSTER_FIELDS:
+            if getattr(self.spec, field) != getattr(defaults, field):
+                raise UsageError(
+                    f"--{field.replace('_', '-')}: not with the timing {APPLICATION}, which draws "
+                    f"its own times; leave it out, or use --fault-timing {CLUSTER}"
+                )
+
+    def check_faults(self, faults: Faults) -> None:
+        """See `FixedTimes`."""
+        parse_faults(faults, self.spec.node_names, packages_for(self.spec.system))
+
+    def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
+        """See `FixedTimes`."""
+        return _in_rounds(ApplicationRounds, scenario, nemesis, progress)
+
+
+Timing = FixedTimes | Listed | Rounds | PivotRounds | OneAtATime
+
+
+def default_timing(spec: Spec, given: Collection[str]) -> str:
+    """Return the `fault_timing` of an application whose test sets the fields `given`.
+
+    The spec of a stored run always has `fault_interval`, so older runs keep their timing.
+    """
+    has_times = "fault_interval" in given or any(
+        getattr(spec, field) is not None for field in CLUSTER_FIELDS if field != "fault_interval"
+    )
+    return CLUSTER if has_times else APPLICATION
 
 
 def timing_of(spec: Spec) -> Timing:
     """Return the timing that the fields of a spec ask for."""
+    if spec.fault_timing is not None:
+        check_choice("timing", spec.fault_timing, (APPLICATION, CLUSTER), where="--fault-timing")
+    if spec.fault_timing == APPLICATION and spec.faults:
+        return OneAtATime(spec)
     if spec.fault_rounds is not None and not repeats_lists(spec):
         return Rounds(spec) if spec.pivots is None else PivotRounds(spec)
     return Listed(spec) if spec.fault_plan else FixedTimes(spec)
@@ -134,6 +178,20 @@ def timing_of(spec: Spec) -> Timing:
 def repeats_lists(spec: Spec) -> bool:
     """Whether the spec repeats a recorded run, whose lists replace the rounds that it had."""
     return spec.operations is not None and not spec.faults
+
+
+def _in_rounds(
+    script: type[MixedRounds | pivots.Pivots | ApplicationRounds],
+    scenario: Scenario,
+    nemesis: Nemesis,
+    progress: Progress,
+) -> Generator:
+    spec, clients = scenario.spec, _workload_operations(scenario)
+    has_promise = bool(spec.progress_within or scenario.system.progress_within_s)
+    keeps_rate = has_promise or spec.fault_rounds is None
+    return nemesis._in_rounds(
+        script, spec.timetable, clients, progress, spec.rate, keeps_rate=keeps_rate
+    )
 
 
 def _workload_operations(scenario: Scenario) -> Generator:
