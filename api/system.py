@@ -1,10 +1,12 @@
-"""Everything that a file for your own database imports: system, client, workload, packages.
+"""Everything that a file for your own service or database imports.
 
-See `labrys docs own-system`.
+See `labrys docs promises` and `labrys docs own-system`.
 """
 
 from typing import TYPE_CHECKING, Any
 
+from labrys.checkers._promises.choices import choose, new_id
+from labrys.checkers._promises.results import ANY, containing
 from labrys.checkers.models.model import Model
 from labrys.checkers.op import Op, OpType
 from labrys.control.environments.base import on_nodes
@@ -18,6 +20,8 @@ from labrys.control.systems.packages import conda, conda_releases, debian, libra
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.role import Role
 from labrys.workloads import generator
+from labrys.workloads._promises.marks import creates, eventually, invariant, operation, query
+from labrys.workloads._promises.values import result_of, unique
 from labrys.workloads.client import (
     Client,
     DefiniteError,
@@ -36,6 +40,7 @@ if TYPE_CHECKING:
     from labrys.workloads.http_store import raise_failure
 
 __all__ = [
+    "ANY",
     "Access",
     "Aim",
     "AnsweringKeyValue",
@@ -64,14 +69,24 @@ __all__ = [
     "UsageError",
     "WatchedKeyValue",
     "Workload",
+    "choose",
     "conda",
     "conda_releases",
+    "containing",
+    "creates",
     "debian",
+    "eventually",
     "generator",
+    "invariant",
     "libraries",
+    "new_id",
     "on_nodes",
+    "operation",
     "pypi",
+    "query",
     "raise_failure",
+    "result_of",
+    "unique",
 ]
 
 

@@ -5,6 +5,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from labrys.checkers._support.model_source import mistakes, place_of
+from labrys.checkers._support.narrating import Narrating
 from labrys.checkers.checker import DataChecker
 from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.models import MODELS
@@ -146,6 +147,8 @@ def _own(
         raise ValueError(f"{model.__name__} reads its operations itself: drop {unused[0]}")
     if not isinstance(model, type) or not issubclass(model, Model):
         raise ValueError(f"{model!r:.100} is no model: write a class that inherits from Model")
+    if issubclass(model, Narrating) and initial is None:
+        return model.checker(all_keys=all_keys)
     make: Callable[..., Model] = model
     try:
         made = make() if initial is None else make(initial=initial)

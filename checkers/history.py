@@ -39,6 +39,9 @@ ORDER: Final = "order"
 UNTIMED: Final = "processes"
 """The order when only that within each process is known."""
 
+RETURNED: Final = "returned"
+"""The only field in the value of a successful call of a marked method. It holds the result."""
+
 FOREVER: Final = 1 << 60
 """The return of an operation that never returned: it may take effect at any time after its call, or
 never."""
@@ -419,6 +422,8 @@ def _happened(invoke: Op, end: Op, position: int) -> Op:
     That value can be what happened, or what the database answered: `true`, "OK", a revision.
     """
     asked, told = invoke.value, end.value
+    if isinstance(told, dict) and told.keys() == {RETURNED}:
+        return invoke
     if end.type is OpType.OK and told is False and type(asked) is not bool:
         if end.f in _REFUSABLE:
             raise without_effect(end, position)

@@ -6,7 +6,7 @@ them by name.
 """
 
 import difflib
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, Generic, TypeVar
 
@@ -83,6 +83,25 @@ class Workload(msgspec.Struct, Generic[OptionsT], frozen=True):
     final_write: Callable[[str | None, int], Op | None] = lambda key, number: None
     """`(key, number)`: a write to this key that a correct store accepts, for the final phase. No
     earlier write has used `number`. If it returns None, the write is chosen by the model."""
+
+    @staticmethod
+    def of(
+        client: type,
+        *,
+        model: type | None = None,
+        transient: Collection[str] = (),
+        name: str | None = None,
+        **options: Any,
+    ) -> "Workload[Any]":
+        """Return the workload that calls the marked methods of the class `client`.
+
+        `model` is a plain class that says how one object behaves. `transient` has the codes of
+        refusals that say nothing about the object. The `options` are defaults for `--option`.
+        Raises ValueError for a mistake in the client or the model.
+        """
+        from labrys.workloads._promises.workload import workload_of
+
+        return workload_of(client, model, transient, name, **options)
 
     def has_no_effect(self, op: Op) -> bool:
         """Whether `op` never changes the data."""

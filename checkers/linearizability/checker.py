@@ -196,12 +196,15 @@ class Linearizable:
             data=figures,
         )
 
+    def _judge_object(self, subject: Subject, budget: Budget) -> Judged:
+        return judge(subject, budget)
+
     def _judge_all(self, found: Sequence[Subject], evidence: Evidence) -> list[Judged]:
         deadline = Budget(evidence.limits)
 
         def judged(place: int) -> Judged:
             try:
-                return judge(found[place], deadline.part(evidence.limits.moves))
+                return self._judge_object(found[place], deadline.part(evidence.limits.moves))
             except RecursionError:
                 return Judged(
                     Verdict.ERROR, Finding("a value is nested too deeply", kind="too-deep")

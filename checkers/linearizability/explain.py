@@ -14,6 +14,7 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers import kinds
+from labrys.checkers._support.narrating import Narrating
 from labrys.checkers.budget import Budget, _Overdue
 from labrys.checkers.linearizability.counterexample import Core, minimal_core
 from labrys.checkers.linearizability.decide import decide
@@ -82,17 +83,18 @@ def explain(
     operations than those that the search got stuck at, and then it is left out.
     """
     steps = subject.steps
+    since = 0 if len(steps) <= _PREFIX_STEPS else steps.call[max(0, stuck.step - _PREFIX_STEPS)]
+    found = ways(subject.model, steps, stuck, since)
+    way, *others = found.ways or [Way([], [subject.model.initial], (stuck.step,), [])]
     sources: Sequence[int] = ()
     if violation is None or subject.table is not None:
         core = core or minimal_core(subject, stuck, budget.part(_CORE_MOVES))
-        head = headline(subject, stuck.step, core.numbers) or no_order(subject, stuck.step)
+        head = headline(subject, stuck.step, core.numbers)
+        head = head or no_order(subject, stuck.step, way.states if found.ways else ())
     else:  # looking for few operations would be slow here, and these are enough
         core = Core(numbers_of(subject, violation.ops), None)
         head = of_violation(subject, violation)
         sources = numbers_of(subject, violation.sources)
-    since = 0 if len(steps) <= _PREFIX_STEPS else steps.call[max(0, stuck.step - _PREFIX_STEPS)]
-    found = ways(subject.model, steps, stuck, since)
-    way, *others = found.ways or [Way([], [subject.model.initial], (stuck.step,), [])]
     before = sum(ret < since for ret in steps.ret)
     window = (
         min(steps.call[number] for number in core.numbers),
@@ -167,12 +169,17 @@ def _as_data(subject: Subject, way: Way, before: int) -> dict[str, Any]:
             {"op": call[number], "reason": reason} for number, reason in _rejected(subject, way)
         ],
         "states": [_short(shown(state)) for state in way.states[-PLACES_MAX - 1 :]],
-        "next": [[_candidate(subject, one) for one in place] for place in way.candidates],
+        "next": [
+            [_candidate(subject, one, way.states[number]) for one in place]
+            for number, place in enumerate(way.candidates, -len(way.candidates))
+        ],
     }
 
 
-def _candidate(subject: Subject, candidate: Candidate) -> dict[str, Any]:
+def _candidate(subject: Subject, candidate: Candidate, state: Hashable) -> dict[str, Any]:
     op, after = subject.steps.call[candidate.step], candidate.after
+    if isinstance(after, Illegal) and isinstance(subject.model, Narrating):
+        after = Illegal(subject.model.objection(subject.steps.action(candidate.step), state))
     if isinstance(after, Illegal):
         return {"op": op, "reason": _short(after.reason, _CANDIDATE_CHARS_MAX)}
     return {"op": op, "leaves": _short(subject.model.shown(after), _CANDIDATE_CHARS_MAX)}
@@ -247,6 +254,8 @@ def _why_not(subject: Subject, number: int, prefix: Sequence[int], state: Hashab
     after = model.step(state, step.action)
     if not isinstance(after, Illegal):
         return f"it can be placed, leaving {model.shown(after)}, but not all the others after it"
+    if isinstance(model, Narrating):
+        return model.objection(step.action, state)
     wanted = model.needs(step.action)
     if wanted is None:
         return after.reason

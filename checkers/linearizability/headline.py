@@ -5,18 +5,19 @@ have written it, or if the register certainly held something else after the last
 lock has one holder. Each sentence is built from the operations that prove it, and names them.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Hashable, Sequence
 from typing import NamedTuple
 
 import msgspec
 
 from labrys.checkers import kinds, wording
+from labrys.checkers._support.narrating import Narrating
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.linearizability.distinct.outcome import Violation
 from labrys.checkers.linearizability.object_history import Subject
-from labrys.checkers.models.model import described
+from labrys.checkers.models.model import Illegal, described
 from labrys.checkers.text import json_text
-from labrys.checkers.wording import answered, by, ended_at, key_name, of_key, shortened
+from labrys.checkers.wording import answered, by, ended_at, of_key, shortened
 
 
 class Headline(NamedTuple):
@@ -45,17 +46,23 @@ def headline(subject: Subject, number: int, core: Collection[int] = ()) -> Headl
     return None if value is None else _Register(subject, number, value, core).headline()
 
 
-def no_order(subject: Subject, number: int) -> Headline:
-    """Say no more than that step `number` cannot be linearized."""
-    operation = subject.kept[number]
-    action = shortened(described(subject.steps.action(number)))
-    what = "answered" if subject.steps.action(number).f in subject.model.pure else "acknowledged"
-    on = "" if operation.key is None else f" on {key_name(operation.key)}"
-    return Headline(
-        f"No valid order of the operations{on} has room for {action}, {what} {by(operation)}.",
-        (operation.call,),
-        wording.ended(operation).index,
-    )
+def no_order(subject: Subject, number: int, _states: Sequence[Hashable] = ()) -> Headline:
+    """Say that step `number` cannot be linearized, and what the model objects to it.
+
+    `_states` are those along the longest order that works, if it is known.
+    """
+    operation, model, action = subject.kept[number], subject.model, subject.steps.action(number)
+    after = model.step(_states[-1], action) if _states else None
+    if isinstance(after, Illegal) and isinstance(model, Narrating):
+        sentence = model.sentence(operation, action, _states[-1])
+    else:
+        what = "answered" if action.f in model.pure else "acknowledged"
+        call = f"{shortened(described(action))}{of_key(operation)} was {what} {by(operation)}"
+        why = "no order of the operations explains that"
+        if isinstance(after, Illegal):
+            why = f"{after.reason}. The state is {shortened(model.shown(_states[-1]))}"
+        sentence = f"Impossible operation: {call}, but {why}."
+    return Headline(sentence, (operation.call,), wording.ended(operation).index)
 
 
 def of_violation(subject: Subject, violation: Violation) -> Headline:

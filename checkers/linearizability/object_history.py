@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from functools import cached_property
 
 from labrys.checkers import wording
+from labrys.checkers._support.narrating import Narrating
 from labrys.checkers.budget import Budget
 from labrys.checkers.history import Operation
 from labrys.checkers.linearizability.distinct.outcome import NotApplicable
@@ -100,6 +101,8 @@ class Subject:
     def told(self, number: int) -> str:
         """Return one operation in words: `1219 process 3 read -> 5 at 12.410 s`."""
         operation, step = self.kept[number], self.steps[number]
+        if isinstance(self.model, Narrating):
+            return f"{operation.call} process {operation.process} {self.model.told(operation)}"
         text = f"{operation.call} process {operation.process} {described(step.action)}"
         completion = operation.completion
         if step.ret is None:

@@ -4,23 +4,41 @@ The operation during which it fails ends with the error FAILED_ASSERT. The messa
 `FILE:LINE: WORDS`, so the history alone is enough to report the assertion again.
 """
 
-from collections import Counter
+from collections import Counter, deque
 from typing import Final
 
+import msgspec
+
+from labrys.checkers import wording
+from labrys.checkers._promises.promise import (
+    WRITES,
+    Kind,
+    Promise,
+    call_text,
+    outcome_text,
+    with_object,
+)
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.proof import ended
+from labrys.checkers.run.errors import FAILED_ASSERT as FAILED_ASSERT
 from labrys.checkers.run.errors import _message, error_code
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import of_key, place
 
-FAILED_ASSERT: Final = "failed-assert"
 _LINES_MAX: Final = 50
 """The number of different source lines that get a finding."""
+_OBJECTS_MAX: Final = 10_000
+"""The writes of this number of objects are remembered, to be shown with a finding."""
+_WRITES_MAX: Final = 10
+_OVERLAPPED: Final = (
+    "The object was written during this check. If the check sends several requests, they may have "
+    "seen different states; then it has to be an @eventually."
+)
 _HINT: Final = (
     "an assertion has to hold during faults too; if it only checks the connection or a status "
     "code, raise IndefiniteError instead"
@@ -45,9 +63,12 @@ class Assertions(Measuring):
 
     name = "assertions"
 
+    def __init__(self, _promise: Promise | None = None) -> None:
+        self._promise = _promise
+
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """See `Measuring`."""
-        return _Failures()
+        return _Failures() if self._promise is None else _FailedPromises(self._promise)
 
 
 class _Failures:
@@ -64,9 +85,8 @@ class _Failures:
         if line not in self._first:
             if len(self._first) >= _LINES_MAX:
                 return
-            during = f"{operation.f}{of_key(operation)}{place(operation)}"
             self._first[line] = Finding(
-                "\n".join([f"{assertion_headline(end)}, in {during}.", *words.splitlines()[1:]]),
+                "\n".join([self._sentence(operation, end), *words.splitlines()[1:]]),
                 ops=(operation.call,),
                 key=operation.key,
                 data={
@@ -79,6 +99,9 @@ class _Failures:
             )
         self._counts[line] += 1
 
+    def _sentence(self, operation: Operation, end: Op) -> str:
+        return f"{assertion_headline(end)}, in {operation.f}{of_key(operation)}{place(operation)}."
+
     def result(self) -> CheckResult:
         if not self._counts:
             return CheckResult(Verdict.VALID, "no assertion of a client failed")
@@ -90,6 +113,58 @@ class _Failures:
             findings=tuple(self._first.values()),
             data={"failed": dict(self._counts)},
         )
+
+
+class _FailedPromises(_Failures):
+    """Names the call of a marked method, and lists the writes that led to its object's state."""
+
+    def __init__(self, promise: Promise) -> None:
+        super().__init__()
+        self._promise = promise
+        self._writes: dict[str | None, deque[Operation]] = {}
+        self._stories: dict[str, tuple[Operation, list[Operation]]] = {}
+        """By source line: the first call that failed there, and the writes before its end."""
+
+    def see(self, operation: Operation, phase: str) -> None:
+        method = self._promise.methods.get(operation.f)
+        if method is None or not isinstance(operation.invoke.value, dict):
+            return  # the promises checker reports that
+        super().see(operation, phase)
+        for line in self._first.keys() - self._stories.keys():
+            self._stories[line] = operation, [*self._writes.get(operation.key, ())]
+        if method.kind not in WRITES or operation.is_fail:
+            return
+        for failed, writes in self._stories.values():
+            is_before = failed.call < operation.call < wording.ended(failed).index
+            if is_before and failed.key == operation.key:
+                writes.append(operation)
+        if operation.key not in self._writes and len(self._writes) >= _OBJECTS_MAX:
+            del self._writes[next(iter(self._writes))]
+        self._writes.setdefault(operation.key, deque(maxlen=_WRITES_MAX)).append(operation)
+
+    def _sentence(self, operation: Operation, end: Op) -> str:
+        line, words = _line_and_words(end)
+        first = words.partition("\n")[0]
+        return f"{with_object(operation)} failed{place(operation)}: {first} ({line})."
+
+    def result(self) -> CheckResult:
+        result = super().result()
+        findings = (self._with_story(self._first[line], *of) for line, of in self._stories.items())
+        return msgspec.structs.replace(result, findings=tuple(findings))
+
+    def _with_story(self, finding: Finding, failed: Operation, writes: list[Operation]) -> Finding:
+        if not writes:
+            return finding
+        lines = [finding.message, "The last writes before that:"]
+        lines += [
+            f"  op {each.call}: {call_text(each.f, each.invoke.value)} {outcome_text(each)}"
+            for each in writes
+        ]
+        is_invariant = self._promise.methods[failed.f].kind is Kind.INVARIANT
+        if is_invariant and any(each.is_ok and (each.ret or 0) > failed.call for each in writes):
+            lines.append(_OVERLAPPED)
+        ops = tuple(sorted(each.call for each in (failed, *writes)))
+        return msgspec.structs.replace(finding, message="\n".join(lines), ops=ops)
 
 
 def _line_and_words(event: Op) -> tuple[str, str]:

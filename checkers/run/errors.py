@@ -18,6 +18,8 @@ from labrys.checkers.wording import ended, place
 
 ANSWERS: Final = frozenset({"mismatch", "not-found", "held", "fenced", "conflict"})
 """Codes of failures that are answers: the object was reached and said no."""
+FAILED_ASSERT: Final = "failed-assert"
+"""The code of an operation during which an assertion of the client failed."""
 _REFUSED: Final = "refused by the service"
 """Begins the message of a failure that is an answer too, but has a code of the user's own."""
 _BAD_ANSWER: Final = "bad-answer"

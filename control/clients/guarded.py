@@ -13,6 +13,7 @@ import re
 from collections.abc import Callable, Iterable
 from typing import Final
 
+from labrys.checkers._promises.promise import NOT_YET
 from labrys.checkers._responses.calls import Call
 from labrys.checkers.op import Op
 from labrys.checkers.run.assertions import FAILED_ASSERT
@@ -153,6 +154,6 @@ def assert_has(connection: object, operations: Iterable[str], workload: str) -> 
 def _is_own_refusal(error: DefiniteError) -> bool:
     """Whether the service looked at the request and refused it, with a code of the user's own."""
     code = str(error.code)
-    if code in ANSWERS | REFUSALS or _CANNOT_SERVE.search(code.replace("_", "-")):
+    if code in (*ANSWERS, *REFUSALS, NOT_YET) or _CANNOT_SERVE.search(code.replace("_", "-")):
         return False
     return not is_unserved(error)

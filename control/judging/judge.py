@@ -230,7 +230,6 @@ def _of_whole_run(
     is_scripted: bool,
 ) -> list[Checker]:
     """Return the checkers of liveness and of the evidence."""
-    from labrys.checkers.run._facts.after_heal import Declared
     from labrys.checkers.run.evidence import Collector, Recorded
     from labrys.checkers.run.liveness import Liveness
 
@@ -245,7 +244,7 @@ def _of_whole_run(
     )
     after_heal = is_read if not is_scripted or FINAL in history.phases.began_ns else None
     nodes = scenario.client_nodes
-    declared = Declared(scenario.system.followers_refuse, scenario.system.harmless_errors)
+    declared = scenario.declared
     evidence = Collector(
         recorded or Recorded(), after_heal, nodes, _is_scripted=is_scripted, _declared=declared
     )
@@ -360,7 +359,7 @@ def _of_scenario(
         *system._checkers_with(spec.system_options),
         *(() if spec.no_invariants else system.checkers()),
     ]
-    of_data.append(Assertions())
+    of_data.append(Assertions(scenario.declared.promise))
     availability = Availability(spec._least_ok)
     errors = UnhandledErrors(system.harmless_errors)
     if is_scripted:  # its author decides how much load and which faults are enough

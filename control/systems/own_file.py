@@ -23,13 +23,15 @@ from typing import Any, Final, TypeVar
 import msgspec
 
 from labrys.checkers import catalogue
+from labrys.checkers._promises.promise import PromiseError
 from labrys.checkers.formats.text_file import not_utf8
 from labrys.checkers.models.model import Model
 from labrys.checkers.transactions.level_names import _level_named
 from labrys.checkers.transactions.levels import STRONGEST
 from labrys.control.choices import check_choice
 from labrys.control.errors import LabrysError, UsageError
-from labrys.control.systems import base
+from labrys.control.systems import _promises, base
+from labrys.control.systems._clients.assertions import keeping_values
 from labrys.control.systems._programs import run_code
 from labrys.control.systems._reading import files_read
 from labrys.control.systems._roles import checks
@@ -42,6 +44,7 @@ from labrys.control.systems.role import _marks, _roles_of, _serving
 from labrys.moved import own_names
 from labrys.workloads import made
 from labrys.workloads._lines.asked_store import OFFERS
+from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.workload import Workload
 
 _PATTERNS: Final = "a list of regular expressions, e.g. ['^bye']"
@@ -217,8 +220,16 @@ def _load(whole: str) -> OwnFile:
     workloads: dict[str, Workload[Any]] = {}
     for name, found in vars(module).items():
         if isinstance(found, Workload):
-            _assert_sound(found, f"{_shown(path)}:{lines.of(name)}")
+            where = f"{_shown(path)}:{lines.of(name)}"
+            _assert_sound(found, where)
+            if isinstance(found, PromiseWorkload) and workloads.get(found.name, found) is not found:
+                raise UsageError(f"{where}: a second workload is called {found.name}; pass name=")
             workloads[found.name] = found
+    try:
+        for found in _promises.workloads_in(vars(module), systems.values()):
+            workloads.setdefault(found.name, found)
+    except PromiseError as error:
+        raise UsageError(str(error) if error.where else f"{_shown(path)}: {error}") from error
     faults = {name_of(fault): fault for _, fault in _classes(module, Fault)}
     for fault in faults.values():
         _assert_fault(fault, path, lines)
@@ -243,7 +254,8 @@ def _classes(module: ModuleType, base: type[ClassT]) -> Iterator[tuple[str, type
 
 def _run(source: str, path: Path, module: ModuleType) -> None:
     try:
-        exec(compile(source, str(path), "exec", dont_inherit=True), vars(module))
+        tree = keeping_values(ast.parse(source, str(path)))
+        exec(compile(tree, str(path), "exec", dont_inherit=True), vars(module))
     except SyntaxError as error:
         if error.filename == str(path):
             line = (error.text or "").strip()
@@ -256,8 +268,9 @@ def _run(source: str, path: Path, module: ModuleType) -> None:
             f"{in_words(error)}; install it for {sys.executable}, which runs labrys "
             "(with pipx: pipx inject labrys PACKAGE; with uv: --with PACKAGE)"
         ) from error
-    except LabrysError as error:
-        raise UsageError(f"{place(error) or _shown(path)}: {error}") from error
+    except (LabrysError, PromiseError) as error:
+        where = "" if getattr(error, "where", None) else f"{place(error) or _shown(path)}: "
+        raise UsageError(f"{where}{error}") from error
     except (Exception, SystemExit) as error:
         raise UsageError(in_words(error)) from error
 
@@ -480,6 +493,8 @@ def _assert_sound(workload: Workload[Any], where: str) -> None:
                 f"{where}: workload: {field} must be a string, not "
                 f"{getattr(workload, field)!r:.100}"
             )
+    if isinstance(workload, PromiseWorkload):
+        return
     if not isinstance(workload.needs, frozenset):
         raise UsageError(f"{where}: workload {workload.name}: needs must be a frozenset of names")
     for field in ("reads", "writes"):

@@ -10,10 +10,12 @@ from labrys.control.environments._backends.table import RAFTKV
 from labrys.control.errors import UsageError
 from labrys.control.systems import own_file
 from labrys.control.systems._programs.run_code import stand_ins
-from labrys.control.systems._roles.stack import stacked
+from labrys.control.systems._promises import clients_of
+from labrys.control.systems._roles.stack import classes_of, stacked
 from labrys.control.systems.file_names import is_file, short_name, split
 from labrys.control.systems.own_fault import Fault
 from labrys.control.systems.process_system import ProcessSystem
+from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads._responses.choice import as_its_original
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
@@ -134,9 +136,16 @@ def faults_in_file_of(system: str) -> Mapping[str, type[Fault]]:
 
 
 def default_workload(system: str) -> str:
-    """Return the first workload that the system supports; `register` if there is none."""
-    offered = find_system(system).offers
-    fitting = [name for name, each in workloads_for(system).items() if each.needs <= {*offered}]
+    """Return the workload of the system's marked client, or else the first that it supports.
+
+    Returns `register` if there is none.
+    """
+    found, workloads = find_system(system), workloads_for(system)
+    clients = clients_of(next(iter(classes_of(found).values()), found))
+    marked = {name: w.marked for name, w in workloads.items() if isinstance(w, PromiseWorkload)}
+    used = [name for name in marked if any(issubclass(each, marked[name]) for each in clients)]
+    supported = [name for name, each in workloads.items() if each.needs <= {*found.offers}]
+    fitting = [*used, *(name for name in supported if name not in marked), *marked]
     return next(iter(fitting), next(iter(WORKLOADS)))
 
 
@@ -149,6 +158,13 @@ def assert_fits(workload: Workload[Any], wanted: frozenset[str], system: str) ->
         what = f"offers: {', '.join(sorted(offered))}" if offered else "offers none"
         fitting = sorted(name for name, each in WORKLOADS.items() if each.needs <= offered)
         hint = f"; supported workloads: {', '.join(fitting)}" if fitting else ""
+        if own := [name for name in workloads_for(system) if name not in WORKLOADS]:
+            hint += f"; its file has the workloads: {', '.join(own)}"
+        elif is_file(system) and not fitting:
+            hint = (
+                ". To test operations of your own, mark the methods of the client with @operation "
+                "and @invariant; see `labrys docs promises`"
+            )
         raise UsageError(
             f"--workload {workload.name}: needs {', '.join(missing)}, which "
             f"{short_name(system)} does not support (it {what}){hint}"

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final, NamedTuple
 
+from labrys.checkers._promises.promise import Kind, Promise
 from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import FINAL, FOREVER, MAIN, Operation
@@ -27,6 +28,8 @@ class Declared(NamedTuple):
 
     followers_refuse: bool = False
     harmless_errors: Collection[str] = ()
+    promise: Promise | None = None
+    """The promise of its marked client, whose refusals are checked like other responses."""
 
 
 def _target_of(op: Op) -> str | None:
@@ -129,6 +132,9 @@ class AfterHeal:
         # A client that a fault has hit may have left a lock held.
         self._harmless = {"held", *declared.harmless_errors}
         self._is_read = is_read
+        self._promise = declared.promise
+        self._checked: set[str | None] = set()
+        """The keys that a marked client has checked after the heal; None stands for all."""
         self._first_fault_ns = min((event.time for event in faults), default=FOREVER)
         self.written: dict[str | None, None] = {}
         """The keys that may have been changed, in order; None is an object without a key."""
@@ -166,7 +172,7 @@ class AfterHeal:
     def _see_main(self, operation: Operation) -> None:
         invoke, completion = operation.invoke, operation.completion
         is_write, is_ok, node = not self._is_read(invoke), operation.is_ok, invoke.node
-        if is_write and not operation.is_fail:
+        if is_write and not operation.is_fail and not self._is_abandoned(operation):
             self.written[invoke.key] = None
         if is_ok:
             self._worked.add(invoke.f)
@@ -182,6 +188,11 @@ class AfterHeal:
         if is_write and (not is_served or (is_ok and invoke.value is not None)):
             self._of_writes.see(node, completion, is_served=is_served, is_at_first=is_at_first)
 
+    def _is_abandoned(self, operation: Operation) -> bool:
+        """Whether it is a creation with an unknown outcome, whose object is never used."""
+        method = self._promise.methods.get(operation.f) if self._promise else None
+        return method is not None and method.kind is Kind.CREATES and not operation.is_ok
+
     def _see_cas(self, node: str, operation: Operation) -> None:
         if operation.is_ok:
             self._has_done_cas.add(node)
@@ -191,11 +202,14 @@ class AfterHeal:
             self.owing_cas.setdefault(node, _Failures())
 
     def _see_final_read(self, operation: Operation) -> None:
-        self._reads.see(operation)
-        node, completion = operation.invoke.node, operation.completion
+        node, completion, promise = operation.invoke.node, operation.completion, self._promise
+        if promise is None:
+            self._reads.see(operation)
+        elif promise.has_checked(operation):
+            self._checked.add(operation.key)
         if node is None or completion is None:
             return
-        if was_answered(operation):
+        if was_answered(operation) or (promise is not None and promise.is_answer(completion)):
             self.answering.add(node)
         else:
             self._failed.setdefault(node, _Failures()).add(operation, completion)
@@ -223,7 +237,11 @@ class AfterHeal:
 
     def unread(self) -> list[str | None]:
         """Return the keys that were written, and not read after the heal."""
-        return [key for key in self.written if not self._reads.has_read(key)]
+        if self._promise is None:
+            return [key for key in self.written if not self._reads.has_read(key)]
+        # A method without a key acts on any object, or looks at all of them.
+        unread = [key for key in self.written if key not in self._checked]
+        return [] if None in self._checked else [k for k in unread if k or not self._checked]
 
     def refusing(self) -> list[str]:
         """Return the nodes that served nothing after the heal, but refused as healthy ones do."""

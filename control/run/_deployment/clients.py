@@ -10,6 +10,7 @@ from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.worker import Crew
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
+from labrys.control.systems._clients.marked import as_called
 from labrys.control.systems._clients.operation import operation
 from labrys.control.systems.file_names import is_file
 from labrys.control.systems.process_system import ProcessSystem
@@ -49,7 +50,8 @@ class Clients:
 
         def make() -> Client:
             system = self._system()
-            connection = run_keys.of_run(system, system.client(node, access), self._run)
+            own = as_called(system.client(node, access), access)
+            connection = run_keys.of_run(system, own, self._run)
             return (
                 of(connection) if of else scenario.workload.client_of(scenario.options, connection)
             )

@@ -6,10 +6,11 @@ If they succeed, the final writes follow.
 from collections.abc import Callable, Collection, Sequence
 from typing import Final
 
+from labrys.checkers._promises.promise import Kind
 from labrys.checkers.history import History
 from labrys.checkers.live.long_history import LongHistory, paired
 from labrys.checkers.op import Op
-from labrys.checkers.run._facts.after_heal import AfterHeal, Declared
+from labrys.checkers.run._facts.after_heal import AfterHeal
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
 from labrys.control.nemesis.ledger import read_ledger
@@ -67,7 +68,7 @@ class FinalReads:
         node is asked, but the clients of one that refuses soon move on.
         """
         needed_s = self._scenario.system.healthy_within_s, self._spec.time_limit * _SHARE_OF_RUN
-        until_s = self._clock_ns() / 1e9 + max(within_s, *needed_s)
+        until_s = self._clock_ns() / 1e9 + max(within_s, *needed_s) + self._waiting_s()
 
         def left_s() -> float:
             return until_s - self._clock_ns() / 1e9
@@ -76,6 +77,13 @@ class FinalReads:
         if after is not None and left_s() <= _LAST_TRY_S:
             return after
         return self._write(within_s, without)
+
+    def _waiting_s(self) -> float:
+        """Return the additional time for conditions to hold, and for a backlog to be worked off."""
+        promise = self._scenario.declared.promise
+        if promise is None or not promise.of_kind(Kind.EVENTUALLY):
+            return 0.0
+        return float(self._scenario.options.eventually_within_s + self._spec.time_limit)
 
     def _write(self, within_s: float, without: Collection[str]) -> AfterHeal | None:
         """Perform the final writes, unless a key or a node could not be read.
@@ -144,11 +152,10 @@ class FinalReads:
         return self._after_heal()
 
     def _after_heal(self, history: History | LongHistory | None = None) -> AfterHeal:
-        system = self._scenario.system
         after = AfterHeal(
             read_ledger(self._directory.ledger),
             self._workload.has_no_effect,
-            Declared(system.followers_refuse, system.harmless_errors),
+            self._scenario.declared,
             is_scripted=self._is_scripted,
         )
         history = self._recorded() if history is None else history

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from labrys.checkers.run._facts.after_heal import Declared
 from labrys.control.environments._backends.table import Backend, backend_for
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis.nemesis import build_packages, packages_for
@@ -17,6 +18,7 @@ from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.registry import find_system, find_workload
 from labrys.workloads._exposure.exposing import Exposing
 from labrys.workloads._exposure.unusual import Unusual
+from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.bank import BankOptions
 from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.register import REGISTER
@@ -75,6 +77,13 @@ class Scenario:
             return None
         ops = self.workload.generator(self.options, self.spec.concurrency)
         return ops if isinstance(ops, Exposing) else None
+
+    @cached_property
+    def declared(self) -> Declared:
+        """What the system and its client say about their refusals."""
+        system, workload = self.system, self.workload
+        promise = workload.promise if isinstance(workload, PromiseWorkload) else None
+        return Declared(system.followers_refuse, system.harmless_errors, promise)
 
     @cached_property
     def backend(self) -> Backend:

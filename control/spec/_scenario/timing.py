@@ -15,6 +15,7 @@ from labrys.control.nemesis._timing.rounds import MixedRounds
 from labrys.control.nemesis.fault_plan import _check_names, check_plan
 from labrys.control.nemesis.nemesis import Faults, Nemesis, packages_for, parse_faults
 from labrys.workloads import generator
+from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.generator import Generator, operation_plan
 
 if TYPE_CHECKING:
@@ -52,7 +53,9 @@ class FixedTimes:
         """Return the operations of the clients and the nemesis, without the time limit."""
         spec = self.spec
         if spec.operations is not None:
-            clients = generator.clients(operation_plan.play(spec.operations, spec.concurrency))
+            own = scenario.workload
+            play = own.playing if isinstance(own, PromiseWorkload) else operation_plan.play
+            clients = generator.clients(play(spec.operations, spec.concurrency))
         else:  # In this order, the workload's generator is called only when an operation is due.
             clients = generator.stagger(1 / spec.rate, _workload_operations(scenario))
         return generator.any_of(clients, generator.nemesis(self._faults(nemesis)))

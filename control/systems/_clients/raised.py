@@ -9,6 +9,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
+from labrys.control.systems._clients.assertions import words_of
 from labrys.control.systems._clients.http_answer import NotServedError
 from labrys.control.systems.own_file import _loaded, _shown
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
@@ -35,7 +36,7 @@ def failed_assertion(error: BaseException) -> str | None:
     if not _is_users(frame):
         return None
     file = frame.f_code.co_filename
-    words = str(error).strip() or traceback.FrameSummary(file, line, "").line or "no message"
+    words = words_of(error, frame, line)
     return f"{_shown(Path(file))}:{line}: {words[:_WORDS_CHARS_MAX]}"
 
 

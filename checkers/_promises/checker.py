@@ -1,0 +1,148 @@
+"""Checks that a history is linearizable against a user's plain model.
+
+The service is accused only if the model is above suspicion. So when no order is found, the search
+is repeated while every call of the model is watched, and the responses that it rejected are
+compared with the other responses of the same method.
+"""
+
+from collections.abc import Callable, Iterator
+from typing import Any, Final, cast
+
+import msgspec
+
+from labrys.checkers._promises.model import PlainModel, Response
+from labrys.checkers._promises.objects import Call, Outcome
+from labrys.checkers._promises.promise import PromiseError, place_of, shown
+from labrys.checkers._promises.results import ANY, is_field_name, scalars, unknown_fields
+from labrys.checkers.budget import Budget
+from labrys.checkers.checker import Evidence
+from labrys.checkers.history import RETURNED, History
+from labrys.checkers.linearizability.checker import Judged, Linearizable, _undecided
+from labrys.checkers.linearizability.decide import GaveUp, decide
+from labrys.checkers.linearizability.explain import explained
+from labrys.checkers.linearizability.object_history import Subject
+from labrys.checkers.linearizability.search import Stuck, Survived
+from labrys.checkers.verdict import CheckResult, Finding, Verdict
+
+_MISTAKE: Final = "model-mistake"
+_GONE: Final = "not-found"
+"""A refusal that is about the object, whether or not the model knows it."""
+
+
+class ModelChecker(Linearizable):
+    """Linearizability against a `PlainModel`."""
+
+    def __init__(self, model: PlainModel, *, all_keys: bool = True) -> None:
+        super().__init__(model, all_keys=all_keys)
+        self._plain = model
+        self._history = History(())
+
+    def check(self, history: History, evidence: Evidence) -> CheckResult:
+        """See `Linearizable`. A mistake of the model makes the whole result an error."""
+        self._history = history
+        result = super().check(history, evidence)
+        for finding in result.findings:
+            if finding.kind == _MISTAKE:
+                hint = "the mistake is in the model or the client, so the service was not judged"
+                return CheckResult(Verdict.ERROR, finding.message, hint)
+        return result
+
+    def _judge_object(self, subject: Subject, budget: Budget) -> Judged:
+        model = self._plain
+        model.objects.make_room()
+        decided = self._decided(subject, budget)
+        if isinstance(decided, Survived):
+            return Judged(Verdict.VALID)
+        if isinstance(decided, GaveUp):
+            hint = "let fewer calls go to one object: a smaller ops_per_key, or a parameter `key`"
+            return msgspec.structs.replace(_undecided(subject, decided), hint=hint)
+        mistake = model.mistake or self._misreading(subject, decided)
+        if mistake is None:
+            model.objects.is_suspicious = True
+            try:
+                self._decided(subject, budget.part(budget.moves + len(subject.steps)))
+            finally:
+                model.objects.is_suspicious = False
+            mistake = model.mistake
+        if mistake is not None:
+            return Judged(Verdict.ERROR, Finding(str(mistake), key=subject.key, kind=_MISTAKE))
+        finding = explained(subject, decided, budget)
+        finding.data["method"] = subject.kept[decided.step].f
+        return Judged(Verdict.INVALID, finding, self._hint(subject, decided))
+
+    def _decided(self, subject: Subject, budget: Budget) -> Survived | Stuck | GaveUp:
+        model = self._plain
+        model.mistake = None
+        decided = decide(subject.search(budget), budget)
+        if model.has_learned and model.pure and not isinstance(decided, Survived):
+            model.pure = frozenset()  # the search took it for granted that queries change nothing
+            return self._decided(subject, budget)
+        return decided
+
+    def _hint(self, subject: Subject, stuck: Stuck) -> str | None:
+        response = cast(Response, subject.steps.action(stuck.step).result)
+        code = response and response.refusal
+        if code is None or code == _GONE or code in self._plain.promise.model_codes:
+            return None
+        return (
+            f"if {code} only means that the caller should try again, pass transient={[code]} to "
+            "Workload.of"
+        )
+
+    def _misreading(self, subject: Subject, stuck: Stuck) -> PromiseError | None:
+        """Return the mistake, if the model rejects a form of response that is the usual one."""
+        for end in stuck.dead_ends:
+            for number in end.owed:
+                action = subject.steps.action(number)
+                name, response = cast(Call, action.arg).method.name, action.result
+                for outcome in self._plain.expected(action, end.state) if response else ():
+                    if problem := self._problem(name, outcome, cast(Response, response)):
+                        model: Any = self._plain.promise.model
+                        where = place_of(getattr(model, name))
+                        return PromiseError(f"{model.__name__}.{name} {problem}", where)
+        return None
+
+    def _problem(self, name: str, outcome: Outcome, response: Response) -> str | None:
+        promise, found = self._plain.promise, response.result
+        if outcome.refusal is not None and response.refusal is not None:
+            is_unknown = response.refusal not in (_GONE, *promise.model_codes)
+            seen = {promise.refusal_in(each.completion) for each in self._history.operations}
+            if is_unknown and outcome.refusal is not ANY and outcome.refusal not in seen:
+                return (
+                    f"refuses with the code {outcome.refusal!r} where the client has "
+                    f"{response.refusal!r}; use the same code in both"
+                )
+        if outcome.refusal is not None or response.refusal is not None:
+            return None
+        if outcome.result is None and found is not None and name in promise.silent_in_model:
+            if self._always(name, lambda result: result is not None):
+                return (
+                    f"returns nothing, but the client's {name} returns values such as "
+                    f"{shown(found)}; return the right value, or ANY if the model cannot know it"
+                )
+        elif extra := unknown_fields(outcome.result, found):
+            usual = [field for field in sorted(extra) if self._always(name, _has(field))]
+            if usual and extra.isdisjoint(promise.model_fields):
+                return (
+                    f"does not know the field {usual[0]!r}, which the responses have; add it, or "
+                    "return containing(...) with the fields that the model knows"
+                )
+        return None
+
+    def _always(self, name: str, holds: Callable[[Any], bool]) -> bool:
+        return all(map(holds, self._results(name)))
+
+    def _results(self, name: str) -> Iterator[Any]:
+        return (
+            one.value[RETURNED] for one in self._history.operations if one.f == name and one.is_ok
+        )
+
+
+def _has(field: str) -> Callable[[Any], bool]:
+    """Return whether a result has a field, unless it has no fields at all."""
+
+    def has(result: Any) -> bool:
+        names = {value for where, value in scalars(result) if is_field_name(where)}
+        return not names or field in names
+
+    return has

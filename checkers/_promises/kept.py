@@ -1,0 +1,243 @@
+"""The promises checker: what a marked client promises besides its assertions and its model.
+
+    ids          the service gives no two objects the same id
+    invariants   an object that was created or changed does not refuse to be checked
+    eventually   each condition comes to hold after the recovery
+
+A run is valid only if every invariant and condition of every object was checked after the recovery,
+and if the service then answered writes again.
+"""
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+from labrys.checkers import kinds
+from labrys.checkers._promises.promise import (
+    CHECKS,
+    NOT_YET,
+    WRITES,
+    Kind,
+    Method,
+    Promise,
+    call_text,
+    outcome_text,
+    shown,
+    with_object,
+)
+from labrys.checkers.checker import Evidence
+from labrys.checkers.history import FINAL, RETURNED, History, HistoryError, Operation, Phases
+from labrys.checkers.proof import ended as fact
+from labrys.checkers.run.errors import _example, _message, error_code
+from labrys.checkers.run.measure import Measure, Measuring
+from labrys.checkers.text import counted, json_text
+from labrys.checkers.verdict import NOTHING_SUCCEEDED, CheckResult, Finding, Verdict, vacuous
+from labrys.checkers.wording import ended, key_name, place
+
+EVENTUALLY_WITHIN_S: Final = 10.0
+_REFUSED_CHECK: Final = "refused-check"
+_NEVER_HELD: Final = "never-held"
+_HINTS: Final = {
+    kinds.DUPLICATED: "if equal arguments may get the same id, draw them with unique()",
+    _REFUSED_CHECK: "if a correct service may refuse here, catch the DefiniteError in the method, "
+    "or pass its code to Workload.of as transient=[...]",
+    _NEVER_HELD: "if a correct service may take longer, raise --option eventually_within_s",
+}
+
+
+class Promises(Measuring):
+    """See the module's docstring."""
+
+    name = "promises"
+
+    def __init__(self, promise: Promise, eventually_within_s: float) -> None:
+        self._promise = promise
+        self._within_s = eventually_within_s
+
+    def assert_fits(self, history: History) -> None:
+        """Raise HistoryError for the first operation that is not a call of a marked method."""
+        for operation in history.operations:
+            self._promise.method_of(operation)
+
+    def is_final(self, finding: Finding) -> bool:
+        """Whether no later operation can repair a finding."""
+        return finding.kind != _NEVER_HELD
+
+    def measure(self, evidence: Evidence, phases: Phases) -> Measure:
+        """See `Measuring`."""
+        return _Kept(self._promise, self._within_s, phases.began_ns.get(FINAL))
+
+
+class _Kept:
+    def __init__(self, promise: Promise, within_s: float, final_ns: int | None) -> None:
+        self._promise = promise
+        self._within_s = within_s
+        self._has_final_phase = final_ns is not None
+        self._progress_ns = final_ns or 0
+        """When the final phase began, or a condition last came to hold."""
+        self._mistake: str | None = None
+        self._findings: dict[tuple[str, str], Finding] = {}
+        """The first of each kind for each method."""
+        self._answers = 0
+        self._acknowledged: dict[str | None, Operation] = {}
+        """By object: its first write that succeeded."""
+        self._ids: dict[str, Operation] = {}
+        self._waiting: dict[tuple[str | None, str], Operation] = {}
+        """By object and call: the last try of a condition that has not held since."""
+        self._unanswered: dict[tuple[str | None, str], Operation] = {}
+        """By object and call: the last try in the final phase, if it got no answer."""
+        self._checked: set[tuple[str | None, str]] = set()
+        """The objects and checks that were answered in the final phase."""
+
+    def see(self, operation: Operation, phase: str) -> None:
+        try:
+            method = self._promise.method_of(operation)
+        except HistoryError as error:
+            self._mistake = self._mistake or str(error)
+            return
+        is_answer = self._promise.is_answer(operation.completion)
+        self._answers += is_answer
+        if phase == FINAL:
+            self._see_final(operation, method, is_answer=is_answer)
+        if method.kind in CHECKS:
+            self._see_check(operation, method)
+        elif method.kind in WRITES and operation.is_ok:
+            self._acknowledged.setdefault(operation.key, operation)
+            if method.returns_id:
+                self._see_id(operation, method)
+
+    def _see_final(self, operation: Operation, method: Method, *, is_answer: bool) -> None:
+        # A creation is tried again with a new key.
+        call = (None if method.kind is Kind.CREATES else operation.key, method.name)
+        if not is_answer:
+            self._unanswered[call] = operation
+            return
+        self._unanswered.pop(call, None)
+        if method.kind in CHECKS:
+            self._checked.add(call)
+
+    def _see_id(self, operation: Operation, method: Method) -> None:
+        made = operation.value[RETURNED]
+        if made is None:
+            self._mistake = self._mistake or (
+                f"{method.where}: {method.name} returned None; return the id of the new object, or "
+                "add the parameter `key` if the client chooses the id"
+            )
+        elif (first := self._ids.setdefault(json_text(made), operation)) is not operation:
+            sentence = (
+                f"{with_object(operation)} {outcome_text(operation)}, but that id already belongs "
+                f"to {_name(first)}, whose {_call(first)} returned it{place(first)}."
+            )
+            self._convict(kinds.DUPLICATED, sentence, operation, first, is_of_key=False)
+
+    def _see_check(self, operation: Operation, method: Method) -> None:
+        call, end = (operation.key, _call(operation)), ended(operation)
+        if operation.is_ok:
+            if (result := operation.value[RETURNED]) is not None:
+                self._mistake = self._mistake or (
+                    f"{method.where}: {method.name} returned {shown(result)}, which nothing "
+                    f"checks; an @{method.kind} states its promise with `assert`"
+                )
+            if self._waiting.pop(call, None):
+                self._progress_ns = max(self._progress_ns, end.time)
+            return
+        write = self._acknowledged.get(operation.key)
+        exists = write is not None and ended(write).index < operation.call
+        is_refused = exists and self._promise.refusal_in(end) is not None
+        if method.kind is Kind.EVENTUALLY:
+            if is_refused or error_code(end) == NOT_YET:
+                self._waiting[call] = operation
+        elif is_refused and write is not None:
+            sentence = (
+                f"{with_object(operation)} {outcome_text(operation)}, although {_call(write)} had "
+                f"succeeded{place(write)} ({method.where})."
+            )
+            self._convict(_REFUSED_CHECK, sentence, operation, write)
+
+    def _convict(
+        self,
+        kind: str,
+        sentence: str,
+        operation: Operation,
+        cause: Operation | None,
+        *,
+        is_of_key: bool = True,
+    ) -> None:
+        shown_by = [operation] if cause is None else [cause, operation]
+        proof = [fact(each, f"{_call(each)} {_ending(each)}") for each in shown_by]
+        data: dict[str, Any] = {"anomaly": kind, "property": operation.f, "proof": proof}
+        ops, key = tuple(each.call for each in shown_by), operation.key if is_of_key else None
+        finding = Finding(sentence, ops, key, data, ended(operation).index)
+        self._findings.setdefault((kind, operation.f), finding)
+
+    def result(self) -> CheckResult:
+        if self._mistake is not None:
+            hint = "the mistake is in the client, so the service was not judged"
+            return CheckResult(Verdict.ERROR, self._mistake, hint)
+        late = [each for each in self._waiting.values() if self._is_late(each)]
+        for operation in late:
+            waited_s = (operation.invoke.time - self._progress_ns) / 1e9
+            sentence = (
+                f"{with_object(operation)} still {_ending(operation)}{place(operation)}, after "
+                f"{waited_s:.0f} s without a fault or any progress."
+            )
+            self._convict(_NEVER_HELD, sentence, operation, self._acknowledged.get(operation.key))
+        if findings := tuple(self._findings.values()):
+            broken = ", ".join(dict.fromkeys(name for _, name in self._findings))
+            summary = f"broken: {broken}" + f", for {counted(len(late), 'object')}" * bool(late)
+            return CheckResult(Verdict.INVALID, summary, _HINTS[findings[0].kind], findings)
+        if not self._acknowledged:
+            return vacuous(NOTHING_SUCCEEDED)
+        for lack, hint in self._lacks():
+            return CheckResult(Verdict.UNKNOWN, lack, hint, saw_too_little=True)
+        objects, answers = len(self._acknowledged), self._answers
+        return CheckResult(
+            Verdict.VALID, f"{counted(objects, 'object')}, {counted(answers, 'answered call')}"
+        )
+
+    def _is_late(self, operation: Operation) -> bool:
+        waited_ns = operation.invoke.time - self._progress_ns
+        return self._has_final_phase and waited_ns >= round(self._within_s * 1e9)
+
+    def _lacks(self) -> Iterator[tuple[str, str]]:
+        """Yield what a valid run still has to show, each with a hint."""
+        for operation in self._unanswered.values():
+            end = ended(operation)
+            yield (
+                f"{with_object(operation)} got no answer after the recovery; it ended with "
+                f"{error_code(end)}{_example(end)}",
+                "if this error means that the service refused the call, let the client raise "
+                "DefiniteError for it (with JsonClient: refusals={STATUS: CODE})",
+            )
+        for operation in self._waiting.values():
+            yield (
+                f"the run ended while it waited for {with_object(operation)}",
+                "the service was still catching up; lower --rate, or raise healthy_within_s",
+            )
+        for method in self._promise.of_kind(*CHECKS) if self._has_final_phase else ():
+            keys = [key for key in self._acknowledged if key is not None] if method.has_key else []
+            for key in keys if method.has_key else [None]:
+                if (key, method.name) not in self._checked and not method.needs_result:
+                    of_key = "" if key is None else f" for {key_name(key)}"
+                    yield (
+                        f"{method.name} was not checked{of_key} after the recovery",
+                        "the final phase ended early; see the errors of its operations",
+                    )
+
+
+def _call(operation: Operation) -> str:
+    return call_text(operation.f, operation.invoke.value)
+
+
+def _name(operation: Operation) -> str:
+    return "another object" if operation.key is None else key_name(operation.key)
+
+
+def _ending(operation: Operation) -> str:
+    """Return how a call ended, without the node and the time."""
+    end = ended(operation)
+    if operation.is_ok:
+        return f"returned {shown(end.value[RETURNED])}"
+    if error_code(end) != NOT_YET:
+        return f"was refused with {error_code(end)}"
+    where, _, words = _message(end).partition(": ")
+    return f"failed `{words.partition(chr(10))[0]}` ({where})"

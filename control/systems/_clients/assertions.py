@@ -1,0 +1,84 @@
+"""Shows the values that made an `assert` in a user's file fail.
+
+`assert self.balance(key) >= 0` has no variable that could be shown. So the file is compiled with
+both sides of each such comparison kept in hidden variables, which changes nothing else.
+"""
+
+import ast
+import linecache
+from collections.abc import Iterator
+from functools import lru_cache
+from types import FrameType
+from typing import Final
+
+from labrys.checkers._promises.promise import shown
+
+_VARIABLES_MAX: Final = 4
+_SOURCE_CHARS_MAX: Final = 24
+
+
+def keeping_values(tree: ast.Module) -> ast.Module:
+    """Change the assertions in the functions of a module, and return it."""
+    functions = (n for n in ast.walk(tree) if isinstance(n, ast.FunctionDef | ast.AsyncFunctionDef))
+    for node in {node for function in functions for node in ast.walk(function)}:
+        if isinstance(node, ast.Assert) and isinstance(test := node.test, ast.Compare):
+            sides = [_kept(side, node, n) for n, side in enumerate([test.left, *test.comparators])]
+            test.left, test.comparators = sides[0], sides[1:]
+    return tree
+
+
+def words_of(error: BaseException, frame: FrameType, line: int) -> str:
+    """Return the message of a failed assertion, or else its source, with the values."""
+    message, node = str(error).strip(), _assert_at(frame.f_code.co_filename, line)
+    if node is None:
+        return message or linecache.getline(frame.f_code.co_filename, line).strip() or "no message"
+    first, newline, rest = (message or f"assert {ast.unparse(node.test)}").partition("\n")
+    values = dict(_values(node, frame))
+    if not values or any(text in message for text in values.values()):
+        return f"{first}{newline}{rest}"
+    facts = " and ".join(f"{source} is {value}" for source, value in values.items())
+    return f"{first}, where {facts}{newline}{rest}"
+
+
+def _values(node: ast.Assert, frame: FrameType) -> Iterator[tuple[str, str]]:
+    """Yield the source and the value of each part of an assertion that is not a constant."""
+    known, test = frame.f_locals, node.test
+    sides = [test.left, *test.comparators] if isinstance(test, ast.Compare) else []
+    for number, side in enumerate(sides):
+        name = _hidden(node, number)
+        if name in known and (source := ast.unparse(side)) != (value := _shown(known[name])):
+            yield source if len(source) <= _SOURCE_CHARS_MAX else _side(number, len(sides)), value
+    names = [each.id for each in ast.walk(test) if isinstance(each, ast.Name)]
+    variables = [name for name in dict.fromkeys(names) if name in known.keys() - {"self", "key"}]
+    for name in variables[:_VARIABLES_MAX]:
+        yield name, _shown(known[name])
+
+
+def _side(number: int, count: int) -> str:
+    return {0: "the left side", count - 1: "the right side"}.get(number, "the middle")
+
+
+def _shown(value: object) -> str:
+    try:
+        return shown(value)
+    except Exception:  # a broken __repr__ must not hide the finding
+        return f"<{type(value).__name__}>"
+
+
+@lru_cache(maxsize=100)
+def _assert_at(file: str, line: int) -> ast.Assert | None:
+    try:
+        tree = ast.parse("".join(linecache.getlines(file)))
+    except SyntaxError:  # the file has been changed since it was loaded
+        return None
+    found = (node for node in ast.walk(tree) if isinstance(node, ast.Assert))
+    return next((n for n in found if n.lineno <= line <= (n.end_lineno or n.lineno)), None)
+
+
+def _hidden(node: ast.Assert, number: int) -> str:
+    return f"@{node.lineno}.{number}"
+
+
+def _kept(side: ast.expr, node: ast.Assert, number: int) -> ast.expr:
+    target = ast.copy_location(ast.Name(_hidden(node, number), ast.Store()), side)
+    return ast.copy_location(ast.NamedExpr(target, side), side)

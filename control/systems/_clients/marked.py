@@ -1,0 +1,78 @@
+"""Runs the marked methods of a user's client, in the process where that client lives.
+
+In a simulation that is the program of the clients. Only there can a coroutine be awaited, a result
+be turned into JSON, and the traceback of a failed assertion be read.
+"""
+
+import inspect
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from labrys.checkers._promises.promise import NOT_YET, Kind, Method, shown
+from labrys.checkers._promises.results import as_json
+from labrys.checkers.run.errors import _BAD_COMPLETION
+from labrys.control.systems._clients.raised import failed_assertion
+from labrys.control.systems.process_system import Access
+from labrys.workloads._promises.marks import marks_of
+from labrys.workloads.client import DefiniteError, IndefiniteError
+
+if TYPE_CHECKING:
+    from labrys.control.systems._clients.event_loop import EventLoop
+
+
+def as_called(client: Any, access: Access) -> Any:
+    """Return what labrys calls in place of a client: the client itself, unless it has marks."""
+    methods = [mark.method for mark in marks_of(type(client)).values()]
+    return _MarkedClient(client, methods, access) if methods else client
+
+
+class _MarkedClient:
+    """Has the members of the client. Its marked methods, `open` and `close` are never async."""
+
+    def __init__(self, client: Any, methods: list[Method], access: Access) -> None:
+        self.__client = client
+        self.__access = access
+        self.__loop: EventLoop | None = None
+        vars(self).update({method.name: partial(self.__call, method) for method in methods})
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.__client, name)
+
+    def __dir__(self) -> list[str]:
+        return [*{*dir(self.__client), "open", "close"}]
+
+    def open(self) -> None:
+        if callable(connect := getattr(self.__client, "open", None)):
+            self.__finished(connect())
+
+    def close(self) -> None:
+        disconnect = getattr(self.__client, "close", None)
+        disconnect = disconnect if callable(disconnect) else lambda: None
+        if self.__loop is None and not inspect.iscoroutinefunction(disconnect):
+            disconnect()
+        else:
+            self.__event_loop().end(disconnect, self.__access.timeout_s)
+
+    def __call(self, method: Method, /, *arguments: Any, **named: Any) -> Any:
+        try:
+            result = self.__finished(getattr(self.__client, method.name)(*arguments, **named))
+        except AssertionError as error:
+            if method.kind is Kind.EVENTUALLY and (assertion := failed_assertion(error)):
+                raise DefiniteError(NOT_YET, assertion) from None
+            raise
+        try:
+            return as_json(result)
+        except (TypeError, RecursionError) as error:
+            problem = f"{method.where}: {method.name} returned {shown(result)}, but {error}"
+            raise IndefiniteError(_BAD_COMPLETION, problem) from None
+
+    def __finished(self, result: Any) -> Any:
+        if not inspect.isawaitable(result):
+            return result
+        return self.__event_loop().run(result, self.__access.left_s())
+
+    def __event_loop(self) -> "EventLoop":
+        from labrys.control.systems._clients.event_loop import EventLoop  # asyncio is slow to load
+
+        self.__loop = self.__loop or EventLoop()
+        return self.__loop

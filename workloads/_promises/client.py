@@ -1,0 +1,52 @@
+"""Performs the calls of a history with the marked methods of a connection."""
+
+from typing import Any
+
+import msgspec
+
+from labrys.checkers._promises.promise import KEY, Promise
+from labrys.checkers.history import RETURNED
+from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.errors import _REFUSED
+from labrys.workloads.client import DefiniteError, UnavailableError
+from labrys.workloads.run_keys import RunKeys
+
+
+class PromiseClient:
+    """The `Client` of a marked client, for which `open` and `close` are optional."""
+
+    def __init__(self, promise: Promise, connection: Any) -> None:
+        self._promise = promise
+        self._connection = connection
+        self._prefix = ""
+        if isinstance(connection, RunKeys):  # a key may become a part of a path
+            self._connection, self._prefix = connection._kv, connection._prefix.replace("/", "-")
+
+    def open(self) -> None:
+        """Connect."""
+        if callable(connect := getattr(self._connection, "open", None)):
+            connect()
+
+    def invoke(self, op: Op) -> Op:
+        """Call the method."""
+        arguments = msgspec.json.decode(msgspec.json.encode(op.value))  # the method may change them
+        if self._promise.methods[op.f].has_key:
+            arguments.setdefault(KEY, f"{self._prefix}{op.key}")
+        try:
+            result = getattr(self._connection, op.f)(**arguments)
+        except UnavailableError:
+            raise
+        except DefiniteError as error:
+            if error.code in self._promise.transient:
+                raise UnavailableError(error.code, error.message, reconnects=True) from error
+            if error.code not in self._promise.model_codes:
+                raise
+            # The model knows this refusal, so it is an answer even if it sounds like an outage.
+            said = f"{_REFUSED}: {error.message}" if error.message else _REFUSED
+            return msgspec.structs.replace(op, type=OpType.FAIL, error=[error.code, said])
+        return msgspec.structs.replace(op, type=OpType.OK, value={RETURNED: result})
+
+    def close(self) -> None:
+        """Disconnect."""
+        if callable(disconnect := getattr(self._connection, "close", None)):
+            disconnect()

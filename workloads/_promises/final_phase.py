@@ -1,0 +1,175 @@
+"""The calls after the recovery, in four stages.
+
+1. Every `@eventually` of every object is tried until it holds.
+2. Every query and invariant of every object is called.
+3. A new object is created, and a few old ones get each operation once more. That shows whether the
+   service still takes writes; it comes after the reads, so that it cannot hide a loss.
+4. These objects are read again.
+
+A call without an answer is repeated. A condition is given up once it has failed for
+`eventually_within_s` in which no other condition came to hold, so a service that is working off a
+backlog is not accused.
+"""
+
+import heapq
+import itertools
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Final, NamedTuple
+
+from labrys.checkers._promises.promise import WRITES, Kind, Promise
+from labrys.checkers.history import RETURNED
+from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.errors import _BAD_COMPLETION, _is_mistake, error_code
+from labrys.workloads._promises.known import Known
+from labrys.workloads._promises.marks import Mark
+from labrys.workloads.generator import PENDING, Pending, assign, template
+from labrys.workloads.generator.context import Context
+
+_FIRST_PAUSE_NS: Final = 200_000_000
+_DOUBLINGS_MAX: Final = 4
+_MISTAKES_MAX: Final = 3
+"""A call is not repeated more often if the client itself fails."""
+_REWRITTEN_MAX: Final = 3
+"""The number of newest objects that are written again, and also of those with unknown outcomes."""
+_READS: Final = (Kind.QUERY, Kind.INVARIANT)
+
+
+class _Call(NamedTuple):
+    mark: Mark
+    target: Known
+    arguments: dict[str, Any] | None
+    """None: they are drawn for each try."""
+    tries: int = 0
+    has_failed: bool = False
+    """Whether it is a condition that was found not to hold."""
+
+
+class FinalPhase:
+    """A `Planner`."""
+
+    def __init__(
+        self,
+        promise: Promise,
+        marks: Mapping[str, Mark],
+        eventually_within_s: float,
+        recorded: Iterable[Op],
+        first_number: int,
+    ) -> None:
+        """The values of `unique` count up from `first_number`."""
+        self._promise = promise
+        self._marks = marks
+        self._within_ns = round(eventually_within_s * 1e9)
+        self._numbers = itertools.count(first_number)
+        self._whole = Known(None)
+        self._objects: dict[str | None, Known] = {}
+        self._hurt: deque[str | None] = deque(maxlen=_REWRITTEN_MAX)
+        """The last objects with an unknown outcome: a fault may have left their locks held."""
+        self._new_keys = (f"final{number}" for number in itertools.count())
+        self._stages: Iterator[list[_Call]] | None = None
+        self._deadline_ns = 0
+        self._ready: deque[_Call] = deque()
+        self._paused: list[tuple[int, int, _Call]] = []
+        self._turns = itertools.count()
+        self._busy: dict[int | str, tuple[_Call, int]] = {}
+        """By process: its call, and when it began."""
+        self._overdue: list[_Call] = []
+        """The conditions that failed after the deadline."""
+        for op in recorded:
+            if op.is_client and op.f in marks and op.type in (OpType.OK, OpType.INFO):
+                self._learn(op)
+
+    def next(self, ctx: Context) -> Op | Pending | None:
+        """See `Planner`."""
+        if self._stages is None:
+            self._stages, self._deadline_ns = self._in_stages(ctx), ctx.time + self._within_ns
+        while self._paused and self._paused[0][0] <= ctx.time:
+            self._ready.append(heapq.heappop(self._paused)[-1])
+        while not (self._ready or self._busy or self._paused):
+            if (stage := next(self._stages, None)) is None:
+                return None
+            self._ready += stage
+        if not self._ready:
+            return Pending(self._paused[0][0]) if self._paused else PENDING
+        call = self._ready[0]
+        if call.mark.method.kind is Kind.CREATES:  # an earlier try may have created its object
+            call = call._replace(target=Known(next(self._new_keys)))
+        arguments = call.arguments
+        if arguments is None:
+            arguments = call.target.arguments(call.mark, ctx.rng, self._numbers)
+        op = assign(ctx, template(call.mark.method.name, arguments, key=call.target.key))
+        if type(op) is Op:
+            self._ready.popleft()
+            self._busy[op.process] = call, ctx.time
+        return op
+
+    def ended(self, completion: Op) -> None:
+        """See `Planner`."""
+        if completion.process not in self._busy:
+            return
+        call, began_ns = self._busy.pop(completion.process)
+        is_answer = self._promise.is_answer(completion)
+        if completion.type is OpType.OK:
+            self._learn(completion)
+            if call.has_failed:
+                self._deadline_ns = max(self._deadline_ns, completion.time + self._within_ns)
+                self._ready += self._overdue
+                self._overdue = []
+        elif not is_answer:
+            code = error_code(completion)
+            if call.tries < _MISTAKES_MAX or not (code == _BAD_COMPLETION or _is_mistake(code)):
+                self._pause(call, completion.time)
+        elif call.mark.method.kind is Kind.EVENTUALLY:
+            call = call._replace(has_failed=True)
+            if began_ns >= self._deadline_ns:
+                self._overdue.append(call)
+            else:
+                self._pause(call, completion.time, until_ns=self._deadline_ns)
+
+    def _pause(self, call: _Call, now_ns: int, until_ns: int | None = None) -> None:
+        due_ns = now_ns + (_FIRST_PAUSE_NS << min(call.tries, _DOUBLINGS_MAX))
+        due_ns = due_ns if until_ns is None else min(due_ns, until_ns)
+        again = call._replace(tries=call.tries + 1)
+        heapq.heappush(self._paused, (due_ns, next(self._turns), again))
+
+    def _learn(self, completion: Op) -> None:
+        mark, key = self._marks[completion.f], completion.key
+        method, is_ok = mark.method, completion.type is OpType.OK
+        result = completion.value[RETURNED] if is_ok else None
+        if method.kind is Kind.CREATES:  # of an object that may not exist, nothing is promised
+            is_new = is_ok and (method.has_key or result is not None)
+        else:
+            is_new = method.kind in WRITES and not self._promise.of_kind(Kind.CREATES)
+        if is_new and key is not None:
+            self._objects.setdefault(key, Known(key))
+        target = self._whole if key is None else self._objects.get(key)
+        if target is not None and is_ok:
+            target.learn(mark, result, self._marks)
+        elif target is not None and key not in (None, *self._hurt):
+            self._hurt.append(key)
+
+    def _in_stages(self, ctx: Context) -> Iterator[list[_Call]]:
+        objects = [*self._objects.values()][::-1]
+        yield self._reads(ctx, objects, Kind.EVENTUALLY)
+        self._overdue = []
+        yield self._reads(ctx, objects, *_READS)
+        few = [
+            *dict.fromkeys([*objects[:_REWRITTEN_MAX], *map(self._objects.__getitem__, self._hurt)])
+        ]
+        yield [_Call(mark, self._whole, None) for mark in self._of_kind(Kind.CREATES)]
+        for mark in self._of_kind(Kind.OPERATION):  # one at a time, which is the cheapest to check
+            targets = few if mark.method.has_key else [self._whole]
+            yield [_Call(mark, each, None) for each in targets if each.allows(mark)]
+        created = [*self._objects.values()][len(objects) :]
+        yield self._reads(ctx, [*few, *created], *_READS)
+
+    def _reads(self, ctx: Context, objects: list[Known], *kinds: Kind) -> list[_Call]:
+        return [
+            _Call(mark, target, arguments)
+            for mark in self._of_kind(*kinds)
+            for target in (objects if mark.method.has_key else [self._whole])
+            for arguments in target.all_arguments(mark, ctx.rng, self._numbers)
+        ]
+
+    def _of_kind(self, *kinds: Kind) -> list[Mark]:
+        return [mark for mark in self._marks.values() if mark.method.kind in kinds]

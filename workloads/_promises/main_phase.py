@@ -1,0 +1,163 @@
+"""The calls of the main phase: all workers crowd on a few objects, which are soon replaced.
+
+Races need several calls on one object at once, and the search for an order needs few calls on each
+object. Its cost grows exponentially with the writes that are in flight or have an unknown outcome,
+so their number on one object is limited. Some calls go back to older objects, which have been
+through a fault since they were last used.
+"""
+
+import itertools
+import math
+import random
+from collections import deque
+from collections.abc import Mapping
+from typing import Final
+
+from labrys.checkers._promises.promise import WRITES, Kind, Promise
+from labrys.checkers.history import RETURNED
+from labrys.checkers.op import Op, OpType
+from labrys.workloads._promises.known import Known
+from labrys.workloads._promises.marks import Mark
+from labrys.workloads.generator import PENDING, Pending, assign, template
+from labrys.workloads.generator.context import CLIENTS_MASK, Context
+
+_WORKERS_PER_OBJECT: Final = 5
+_HOT_MIN: Final = 2
+_OPEN_WRITES_MAX: Final = 6
+"""The most writes on one object that are in flight or have an unknown outcome."""
+_UNKNOWN_MAX: Final = 3
+"""An object with this number of unknown outcomes is replaced."""
+_WRITE_SHARE: Final = 0.6
+_OLD_SHARE: Final = 0.1
+_OLD_MAX: Final = 100
+_REFUSAL_COST: Final = 5
+"""A refused write counts as this number of calls, since an empty card shows little that is new."""
+
+
+class _Object(Known):
+    __slots__ = ("calls_left", "is_written", "unknown", "writing")
+
+    def __init__(self, key: str | None, calls_left: float) -> None:
+        super().__init__(key)
+        self.calls_left = calls_left
+        self.is_written = False
+        self.writing = 0
+        self.unknown = 0
+
+
+class MainPhase:
+    """A `Planner`."""
+
+    def __init__(
+        self,
+        promise: Promise,
+        marks: Mapping[str, Mark],
+        ops_per_key: int,
+        concurrency: int,
+        first_number: int = 1,
+    ) -> None:
+        """The values of `unique` count up from `first_number`."""
+        self._promise = promise
+        self._marks = marks
+        self._creating = self._of_kind(Kind.CREATES)
+        self._writes = self._of_kind(Kind.OPERATION)
+        self._reads = self._of_kind(Kind.QUERY, Kind.INVARIANT)
+        self._ops_per_key = ops_per_key if self._writes else 1
+        self._hot_max = max(_HOT_MIN, math.ceil(concurrency / _WORKERS_PER_OBJECT))
+        self._keys, self._numbers = itertools.count(), itertools.count(first_number)
+        self._whole = _Object(None, math.inf)
+        """What the methods without `key` act on."""
+        self._has_keys = bool(self._creating) or any(m.method.has_key for m in marks.values())
+        self._hot: list[_Object] = []
+        self._old: deque[_Object] = deque(maxlen=_OLD_MAX)
+        self._being_created = 0
+        self._open: dict[int | str, _Object] = {}
+        """By process: the object of its call."""
+
+    def next(self, ctx: Context) -> Op | Pending:
+        """See `Planner`."""
+        if not ctx.free & CLIENTS_MASK:
+            return PENDING
+        chosen = self._object(ctx.rng)
+        mark = chosen and self._method(chosen, ctx.rng)
+        if chosen is None or mark is None:
+            return self._on_new_object(ctx) if self._has_keys else PENDING
+        if not mark.method.has_key:  # no answer will come that counts for this object
+            chosen.calls_left -= 1
+            self._retire(chosen)
+        return self._call(ctx, mark, self._target(mark, chosen))
+
+    def ended(self, completion: Op) -> None:
+        """See `Planner`."""
+        target = self._open.pop(completion.process, None)
+        if target is None:
+            return
+        mark, is_ok = self._marks[completion.f], completion.type is OpType.OK
+        kind = mark.method.kind
+        if is_ok:
+            target.learn(mark, completion.value[RETURNED], self._marks)
+        if kind in WRITES:
+            target.writing -= 1
+            target.unknown += completion.type is OpType.INFO and target is not self._whole
+            target.is_written |= is_ok
+        if kind is Kind.CREATES:
+            self._being_created -= 1
+            if is_ok and (target.id is not None or mark.method.has_key):
+                (self._hot if self._writes or self._reads else self._old).append(target)
+        elif self._promise.is_answer(completion):
+            target.calls_left -= _REFUSAL_COST if kind in WRITES and not is_ok else 1
+        self._retire(target)
+
+    def _object(self, rng: random.Random) -> _Object | None:
+        """Return the object of the next call; None for a new one."""
+        if not self._has_keys:
+            return self._whole
+        if self._old and rng.random() < _OLD_SHARE:
+            return rng.choice(self._old)
+        if not self._hot or len(self._hot) + self._being_created < self._hot_max:
+            return None
+        return rng.choice(self._hot[: self._hot_max])  # after an outage more may have been created
+
+    def _on_new_object(self, ctx: Context) -> Op | Pending:
+        rng = ctx.rng
+        new = _Object(f"k{next(self._keys)}", rng.randint(1, 2 * self._ops_per_key - 1))
+        if self._creating:
+            self._being_created += 1
+            return self._call(ctx, rng.choice(self._creating), new)
+        if (mark := self._method(new, rng)) is None:
+            return PENDING
+        self._hot.append(new)
+        return self._call(ctx, mark, self._target(mark, new))
+
+    def _method(self, chosen: _Object, rng: random.Random) -> Mark | None:
+        """Return a method that can be called now, if there is one."""
+        writes = [mark for mark in self._writes if self._can_write(mark, chosen)]
+        reads = [mark for mark in self._reads if self._target(mark, chosen).allows(mark)]
+        is_unused = not (chosen.is_written or chosen.writing or chosen.unknown)
+        is_write = writes and (is_unused or not reads or rng.random() < _WRITE_SHARE)
+        return rng.choice(writes if is_write else reads) if writes or reads else None
+
+    def _can_write(self, mark: Mark, chosen: _Object) -> bool:
+        target = self._target(mark, chosen)
+        is_limited = self._promise.model is not None
+        has_room = not is_limited or target.writing + target.unknown < _OPEN_WRITES_MAX
+        return has_room and target.allows(mark)
+
+    def _target(self, mark: Mark, chosen: _Object) -> _Object:
+        return chosen if mark.method.has_key else self._whole
+
+    def _call(self, ctx: Context, mark: Mark, target: _Object) -> Op | Pending:
+        arguments = target.arguments(mark, ctx.rng, self._numbers)
+        op = assign(ctx, template(mark.method.name, arguments, key=target.key))
+        assert type(op) is Op, "a worker is free"
+        self._open[op.process] = target
+        target.writing += mark.method.kind in WRITES
+        return op
+
+    def _retire(self, target: _Object) -> None:
+        if target in self._hot and (target.calls_left <= 0 or target.unknown >= _UNKNOWN_MAX):
+            self._hot.remove(target)
+            self._old.append(target)
+
+    def _of_kind(self, *kinds: Kind) -> list[Mark]:
+        return [mark for mark in self._marks.values() if mark.method.kind in kinds]

@@ -1,0 +1,38 @@
+"""Lets a mutable planner serve as a generator.
+
+Generators are immutable so that a step can be offered and dropped. The scheduler uses every step
+exactly once, so a planner that belongs to one phase of one run may keep its state in place.
+"""
+
+from typing import Protocol
+
+from labrys.checkers.op import Op, OpType
+from labrys.workloads.generator import Generator, Pending, Step
+from labrys.workloads.generator.context import Context
+
+
+class Planner(Protocol):
+    """Decides the calls of one phase."""
+
+    def next(self, ctx: Context) -> Op | Pending | None:
+        """Return the call that begins now, with its process; None when there are no more."""
+
+    def ended(self, completion: Op) -> None:
+        """Take the completion of a client's call."""
+
+
+class Planning(Generator, frozen=True):
+    """The generator of a planner."""
+
+    planner: Planner
+
+    def op(self, ctx: Context) -> Step | None:
+        """See `Generator`."""
+        op = self.planner.next(ctx)
+        return None if op is None else (op, self)
+
+    def update(self, ctx: Context, event: Op) -> Generator:
+        """See `Generator`."""
+        if event.is_client and event.type is not OpType.INVOKE:
+            self.planner.ended(event)
+        return self

@@ -1,0 +1,102 @@
+"""The values that a mark gives to the parameters of its method."""
+
+import inspect
+import random
+from collections.abc import Callable, Sequence, Set
+from enum import Enum
+from typing import Any
+
+from labrys.checkers._promises.promise import PromiseError, shown
+from labrys.checkers._promises.results import as_json
+
+
+class unique:
+    """Values that no other call of the run gets: numbers, or strings as in `unique("user{}")`."""
+
+    def __init__(self, pattern: str | None = None) -> None:
+        try:
+            is_valid = pattern is None or pattern.format(1) != pattern.format(2)
+        except (AttributeError, LookupError, ValueError):
+            is_valid = False
+        if not is_valid:
+            raise PromiseError(
+                f'unique({pattern!r}): give a string with one {{}}, as in "user{{}}"'
+            )
+        self._pattern = pattern
+
+    def _value(self, number: int) -> int | str:
+        return number if self._pattern is None else self._pattern.format(number)
+
+
+class result_of:
+    """What an earlier call of `method` on the same object returned, or one `field` of that."""
+
+    def __init__(self, method: Callable[..., Any] | str, field: str | int | None = None) -> None:
+        name = method if isinstance(method, str) else getattr(method, "__name__", None)
+        if name is None or not isinstance(field, str | int | None):
+            raise PromiseError('give a method and perhaps a field, as in result_of(place, "id")')
+        self._method: str = name
+        self._field = field
+
+    def _value(self, result: Any) -> Any:
+        """Return the argument that a result yields; None if it yields none."""
+        if self._field is None:
+            return result
+        try:
+            return result[self._field] if isinstance(result, dict | list) else None
+        except (LookupError, TypeError):
+            return None
+
+
+Drawn = Sequence[Any] | unique | Callable[[random.Random], Any]
+Values = Drawn | result_of
+
+
+def checked(name: str, values: Any) -> Values:
+    """Return the values of a parameter. Raises PromiseError if they cannot be drawn or stored."""
+    if isinstance(values, unique | result_of):
+        return values
+    if hasattr(values, "example") and not callable(values):
+        raise PromiseError(f"{name}: strategies are not supported; give a list or a function")
+    if isinstance(values, Set):
+        values = sorted(values, key=repr)
+    is_list = isinstance(values, Sequence) and not isinstance(values, str | bytes) and values
+    if not is_list and (inspect.isclass(values) or not callable(values)):
+        raise PromiseError(
+            f"{name}={shown(values)}: give a list or a range that is not empty, unique(), "
+            "result_of(), or a function that takes a random.Random"
+        )
+    try:
+        samples = [draw(values, random.Random(0), 1) for _ in range(2)]
+        for each in values if isinstance(values, list | tuple) else samples:
+            _assert_plain(each)
+    except TypeError as error:
+        raise PromiseError(
+            f"{name}: {error}; values must be JSON, and a function must take a random.Random"
+        ) from None
+    if samples[0] != samples[1]:
+        raise PromiseError(
+            f"{name}: the function must draw only from the random.Random that it is given, or runs "
+            "cannot be reproduced; for values that never repeat, use unique()"
+        )
+    valid: Drawn = values
+    return valid
+
+
+def draw(values: Drawn, rng: random.Random, number: int) -> Any:
+    """Return one of the values. `number` is different for each call of a run."""
+    if isinstance(values, unique):
+        return values._value(number)
+    return values(rng) if callable(values) else rng.choice(values)
+
+
+def _assert_plain(value: Any) -> None:
+    """The method gets what the history stores, so no value may turn into another type."""
+    stored = as_json(value)
+    if isinstance(value, list | tuple):
+        for each in value:
+            _assert_plain(each)
+    elif isinstance(value, dict) and all(isinstance(name, str) for name in value):
+        _assert_plain([*value.values()])
+    elif isinstance(value, Enum) or type(stored) is not type(value) or isinstance(value, dict):
+        raise TypeError(f"{shown(value)} would reach the method as {shown(stored)}")

@@ -1,0 +1,144 @@
+"""The workload of a client with marked methods; see docs/promise-reference.md."""
+
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import partial
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from labrys.checkers._promises.kept import EVENTUALLY_WITHIN_S, Promises
+from labrys.checkers._promises.model import PlainModel
+from labrys.checkers._promises.promise import READS, WRITES, Promise, PromiseError
+from labrys.checkers.checker import DataChecker
+from labrys.checkers.history import Operation
+from labrys.checkers.op import Op
+from labrys.workloads import option_error
+from labrys.workloads._promises.client import PromiseClient
+from labrys.workloads._promises.final_phase import FinalPhase
+from labrys.workloads._promises.listed import Listed, check_listed, without_ids
+from labrys.workloads._promises.main_phase import MainPhase
+from labrys.workloads._promises.marks import Mark, did_you_mean, marks_of
+from labrys.workloads._promises.mistakes import check_client, check_model
+from labrys.workloads._promises.planner import Planning
+from labrys.workloads._promises.rehearsal import rehearsed
+from labrys.workloads.client import DefiniteError
+from labrys.workloads.generator import Generator
+from labrys.workloads.generator.operation_plan import PlannedOperation, play
+from labrys.workloads.registry import WORKLOADS
+from labrys.workloads.workload import Workload
+
+_FINAL_NUMBERS: Final = 1_000_000_000
+"""The values of `unique` in the final phase are this much larger than those of the main phase."""
+
+
+class PromiseOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The options of every such workload."""
+
+    ops_per_key: Annotated[int, msgspec.Meta(ge=1, le=10**9)] = 20
+    """After about this number of answered calls, an object is replaced by a new one."""
+    eventually_within_s: Annotated[float, msgspec.Meta(ge=0, le=10**6)] = EVENTUALLY_WITHIN_S
+    """How long after the recovery an `@eventually` may still fail."""
+    unique_from: Annotated[int, msgspec.Meta(ge=0, le=10**9)] = 1
+    """The first number for `unique`."""
+
+
+class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
+    """A workload that calls marked methods."""
+
+    marked: type
+    """The class of the client."""
+    marks: Mapping[str, Mark]
+    promise: Promise
+
+    def checker(self, options: PromiseOptions) -> DataChecker:
+        """See `Workload`."""
+        if self.promise.model is None:
+            return Promises(self.promise, options.eventually_within_s)
+        return Workload.checker(self, options)
+
+    def client_of(self, options: PromiseOptions, connection: Any) -> PromiseClient:
+        """See `Workload`."""
+        return PromiseClient(self.promise, connection)
+
+    def as_list(
+        self, planned: Sequence[PlannedOperation], operations: Iterable[Operation]
+    ) -> list[PlannedOperation]:
+        """Return the list that was taken from these operations, so that another run can play it."""
+        return without_ids(planned, operations, self.marks)
+
+    def playing(self, planned: Sequence[PlannedOperation], concurrency: int) -> Generator:
+        """Return the generator of such a list."""
+        return Planning(Listed(play(planned, concurrency), self.marks))
+
+
+def workload_of(
+    client: type,
+    model: type | None = None,
+    transient: Collection[str] = (),
+    name: str | None = None,
+    **defaults: Any,
+) -> PromiseWorkload:
+    """See `Workload.of`."""
+    if not isinstance(client, type):
+        raise PromiseError("Workload.of takes the class of the client, not an instance")
+    is_list = isinstance(transient, Collection) and not isinstance(transient, str)
+    if not is_list or not all(isinstance(code, str) for code in transient):
+        raise PromiseError('transient: give a list of error codes, such as ["busy"]')
+    marks = marks_of(client)
+    check_client(client, marks, has_model=model is not None)
+    methods = {each: mark.method for each, mark in marks.items()}
+    promise = Promise(methods, model, DefiniteError, frozenset(transient))
+    if model is not None:
+        check_model(model, marks)
+        promise = rehearsed(promise, marks, client)
+
+    def main_phase(options: PromiseOptions, concurrency: int) -> Generator:
+        per_key, first = options.ops_per_key, options.unique_from
+        return Planning(MainPhase(promise, marks, per_key, concurrency, first))
+
+    def final_phase(options: PromiseOptions, concurrency: int, recorded: Iterable[Op]) -> Generator:
+        within_s, first = options.eventually_within_s, options.unique_from + _FINAL_NUMBERS
+        return Planning(FinalPhase(promise, marks, within_s, recorded, first))
+
+    def also_checked(options: PromiseOptions) -> list[Promises]:
+        return [] if model is None else [Promises(promise, options.eventually_within_s)]
+
+    return PromiseWorkload(
+        name=_name_of(client) if name is None else name,
+        description=(vars(client).get("__doc__") or ", ".join(marks)).strip().partition("\n")[0],
+        model=type((model or client).__name__, (PlainModel,), {"promise": promise}),
+        reads=frozenset(method.name for method in promise.of_kind(*READS)),
+        writes=frozenset(method.name for method in promise.of_kind(*WRITES)),
+        options=_options_with(defaults),
+        validate=lambda options, concurrency: None,
+        generator=main_phase,
+        final_generator=final_phase,
+        client=partial(PromiseClient, promise),
+        also_checked=also_checked,
+        check_operation=partial(check_listed, marks=marks),
+        marked=client,
+        marks=marks,
+        promise=promise,
+    )
+
+
+def _name_of(client: type) -> str:
+    name = re.sub(r"(?<=[a-z0-9])(?=[A-Z])|_+", "-", client.__name__).strip("-").lower()
+    return f"own-{name}" if name in WORKLOADS else name
+
+
+def _options_with(defaults: Mapping[str, Any]) -> type[PromiseOptions]:
+    types = PromiseOptions.__annotations__
+    for name in defaults:
+        if name not in types:
+            meant = did_you_mean(name, [*types, "model", "transient", "name"])
+            raise PromiseError(f"Workload.of has no option `{name}`{meant}")
+    try:
+        msgspec.convert(defaults, PromiseOptions)
+    except msgspec.ValidationError as error:
+        raise PromiseError(option_error.describe(error, PromiseOptions)) from None
+    fields = [(name, types[name], default) for name, default in defaults.items()]
+    made: Any = msgspec.defstruct("PromiseOptions", fields, bases=(PromiseOptions,))
+    options: type[PromiseOptions] = made
+    return options
