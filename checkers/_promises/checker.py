@@ -5,7 +5,7 @@ is repeated while every call of the model is watched, and the responses that it 
 compared with the other responses of the same method.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Final, cast
 
 import msgspec
@@ -45,6 +45,8 @@ class ModelChecker(Linearizable):
             if finding.kind == _MISTAKE:
                 hint = "the mistake is in the model or the client, so the service was not judged"
                 return CheckResult(Verdict.ERROR, finding.message, hint)
+        if result.verdict is Verdict.INVALID:
+            return msgspec.structs.replace(result, hint=self._hint(result.findings))
         return result
 
     def _judge_object(self, subject: Subject, budget: Budget) -> Judged:
@@ -56,6 +58,8 @@ class ModelChecker(Linearizable):
         if isinstance(decided, GaveUp):
             hint = "let fewer calls go to one object: a smaller ops_per_key, or a parameter `key`"
             return msgspec.structs.replace(_undecided(subject, decided), hint=hint)
+        if self._shares_id(subject):  # the promises checker reports that, which is the cause
+            return Judged(Verdict.UNKNOWN, hint="the service gave two objects the same id")
         mistake = model.mistake or self._misreading(subject, decided)
         if mistake is None:
             model.objects.is_suspicious = True
@@ -67,8 +71,8 @@ class ModelChecker(Linearizable):
         if mistake is not None:
             return Judged(Verdict.ERROR, Finding(str(mistake), key=subject.key, kind=_MISTAKE))
         finding = explained(subject, decided, budget)
-        finding.data["method"] = subject.kept[decided.step].f
-        return Judged(Verdict.INVALID, finding, self._hint(subject, decided))
+        finding.data["refusal"] = model.promise.refusal_in(subject.kept[decided.step].completion)
+        return Judged(Verdict.INVALID, finding)
 
     def _decided(self, subject: Subject, budget: Budget) -> Survived | Stuck | GaveUp:
         model = self._plain
@@ -79,15 +83,23 @@ class ModelChecker(Linearizable):
             return self._decided(subject, budget)
         return decided
 
-    def _hint(self, subject: Subject, stuck: Stuck) -> str | None:
-        response = cast(Response, subject.steps.action(stuck.step).result)
-        code = response and response.refusal
-        if code is None or code == _GONE or code in self._plain.promise.model_codes:
+    def _hint(self, findings: Sequence[Finding]) -> str | None:
+        """Point to `transient` if all findings are about one refusal that the model never gives."""
+        code, *others = {each.data["refusal"] for each in findings if "refusal" in each.data}
+        if others or code in (None, _GONE, *self._plain.promise.model_codes):
             return None
         return (
             f"if {code} only means that the caller should try again, pass transient={[code]} to "
             "Workload.of"
         )
+
+    def _shares_id(self, subject: Subject) -> bool:
+        """Whether the service gave the id of this object to another one too."""
+        first, methods = subject.operations[0], self._plain.promise.methods
+        if not (first.is_ok and methods[first.f].returns_id):
+            return False
+        created = (one for one in self._history.operations if methods[one.f].returns_id)
+        return sum(one.value == first.value for one in created) > 1
 
     def _misreading(self, subject: Subject, stuck: Stuck) -> PromiseError | None:
         """Return the mistake, if the model rejects a form of response that is the usual one."""

@@ -73,7 +73,7 @@ class _Kept:
         self._within_s = within_s
         self._has_final_phase = final_ns is not None
         self._progress_ns = final_ns or 0
-        """When the final phase began, or a condition last came to hold."""
+        """When the final phase began, or last had a write or a condition that came to hold."""
         self._mistake: str | None = None
         self._findings: dict[tuple[str, str], Finding] = {}
         """The first of each kind for each method."""
@@ -114,6 +114,8 @@ class _Kept:
         self._unanswered.pop(call, None)
         if method.kind in CHECKS:
             self._checked.add(call)
+        elif method.kind in WRITES and operation.is_ok:
+            self._progress_ns = max(self._progress_ns, ended(operation).time)
 
     def _see_id(self, operation: Operation, method: Method) -> None:
         made = operation.value[RETURNED]

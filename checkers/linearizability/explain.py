@@ -34,6 +34,9 @@ _PREFIX_STEPS: Final = 5_000
 _CORE_TOLD_MAX: Final = 20
 _CORE_MOVES: Final = 200_000
 """Work spent on making the core smaller; what is left when it is spent is still a proof."""
+_NARRATED_CORE_MOVES: Final = 2_000
+"""The same for a user's plain model, whose states are many and whose steps are slow."""
+_STORY_MAX: Final = 6
 _ALONE_MAX: Final = 100
 """A core of more operations is nothing to paste into a test."""
 _ALONE_MOVES: Final = 20_000
@@ -82,13 +85,14 @@ def explain(
     `violation` is what a check without a search has found. Of a register it may be about other
     operations than those that the search got stuck at, and then it is left out.
     """
-    steps = subject.steps
+    steps, is_narrated = subject.steps, isinstance(subject.model, Narrating)
     since = 0 if len(steps) <= _PREFIX_STEPS else steps.call[max(0, stuck.step - _PREFIX_STEPS)]
     found = ways(subject.model, steps, stuck, since)
     way, *others = found.ways or [Way([], [subject.model.initial], (stuck.step,), [])]
     sources: Sequence[int] = ()
     if violation is None or subject.table is not None:
-        core = core or minimal_core(subject, stuck, budget.part(_CORE_MOVES))
+        moves = _NARRATED_CORE_MOVES if is_narrated else _CORE_MOVES
+        core = core or minimal_core(subject, stuck, budget.part(moves))
         head = headline(subject, stuck.step, core.numbers)
         head = head or no_order(subject, stuck.step, way.states if found.ways else ())
     else:  # looking for few operations would be slow here, and these are enough
@@ -101,21 +105,24 @@ def explain(
         max(steps.ret[number] for number in core.numbers),
     )
     rejected = _rejected(subject, way)
-    with_sources = alone(subject, core.numbers, budget, sources)
-    lines = [
-        head.sentence,
-        _not_linearizable(subject, stuck),
-        f"longest linearizable prefix: {counted(before + len(way.prefix), 'operation')}, leaving "
-        f"{subject.model.shown(way.states[-1])}; next would be",
-        *(f"  {subject.told(number)}: {reason}" for number, reason in rejected),
-        _headline_of_core(core),
-        *(f"  {subject.told(number)}" for number in core.numbers[:_CORE_TOLD_MAX]),
-        *(["  ..."] if len(core.numbers) > _CORE_TOLD_MAX else []),
-        *_writes_behind(subject, core.numbers, with_sources),
-    ]
+    if is_narrated:
+        with_sources, named = [], [*_changes_of(way), *(number for number, _ in rejected)]
+        lines = _story(subject, way, rejected)
+    else:
+        with_sources, named = alone(subject, core.numbers, budget, sources), core.numbers
+        lines = [
+            _not_linearizable(subject, stuck),
+            f"longest linearizable prefix: {counted(before + len(way.prefix), 'operation')}, "
+            f"leaving {subject.model.shown(way.states[-1])}; next would be",
+            *(f"  {subject.told(number)}: {reason}" for number, reason in rejected),
+            _headline_of_core(core),
+            *(f"  {subject.told(number)}" for number in core.numbers[:_CORE_TOLD_MAX]),
+            *(["  ..."] if len(core.numbers) > _CORE_TOLD_MAX else []),
+            *_writes_behind(subject, core.numbers, with_sources),
+        ]
     return Finding(
-        message="\n".join(lines),
-        ops=tuple(sorted({*head.ops, *(steps.call[number] for number in core.numbers)})),
+        message="\n".join([head.sentence, *lines]),
+        ops=tuple(sorted({*head.ops, *(steps.call[number] for number in named)})),
         key=subject.key,
         moment=head.moment,
         data={
@@ -132,6 +139,26 @@ def explain(
         },
         kind=head.kind,
     )
+
+
+def _changes_of(way: Way) -> dict[int, Hashable]:
+    """Return the last steps of a way that changed the state, each with the state after it."""
+    moves = zip(way.prefix, way.states, way.states[1:], strict=False)
+    return dict([(n, after) for n, before, after in moves if after != before][-_CORE_TOLD_MAX:])
+
+
+def _story(subject: Subject, way: Way, rejected: Sequence[tuple[int, str]]) -> list[str]:
+    """Return how the object got into its state, and the calls that cannot come next."""
+    changes, shown = _changes_of(way), subject.model.shown
+    lines = ["No order of the calls explains this."]
+    if changes:
+        lines[0] += " The last changes in the order that gets furthest:"
+        last = [*changes.items()][-_STORY_MAX:]
+        lines += [f"  {subject.told(n)}, leaving {_short(shown(state))}" for n, state in last]
+    if len(rejected) > 1:
+        lines.append("These calls were in flight, and none of them can come next:")
+        lines += [f"  {subject.told(number)}: {reason}" for number, reason in rejected]
+    return lines
 
 
 def _writes_behind(subject: Subject, core: Sequence[int], with_sources: Sequence[int]) -> list[str]:

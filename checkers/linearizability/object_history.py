@@ -102,7 +102,7 @@ class Subject:
         """Return one operation in words: `1219 process 3 read -> 5 at 12.410 s`."""
         operation, step = self.kept[number], self.steps[number]
         if isinstance(self.model, Narrating):
-            return f"{operation.call} process {operation.process} {self.model.told(operation)}"
+            return f"op {operation.call}: {self.model.told(operation)}"
         text = f"{operation.call} process {operation.process} {described(step.action)}"
         completion = operation.completion
         if step.ret is None:

@@ -4,7 +4,7 @@
 2. Every query and invariant of every object is called.
 3. A new object is created, and a few old ones get each operation once more. That shows whether the
    service still takes writes; it comes after the reads, so that it cannot hide a loss.
-4. These objects are read again.
+4. These objects are checked again.
 
 A call without an answer is repeated. A condition is given up once it has failed for
 `eventually_within_s` in which no other condition came to hold, so a service that is working off a
@@ -111,7 +111,7 @@ class FinalPhase:
         is_answer = self._promise.is_answer(completion)
         if completion.type is OpType.OK:
             self._learn(completion)
-            if call.has_failed:
+            if call.has_failed or call.mark.method.kind in WRITES:
                 self._deadline_ns = max(self._deadline_ns, completion.time + self._within_ns)
                 self._ready += self._overdue
                 self._overdue = []
@@ -151,17 +151,18 @@ class FinalPhase:
     def _in_stages(self, ctx: Context) -> Iterator[list[_Call]]:
         objects = [*self._objects.values()][::-1]
         yield self._reads(ctx, objects, Kind.EVENTUALLY)
-        self._overdue = []
         yield self._reads(ctx, objects, *_READS)
-        few = [
-            *dict.fromkeys([*objects[:_REWRITTEN_MAX], *map(self._objects.__getitem__, self._hurt)])
-        ]
+        if self._overdue:
+            return
+        hurt = map(self._objects.__getitem__, self._hurt)
+        few = [*dict.fromkeys([*objects[:_REWRITTEN_MAX], *hurt])]
         yield [_Call(mark, self._whole, None) for mark in self._of_kind(Kind.CREATES)]
+        few += [*self._objects.values()][len(objects) :]
         for mark in self._of_kind(Kind.OPERATION):  # one at a time, which is the cheapest to check
             targets = few if mark.method.has_key else [self._whole]
             yield [_Call(mark, each, None) for each in targets if each.allows(mark)]
-        created = [*self._objects.values()][len(objects) :]
-        yield self._reads(ctx, [*few, *created], *_READS)
+        yield self._reads(ctx, few, Kind.EVENTUALLY)
+        yield self._reads(ctx, few, *_READS)
 
     def _reads(self, ctx: Context, objects: list[Known], *kinds: Kind) -> list[_Call]:
         return [
