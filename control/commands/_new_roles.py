@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 from labrys.control.spec._scenario.roles import _named_like
 from labrys.control.systems._roles.checks import is_free
 
-_USUAL_PORTS: Final = {
+USUAL_PORTS: Final = {
     **{"postgres": 5432, "mysql": 3306, "mariadb": 3306, "mongo": 27017, "etcd": 2379},
     **{"redis": 6379, "valkey": 6379, "rabbitmq": 5672, "nats": 4222, "kafka": 9092},
 }
@@ -43,7 +43,7 @@ def tiers_of(
     for group in stack if len(stack) > 1 else ():
         service = services[group[0]]
         said = json.dumps([service.get("image"), service.get("command")])
-        usual = [port for word, port in _USUAL_PORTS.items() if word in said or word == group[0]]
+        usual = [port for word, port in USUAL_PORTS.items() if word in said or word == group[0]]
         port = next(iter(ports_of(service) or usual), None)
         tiers.append(Tier(_role_for(group, [tier.role for tier in tiers]), group, port))
     return tiers

@@ -1,8 +1,9 @@
-"""`labrys new`: files to start from when you test your own database; they work unchanged."""
+"""`labrys new`: files to start from when you test your own database or application."""
 
 import keyword
 import os
 import re
+import shlex
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import chdir
@@ -14,12 +15,18 @@ import click
 from labrys.control.errors import MachineError, UsageError
 
 _NAME: Final = re.compile(r"[a-z][a-z0-9_]{0,39}")
-_EXAMPLE: Final = "mydb"
-_EXAMPLE_CLASS: Final = "MyDb"
+_EXAMPLE_CLASSES: Final = {"mydb": "MyDb", "myapp": "MyApp"}
 
 
 @click.command()
 @click.argument("name", required=False)
+@click.option(
+    "--app/--database",
+    "is_app",
+    default=None,
+    help="Test an application with promises of its own, or a key-value database.  "
+    "[default: a database; with --compose, what the file appears to have]",
+)
 @click.option(
     "--into",
     type=click.Path(path_type=Path, file_okay=False),
@@ -32,86 +39,118 @@ _EXAMPLE_CLASS: Final = "MyDb"
     metavar="FILE",
     type=click.Path(path_type=Path),
     multiple=True,
-    help="Write only the system file, for the database in this compose file. May be repeated.",
+    help="Write only the system file, for the services in this compose file. May be repeated.",
 )
 @click.option(
-    "--image", metavar="IMAGE", help="Write only the system file, for the database in this image."
+    "--image", metavar="IMAGE", help="Write only the system file, for the program in this image."
 )
 @click.option(
     "--ci",
     type=click.Choice(["github", "gitlab"]),
-    help="Write a job for GitHub or GitLab that tests the database every night, and those files "
+    help="Write a job for GitHub or GitLab that runs the test every night, and those files "
     "for it that are missing.",
 )
 def new(
-    name: str | None, into: Path, compose: Sequence[Path], image: str | None, ci: str | None
+    name: str | None,
+    is_app: bool | None,
+    into: Path,
+    compose: Sequence[Path],
+    image: str | None,
+    ci: str | None,
 ) -> int:
-    """Write the first files of a test for your own database.
+    """Write a first test for your own database or application.
 
     NAME.py is the test's system file, NAME_service.py a small service that it tests. Both work
-    unchanged, so you can replace the service with your database step by step.
+    unchanged, so you can replace the service with yours step by step.
 
     \b
     Example:  labrys new mydb
               labrys test --system ./mydb.py --faults partition --time-limit 20
+              labrys new shop --app
+              labrys hunt --system ./shop.py
               labrys new mydb --compose compose.yaml
               labrys new mydb --image mydb:latest
               labrys new mydb --ci github
     """
     if compose and image is not None:
         raise UsageError("--compose, --image: use only one of them")
-    if name is None and (ci is None or compose or image is not None):
-        raise UsageError("choose a name for your database: labrys new mydb")
+    if name is None and (ci is None or compose or image is not None or is_app is not None):
+        raise UsageError(
+            "choose a name for what you test: labrys new mydb, or labrys new shop --app"
+        )
     if ci is not None:
-        return write_job(ci, name, into, compose=compose, image=image)
+        return write_job(ci, name, into, compose=compose, image=image, is_app=is_app)
     assert name is not None
-    return _write_system(name, into, compose, image)
+    return _write_system(name, into, compose, image, is_app)
 
 
-def _write_system(name: str, into: Path, compose: Sequence[Path], image: str | None) -> int:
+def _write_system(
+    name: str, into: Path, compose: Sequence[Path], image: str | None, is_app: bool | None
+) -> int:
     if compose:
-        return write_for_compose(name, into, compose)
+        return write_for_compose(name, into, compose, is_app=is_app)
     if image is not None:
-        return _write_for_image(name, into, image)
-    return write_and_print(name, into)
+        return _write_for_image(name, into, image, bool(is_app))
+    return write_and_print(name, into, is_app=bool(is_app))
 
 
-def write_and_print(name: str, folder: Path) -> int:
+def write_and_print(name: str, folder: Path, *, is_app: bool = False) -> int:
     """Write the files of `name` into `folder`, and print the command that runs the test."""
-    paths = write(name, folder)
+    paths = write(name, folder, is_app=is_app)
     for path in paths:
         click.echo(f"wrote      {path}")
-    system = paths[0] if paths[0].is_absolute() else f"./{paths[0]}"
-    click.echo(f"test it    labrys test --system {system} --faults partition --time-limit 20")
+    system = shlex.quote(str(paths[0] if paths[0].is_absolute() else f"./{paths[0]}"))
+    if is_app:
+        click.echo(f"test it    labrys hunt --system {system}")
+    else:
+        click.echo(f"test it    labrys test --system {system} --faults partition --time-limit 20")
     return 0
 
 
-def write_for_compose(name: str, folder: Path, file: Path | Sequence[Path]) -> int:
-    """Write the system's file for the services of a compose file, and print its command."""
+def write_for_compose(
+    name: str, folder: Path, file: Path | Sequence[Path], *, is_app: bool | None = None
+) -> int:
+    """Write the system's file for the services of a compose file, and print its command.
+
+    By default the services decide whether it is the test of an application or of a database.
+    """
     from labrys.control.commands import new_compose
 
     _assert_usable(name)
-    path = folder / f"{name}.py"
-    return _write_one(path, *new_compose.text(_class_name(name), path, file, _client(name)))
+    path, is_guessed = folder / f"{name}.py", is_app is None
+    if is_app is None:
+        is_app = new_compose._has_application([file] if isinstance(file, Path) else file)
+    client = _client(name, is_app)
+    _write_one(
+        path, *new_compose.text(_class_name(name), path, file, client, is_app=is_app), is_app
+    )
+    if is_guessed:
+        other, flag = ("a key-value database", "database") if is_app else ("an application", "app")
+        click.echo(f"note       to test {other} instead, delete {path} and add --{flag}")
+    return 0
 
 
-def _write_for_image(name: str, folder: Path, image: str) -> int:
+def _write_for_image(name: str, folder: Path, image: str, is_app: bool) -> int:
     from labrys.control.commands import new_compose
 
     _assert_usable(name)
-    path = folder / f"{name}.py"
-    return _write_one(path, *new_compose._for_image(_class_name(name), path, image, _client(name)))
+    path, client = folder / f"{name}.py", _client(name, is_app)
+    _write_one(
+        path, *new_compose._for_image(_class_name(name), path, image, client, is_app), is_app
+    )
+    return 0
 
 
-def _write_one(path: Path, text: str, command: str) -> int:
+def _write_one(path: Path, text: str, command: str, is_app: bool) -> None:
     _write({path: text})
     click.echo(f"wrote      {path}")
+    if is_app:
+        click.echo(f"fill in    the TODOs in {path}: your requests, and what you promise")
     click.echo(f"test it    {command}")
-    return 0
 
 
-def _client(name: str) -> str:
-    example = _texts(name)[f"{name}.py"]
+def _client(name: str, is_app: bool) -> str:
+    example = _texts(name, is_app)[f"{name}.py"]
     return example[example.index(f"class {_class_name(name)}Client(") :]
 
 
@@ -122,6 +161,7 @@ def write_job(
     *,
     compose: Sequence[Path] = (),
     image: str | None = None,
+    is_app: bool | None = None,
 ) -> int:
     """Write the nightly job of a CI service for the project in `folder`, and its suite.
 
@@ -133,7 +173,7 @@ def write_job(
     if job.exists():
         raise UsageError(f"{job} already exists; move it away, and merge the two afterwards")
     if name is not None and not (folder / f"{name}.py").exists():
-        _write_system(name, folder, compose, image)
+        _write_system(name, folder, compose, image, is_app)
     elif image is not None:
         raise UsageError(f"--image: {folder / f'{name}.py'} already exists; set `image` in it")
     elif name is not None:
@@ -191,13 +231,13 @@ def _write_job_here(
     yield "try it", f"labrys suite {suite}"
 
 
-def write(name: str, folder: Path) -> tuple[Path, Path]:
+def write(name: str, folder: Path, *, is_app: bool = False) -> tuple[Path, Path]:
     """Write the system's file and the service that it tests; return their paths.
 
     Raises UsageError for a name that cannot be used, and for files that exist already.
     """
     _assert_usable(name)
-    system, service = _write({folder / path: text for path, text in _texts(name).items()})
+    system, service = _write({folder / path: text for path, text in _texts(name, is_app).items()})
     return system, service
 
 
@@ -237,19 +277,17 @@ def _write(files: Mapping[Path, str | bytes]) -> tuple[Path, ...]:
 
 
 def _class_name(name: str) -> str:
-    if name == _EXAMPLE:
-        return _EXAMPLE_CLASS
-    return "".join(part.capitalize() for part in name.split("_"))
+    return _EXAMPLE_CLASSES.get(name) or "".join(part.capitalize() for part in name.split("_"))
 
 
-def _texts(name: str) -> Mapping[str, str]:
+def _texts(name: str, is_app: bool) -> Mapping[str, str]:
     from labrys.control.systems import example
 
-    class_name = _class_name(name)
+    original = "myapp" if is_app else "mydb"
     home = Path(next(iter(example.__path__)))
     texts = {}
     for kind in ("", "_service"):
-        text = (home / f"{_EXAMPLE}{kind}.py").read_text()
-        text = text.replace(_EXAMPLE, name).replace(_EXAMPLE_CLASS, class_name)
+        text = (home / f"{original}{kind}.py").read_text()
+        text = text.replace(original, name).replace(_class_name(original), _class_name(name))
         texts[f"{name}{kind}.py"] = text
     return texts

@@ -13,6 +13,7 @@ from labrys.control.environments.docker.compose import _entries
 from labrys.control.errors import UsageError
 from labrys.control.spec._project import compose_model
 from labrys.control.spec.compose_file import _obstacle
+from labrys.control.systems.registry import SYSTEMS
 
 _PORT: Final = 8000
 _HEAD: Final = '''\
@@ -28,17 +29,28 @@ _ADVICE: Final = """\
 As an example, {name}Client speaks HTTP with JSON. Replace its requests with those of your database.
 `labrys docs containers` says what happens to the containers, and `labrys docs own-system` what else
 this file can define."""
+_APP_ADVICE: Final = """\
+As an example, {name}Client tests gift cards. Until you have replaced its requests with yours, none
+of them succeeds, and the verdict is unknown. `labrys docs promises` explains the marks, and
+`labrys docs containers` what happens to the containers."""
+_TODOS: Final = {
+    "creates": "create an object named `key`; or remove `key`, and return the server's id",
+    "operation": "change the object. The mark lists the values that labrys draws from",
+    "invariant": "read the object with one request, and assert what must always be true",
+}
+_OFFERS: Final = """\
+    offers = frozenset({{"get", "put", "cas"}})  # the operations of {name}Client
+"""
 _ETCD_ADVICE: Final = "`labrys docs containers` says what happens to the containers."
 _SYSTEM: Final = '''\
-from labrys.system import Access, JsonClient, ProcessSystem
+from labrys.system import Access, JsonClient, ProcessSystem{imports}
 
 
 class {name}(ProcessSystem):
     """The containers know how to start, so only clients are missing."""
 
     port = {port}  # the port for clients, inside the containers
-    offers = frozenset({{"get", "put", "cas"}})  # the operations of {name}Client
-
+{offers}
     def client(self, node: str, access: Access) -> "{name}Client":
         """A client for one worker, connected to the node."""
         return {name}Client(self.url(node), access.timeout_s)
@@ -48,18 +60,18 @@ class {name}(ProcessSystem):
 _NO_PORT: Final = "  # if it listens, add its port=\n"
 _ROLES: Final = "    # Clients go to the last role; see `labrys docs roles`.\n"
 _IMAGE: Final = '''\
-"""Tests the image {image}; `labrys docs containers` says how.
+"""Tests the image {image}.
 
-As an example, {name}Client speaks HTTP with JSON. Replace its requests with those of your database.
+{advice}
 """
 
-from labrys.system import Access, JsonClient, ProcessSystem
+from labrys.system import Access, JsonClient, ProcessSystem{imports}
 
 
 class {name}(ProcessSystem):
     image = "{image}"
     port = {port}  # the port for clients, inside the container
-    offers = frozenset({{"get", "put", "cas"}})  # the operations of {name}Client
+{offers}\
     # For a cluster, remove this and add `command(self, node)`: it returns the words after
     # `docker run IMAGE`, which tell a node of the others. Their host names are `self.nodes`.
     only_nodes = 1
@@ -72,6 +84,7 @@ class {name}(ProcessSystem):
 '''
 _IMAGE_NAME: Final = re.compile(r"[A-Za-z0-9][\w.:/@-]*", re.ASCII)
 _JOB_NAME: Final = re.compile(r"init|migrat|set-?up|seed|bootstrap|job|creat")
+_DATABASES: Final = frozenset({*SYSTEMS, *_new_roles.USUAL_PORTS, "db", "database", "kv"})
 _ETCD: Final = '''\
 from labrys.control.systems.builtin.etcd import Etcd
 
@@ -81,10 +94,13 @@ class {name}(Etcd):
 '''
 
 
-def text(class_name: str, path: Path, file: Path | Sequence[Path], client: str) -> tuple[str, str]:
+def text(
+    class_name: str, path: Path, file: Path | Sequence[Path], client: str, *, is_app: bool = False
+) -> tuple[str, str]:
     """Return the content of the system's file at `path`, and the command that runs the test.
 
-    `client` is the text of an example client. Raises UsageError for an invalid compose `file`.
+    `client` is the text of an example client, which has marked methods if `is_app`. Raises
+    UsageError for an invalid compose `file`.
     """
     files = [file] if isinstance(file, Path) else file
     services = _services_in(files)
@@ -96,16 +112,18 @@ def text(class_name: str, path: Path, file: Path | Sequence[Path], client: str) 
     start = f"labrys test {' '.join(words)}"
     faults = "partition,kill,pause" if _count(nodes, services) > 1 else "kill,pause"
     more = f"--system {_typed(path)} --faults {faults}"
-    is_etcd = not tiers and str(first.get("image")).rpartition("/")[2].startswith("etcd")
-    known = {"name": class_name, "port": port_of(first)}
+    is_etcd = not (tiers or is_app) and _image_name(first).startswith("etcd")
+    known = _parts(class_name, is_app) | {"port": port_of(first)}
+    known["imports"] = ", Role" * bool(tiers) + known["imports"]
+    kind = "an application" if tiers or is_app else "the nodes of one cluster"
     head = _HEAD.format(
         services=" and ".join(filter(None, [", ".join(nodes[:-1]), nodes[-1]])),
         file=files[0].name,
-        kind="an application and what it depends on" if tiers else "the nodes of one cluster",
+        kind=kind + " and what it depends on" * bool(tiers),
         command=f"{start} \\\n        {more}",
-        advice=(_ETCD_ADVICE if is_etcd else _ADVICE).format(**known),
+        advice=_ETCD_ADVICE if is_etcd else known["advice"],
     )
-    body = _ETCD.format(**known) if is_etcd else _SYSTEM.format(**known) + client
+    body = _ETCD.format(**known) if is_etcd else _SYSTEM.format(**known) + _with_todos(client)
     if tiers:
         roles = "".join(
             f"    {_new_roles.declared(tier, services)}"
@@ -113,8 +131,43 @@ def text(class_name: str, path: Path, file: Path | Sequence[Path], client: str) 
             for tier in (*tiers[:-1], tiers[-1]._replace(port=None))
         )
         body = body.replace("    port = ", f"{_ROLES}{roles}\n    port = ", 1)
-        body = body.replace("ProcessSystem\n", "ProcessSystem, Role\n", 1)
     return head + body, f"{start} {more}"
+
+
+def _parts(class_name: str, is_app: bool) -> dict[str, Any]:
+    """Return what differs between the file for an application and that for a database."""
+    return {
+        "name": class_name,
+        "advice": (_APP_ADVICE if is_app else _ADVICE).format(name=class_name),
+        "imports": ", creates, invariant, operation" if is_app else "",
+        "offers": "" if is_app else _OFFERS.format(name=class_name),
+    }
+
+
+def _with_todos(client: str) -> str:
+    for mark, todo in _TODOS.items():
+        client = client.replace(f"    @{mark}", f"    # TODO: {todo}.\n    @{mark}")
+    return client
+
+
+def _has_application(files: Sequence[Path]) -> bool:
+    """Whether the services that get the clients are most likely an application.
+
+    They are a database if they or their image are named like one, or if several of them form a
+    cluster that depends on nothing else.
+    """
+    services = _services_in(files)
+    tiers = _tiers_in(services)
+    names = tiers[-1].services if tiers else nodes_among(services)
+    first = services[names[0]]
+    if tiers and "build" in first:
+        return True
+    words = re.findall(r"[a-z]+", f"{names[0]} {_image_name(first)}".lower())
+    return _DATABASES.isdisjoint(words) and (bool(tiers) or len(names) == 1)
+
+
+def _image_name(service: Mapping[str, Any]) -> str:
+    return str(service.get("image", "")).rpartition("/")[2].partition(":")[0]
 
 
 def _services_in(files: Sequence[Path]) -> Mapping[str, Any]:
@@ -152,12 +205,15 @@ def _count(names: Sequence[str], services: Mapping[str, Any]) -> int:
     return sum(len(_entries(name, services[name])) for name in names)
 
 
-def _for_image(class_name: str, path: Path, image: str, client: str) -> tuple[str, str]:
+def _for_image(
+    class_name: str, path: Path, image: str, client: str, is_app: bool
+) -> tuple[str, str]:
     """Return the same for an image. Raises UsageError for what cannot be the name of one."""
     if not _IMAGE_NAME.fullmatch(image):
         raise UsageError(f"--image {image!r}: is no name of an image; write one like postgres:16")
-    system = _IMAGE.format(name=class_name, image=image, port=port_of({"image": image}))
-    return system + client, f"labrys test --system {_typed(path)} --faults kill,pause"
+    port = port_of({"image": image})
+    system = _IMAGE.format(image=image, port=port, **_parts(class_name, is_app))
+    return system + _with_todos(client), f"labrys test --system {_typed(path)} --faults kill,pause"
 
 
 def _typed(path: Path) -> str:

@@ -128,8 +128,12 @@ def test(
 
     spec = resolve(fields)
     if "workload" not in fields and spec.workload != Spec().workload:
-        what = f"{short_name(spec.system)} does not support {Spec().workload}"
-        click.echo(f"--workload {spec.workload}, because {what}", err=as_json)
+        from labrys.control.systems.registry import find_workload
+        from labrys.workloads._promises.workload import PromiseWorkload
+
+        if not isinstance(find_workload(spec.workload, spec.system), PromiseWorkload):
+            what = f"{short_name(spec.system)} does not support {Spec().workload}"
+            click.echo(f"--workload {spec.workload}, because {what}", err=as_json)
     from labrys.control.run.command import run_and_print
 
     return run_and_print(

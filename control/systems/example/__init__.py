@@ -1,1 +1,1 @@
-"""The files of `labrys new`: a small service, and the system file that tests it."""
+"""The files of `labrys new`: a small database, an application, and a system file for each."""

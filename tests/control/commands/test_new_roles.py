@@ -81,4 +81,4 @@ def test_the_nightly_suite_of_an_application_has_its_roles(written, tmp_path):
     write_job("gitlab", "shop", tmp_path, compose=[tmp_path / "compose.yaml"])
     cells = read_suite(tmp_path / "shop-nightly.yaml").cells
     assert {cell.spec.node_names for cell in cells} == {("db", "app1", "app2")}
-    assert cells[0].spec.name == "register-partition-docker", "no number: the file has the replicas"
+    assert cells[0].spec.name == "shop-client-partition-docker", "the file has the replicas"

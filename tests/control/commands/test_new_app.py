@@ -1,0 +1,77 @@
+"""`labrys new` for an application: a client with marked methods."""
+
+import json
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from labrys.control.commands import new_ci
+from labrys.control.commands.cli import cli
+from labrys.control.environments.docker import compose, from_image
+from labrys.control.spec.spec import resolve
+from labrys.control.suite.cells import read_suite
+
+MARKED, KEY_VALUE = "shop-client", "register"
+POSTGRES = {"image": "postgres:16"}
+STACK = {"web": {"build": ".", "depends_on": ["db"]}, "db": POSTGRES}
+
+
+@pytest.fixture
+def new(tmp_path, monkeypatch):
+    monkeypatch.setattr(compose, "command", lambda: None)
+    monkeypatch.setattr(from_image, "ports", lambda image: [])
+    monkeypatch.setattr(new_ci, "_is_built_here", lambda image: False)
+    monkeypatch.chdir(tmp_path)
+
+    def run(*words, services=None):
+        if services:
+            Path("compose.yaml").write_text(json.dumps({"services": services}))
+            words += ("--compose", "compose.yaml")
+        return CliRunner().invoke(cli, ["new", "shop", *words], catch_exceptions=False).output
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("services", "words", "workload"),
+    [
+        (STACK, [], MARKED),
+        (STACK, ["--database"], KEY_VALUE),
+        ({"web": {"build": "."}}, [], MARKED),
+        ({"api": {"image": "acme/api:2", "scale": 2}}, [], MARKED),
+        ({"main": POSTGRES}, [], KEY_VALUE),
+        ({"db": {"build": "."}}, [], KEY_VALUE),
+        ({name: {"build": "."} for name in "abc"}, [], KEY_VALUE),
+        ({name: {"build": "."} for name in "abc"}, ["--app"], MARKED),
+        ({"main": {"image": "etcd"}}, ["--app"], MARKED),
+        (
+            {
+                **{name: {"image": "acme/patroni:4", "depends_on": ["etcd"]} for name in "ab"},
+                "etcd": {"image": "etcd"},
+            },
+            [],
+            KEY_VALUE,
+        ),
+    ],
+)
+def test_a_compose_file_gets_the_client_that_suits_it(new, services, words, workload):
+    said = new(*words, "--ci", "github", services=services)
+    workloads = {cell.spec.workload for cell in read_suite(Path("shop-nightly.yaml")).cells}
+    assert workloads == {workload}
+    assert ("fill in    the TODOs in shop.py" in said) is (workload == MARKED)
+    assert Path("shop.py").read_text().count("# TODO") == (3 if workload == MARKED else 0)
+    assert ("instead, delete shop.py and add --" in said) is (not words)
+
+
+def test_an_image_can_be_an_application(new):
+    assert "fill in" in new("--app", "--image", "acme/api:2")
+    assert resolve({"system": "./shop.py"}).workload == MARKED
+
+
+def test_the_nightly_suite_of_the_example_has_only_faults_that_one_node_can_have(new):
+    new("--app", "--ci", "gitlab")
+    specs = [cell.spec for cell in read_suite(Path("shop-nightly.yaml")).cells]
+    assert {spec.workload for spec in specs} == {MARKED}
+    assert {kind for spec in specs for kind in spec.faults} == {"kill", "pause"}
+    assert "myapp" not in "".join(path.read_text() for path in Path().glob("*.py")).lower()
