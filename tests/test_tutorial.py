@@ -44,7 +44,9 @@ def test_commands_print_what_stands_in_the_tutorial(tmp_path: Path) -> None:
 def test_example_of_the_readme_finds_the_stale_read(
     tmp_path: Path, options: str, told: str
 ) -> None:
-    (example,) = re.findall(r"(?ms)^```python\n(.*?)^```", (ROOT / "README.md").read_text())
+    (example,) = re.findall(
+        r"(?ms)^```python\n(import pytest.*?)^```", (ROOT / "README.md").read_text()
+    )
     assert len([line for line in example.splitlines() if line]) == 7, "the heading says seven"
     (tmp_path / "test_example.py").write_text(
         example.replace(', env="sim"', f', env="sim"{options}')
