@@ -6,6 +6,7 @@ again, or half of a change is stored. So each round lets several requests begin 
 fault in the middle of them, undoes it soon, and waits until the application serves again.
 """
 
+import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import count
@@ -28,6 +29,8 @@ _LONG_EVERY: Final = 8
 """One in so many pauses outlasts the locks of 10 or 30 s, in a run that ends after its rounds."""
 _HOLD_MIN_S: Final = 0.2
 """The time limit shortens no fault to less than this."""
+_OPERATIONS_MAX: Final = 40
+"""In such a run about so many operations begin during a fault at most, which keeps it cheap."""
 _REST: Final = 3
 """In a run that lasts until its time limit: how much longer than an outage the rest after it is."""
 _ANSWERS: Final = (4, 8, 16)
@@ -98,9 +101,11 @@ class ApplicationRounds:
             yield from pace.sleep(round(self._between(_DELAY_S) * SECOND_NS))
         yield from pace.strike(package, plan)
         pace.burst, began_ns = 0, pace.now_ns
+        pace.rate_max = _OPERATIONS_MAX * SECOND_NS / max(hold_ns, 1)
         yield from pace.sleep(hold_ns)
         if not (package.hold_s or package.interval_s) and self._may_fail_over(package):
             yield from pace.await_writes(1, min(pace.long_wait_ns, self._spare_ns() - hold_ns))
+        pace.rate_max = math.inf
         yield from pace.undo([package])
         yield from self._recover()
         if self._timetable.rounds is None:

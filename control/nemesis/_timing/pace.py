@@ -10,6 +10,7 @@ Which faults come is up to a script: `rounds`, `pivots` or `application`. Nothin
 the history decides. So a simulated run repeats exactly, also from the list of its faults.
 """
 
+import math
 import random
 import statistics
 from collections import deque
@@ -65,6 +66,8 @@ class Pace:
         """Until the cluster has once stayed silent without a minority of its nodes."""
         self.writes_max: int | None = None
         """Clients slow down when so many writes have succeeded since the last op of the nemesis."""
+        self.rate_max = math.inf
+        """Clients slow down to this rate, unless they have to keep theirs."""
         self.burst = 0
         """So many operations begin at once."""
         self._gap_ns = 0
@@ -81,7 +84,8 @@ class Pace:
             self.progress.see(op)
             if op.type is OpType.INVOKE:
                 self.burst = max(0, self.burst - 1)
-                self._gap_ns = int(self.rng.random() * 2 * SECOND_NS / self.rate)
+                rate = self.rate if self._keeps_rate else min(self.rate, self.rate_max)
+                self._gap_ns = int(self.rng.random() * 2 * SECOND_NS / rate)
         elif op.f not in MARKS:
             self._completion = op
 

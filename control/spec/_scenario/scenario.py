@@ -93,8 +93,10 @@ class Scenario:
     @cached_property
     def is_application(self) -> bool:
         """Whether the system is a service with operations or parts of its own, not a data store."""
+        if len(self.spec.roles) > 1 or isinstance(self.workload, PromiseWorkload):
+            return True
         is_own = WORKLOADS.get(self.workload.name) is not self.workload
-        return len(self.spec.roles) > 1 or (is_own and self.spec.nodes == 1)
+        return is_own and self.spec.nodes == 1
 
     @cached_property
     def timing(self) -> Timing:

@@ -1,4 +1,4 @@
-"""The options by which kills and power failures fall at events."""
+"""The options by which faults fall at events."""
 
 from typing import Any
 
@@ -33,11 +33,18 @@ def test_an_event_that_cannot_be_seen_is_refused_by_name(env: str, event: str, s
         ({"matching": "x"}, "matching: has no effect without an event"),
         ({"at": ["log"], "matching": "("}, "matching: not a regular expression"),
         ({"at": ["log"], "within_s": 0}, "within_s: must be above 0"),
+        ({"at": ["log"], "after_s": 0.1}, "after_s: has no effect without at"),
+        ({"at": ["request"], "after_s": -1}, "after_s: must be from 0"),
     ],
 )
 def test_bad_options_are_refused(options: dict[str, Any], said: str) -> None:
     with pytest.raises(UsageError, match=said):
         resolve({"env": "sim", "faults": {"kill": options}})
+
+
+def test_a_pause_cannot_wait_for_a_file() -> None:
+    with pytest.raises(UsageError, match="at: file: pause can only wait for time, request"):
+        resolve({"env": "sim", "faults": {"pause": {"at": ["file"]}}})
 
 
 def test_a_plan_with_an_unknown_event_is_refused() -> None:
