@@ -48,7 +48,7 @@ def value_text(value: Any) -> str:
         text = msgspec.json.encode(value).decode()
     except (TypeError, ValueError, OverflowError, RecursionError):
         text = repr(value)
-    return text if len(text) <= VALUE_CHARS_MAX else text[: VALUE_CHARS_MAX - 1] + "…"
+    return cut(text)
 
 
 def error_text(error: Any) -> str:
@@ -59,6 +59,11 @@ def error_text(error: Any) -> str:
         text = ": ".join(error)
     else:
         return value_text(error)
+    return cut(text)
+
+
+def cut(text: str) -> str:
+    """Return a text at a length that fits a line."""
     return text if len(text) <= VALUE_CHARS_MAX else text[: VALUE_CHARS_MAX - 1] + "…"
 
 
@@ -90,8 +95,7 @@ def _txn_label(micros: Sequence[Any]) -> str:
             words.append(f"r {name}" if value is None else f"r {name}→{value_text(value)}")
         else:
             words.append(f"{f} {name} {value_text(value)}")
-    text = ", ".join(words)
-    return text if len(text) <= VALUE_CHARS_MAX else text[: VALUE_CHARS_MAX - 1] + "…"
+    return cut(", ".join(words))
 
 
 def plan_text(plan: Mapping[str, Any], nodes: Sequence[str]) -> str:

@@ -9,9 +9,13 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers._promises.promise import call_text, is_result
+from labrys.checkers.history import RETURNED
 from labrys.checkers.live._large.pairing import in_order, pairs
 from labrys.checkers.op import Op, OpType
-from labrys.control.report.labels import op_label
+from labrys.checkers.run.assertions import is_failed_assert
+from labrys.checkers.run.errors import _is_answer, error_code
+from labrys.control.report.labels import cut, op_label
 from labrys.control.report.schema import FAIL, INFO, OK, OPEN
 
 OUTCOME_NAMES: Final = {OK: "ok", FAIL: "fail", INFO: "info", OPEN: "info"}
@@ -23,6 +27,8 @@ class Operation(msgspec.Struct, frozen=True):
 
     invoke: Op
     completion: Op | None
+    is_call: bool = False
+    """Whether it is the call of a marked method."""
 
     @property
     def events(self) -> tuple[Op, ...]:
@@ -42,12 +48,19 @@ class Operation(msgspec.Struct, frozen=True):
 
     @property
     def result(self) -> Any:
-        return self.completion.value if self.completion and self.outcome == OK else None
+        value = self.completion.value if self.completion and self.outcome == OK else None
+        return value[RETURNED] if self.is_call and is_result(value) else value
 
     @property
     def label(self) -> str:
-        kind = self.completion.type if self.completion else OpType.INFO
-        return op_label(self.invoke.f, self.invoke.value, kind, self.result)
+        end = self.completion
+        if not self.is_call:
+            kind = end.type if end else OpType.INFO
+            return op_label(self.invoke.f, self.invoke.value, kind, self.result)
+        call = cut(call_text(self.invoke.f, self.invoke.value))
+        if end and end.type is not OpType.OK and (_is_answer(end) or is_failed_assert(end)):
+            return f"{call}→{error_code(end)}"
+        return call if self.result is None else f"{call}→{cut(repr(self.result))}"
 
 
 class Timeline:
@@ -57,6 +70,8 @@ class Timeline:
         ops = ops if isinstance(ops, Sequence) else list(ops)
         pairing = Pairing(ops)
         self.operations = sorted(pairing, key=lambda operation: operation.invoke.time)
+        if _are_calls(self.operations):
+            self.operations = [Operation(o.invoke, o.completion, True) for o in self.operations]
         self.unmatched = pairing.unmatched
         self.by_index: dict[int, Operation] = {}
         for operation in self.operations:
@@ -93,6 +108,13 @@ class Timeline:
             elif (other := self._others.get(index)) is not None:
                 moments.append(other.time // 1000)
         return (min(moments), max(moments)) if moments else None
+
+
+def _are_calls(operations: Sequence[Operation]) -> bool:
+    """Whether the operations have the form in which the calls of marked methods are recorded."""
+    results = (is_result(each.result) for each in operations if each.outcome == OK)
+    has_arguments = (isinstance(each.invoke.value, dict) for each in operations)
+    return next(results, False) and all(results) and all(has_arguments)
 
 
 class Pairing:
