@@ -12,7 +12,7 @@ from labrys.control.suite.summary import Summary
 
 SHOWN_MAX: Final = 10
 """The number of annotations of one kind that GitHub shows for a step."""
-MESSAGE_CHARS_MAX: Final = 2_000
+MESSAGE_CHARS_MAX: Final = 4_000
 
 
 def annotations(summary: Summary) -> Iterator[str]:
