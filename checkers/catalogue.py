@@ -146,8 +146,13 @@ def _own(
     if unused:
         raise ValueError(f"{model.__name__} reads its operations itself: drop {unused[0]}")
     if not isinstance(model, type) or not issubclass(model, Model):
-        raise ValueError(f"{model!r:.100} is no model: write a class that inherits from Model")
-    if issubclass(model, Narrating) and initial is None:
+        raise ValueError(
+            f"{model!r:.100} is no model: write a class that inherits from Model, or pass a plain "
+            "class to Workload.of(CLIENT, model=CLASS)"
+        )
+    if issubclass(model, Narrating):
+        if initial is not None:
+            raise ValueError(f"{model.__name__} sets its first state itself: drop initial")
         return model.checker(all_keys=all_keys)
     make: Callable[..., Model] = model
     try:

@@ -20,7 +20,7 @@ from labrys.checkers._promises.promise import (
 )
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
-from labrys.checkers.history import Operation, Phases
+from labrys.checkers.history import History, Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.proof import ended
 from labrys.checkers.run.errors import FAILED_ASSERT as FAILED_ASSERT
@@ -65,6 +65,13 @@ class Assertions(Measuring):
 
     def __init__(self, _promise: Promise | None = None) -> None:
         self._promise = _promise
+
+    def assert_fits(self, history: History) -> None:
+        """Accept every history."""
+
+    def is_final(self, finding: Finding) -> bool:
+        """No later operation repairs a failed assertion."""
+        return True
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """See `Measuring`."""

@@ -48,8 +48,15 @@ def parse_reading(
         raise UsageError("--model, --workload: use only one of them; a workload implies its model")
     kind: Kind | None = model
     also_checked: Sequence[Checker] = ()
-    if workload is not None:
-        judged = _workload(workload)
+    judged = None if workload is None else _workload(workload)
+    if model is not None and is_file(model):
+        from labrys.control.systems.registry import find_model, workload_with_model
+
+        judged = workload_with_model(model)
+        kind = find_model(model) if judged is None else None
+    elif model is not None:
+        check_choice("model", model, names(), where="--model")
+    if judged is not None:
         usual = judged.options()
         if level is None and failed_cas is None and nil_read != "any":
             also_checked = judged.also_checked(usual)
@@ -57,12 +64,6 @@ def parse_reading(
         level = judged.level(usual) if level is None else level
         if initial is None and judged.initial(usual) is not None:
             initial = json_text(judged.initial(usual))
-    if model is not None and is_file(model):
-        from labrys.control.systems.registry import find_model
-
-        kind = find_model(model)
-    elif model is not None:
-        check_choice("model", model, names(), where="--model")
     check_choice("format", file_format, (AUTO, *FORMATS), where="--format")
     if not 0 < timeout < float("inf"):
         raise UsageError(f"--check-timeout {timeout:g}: must be a number above 0")
@@ -89,7 +90,7 @@ def parse_reading(
         layout = layout_of(fields, ops, outcomes)
     except ValueError as error:
         raise UsageError(str(error)) from error
-    return Reading(
+    reading = Reading(
         kind,
         file_format,
         start,
@@ -108,6 +109,23 @@ def parse_reading(
             for checker in also_checked
             if isinstance(checker, Supplement) and (for_file := checker.for_file(start))
         ),
+    )
+    return reading if judged is None else _with_client(reading, judged)
+
+
+def _with_client(reading: Reading, workload: "Workload[Any]") -> Reading:
+    """Add the checkers of what the workload's client asserts and promises."""
+    from labrys.checkers.run.assertions import Assertions
+    from labrys.workloads._promises.workload import PromiseWorkload
+
+    if not isinstance(workload, PromiseWorkload):
+        return msgspec.structs.replace(reading, _assertions=Assertions())
+    options = workload.options()
+    return msgspec.structs.replace(
+        reading,
+        _assertions=Assertions(workload.promise),
+        _supplements=tuple(workload.also_checked(options)),
+        _main=workload.checker(options) if workload.promise.model is None else None,
     )
 
 

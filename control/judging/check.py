@@ -260,9 +260,11 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
         if not run.is_of_cluster:  # earlier releases kept nothing of its spec
             raise UsageError(f"{run.path}: this test is code; to check its history: {recheck}")
     if reading.model is not None:
+        is_named = isinstance(reading.model, str)
+        flag = f"--model {reading.model}" if is_named else "with the same --model or --workload"
         raise UsageError(
             f"{run.path}: a run is checked with the model of its workload; to check its history "
-            f"with another one: labrys check {run.history} --model {reading.model}"
+            f"with another one: labrys check {run.history} {flag}"
         )
     _assert_read_as_recorded(run, reading)
     from labrys.control.systems._programs.run_code import stand_ins

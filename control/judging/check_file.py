@@ -63,6 +63,10 @@ class Reading(msgspec.Struct, frozen=True):
     """Whether `--initial null` was given, which `initial` cannot tell from no flag."""
     _supplements: tuple[DataChecker, ...] = ()
     """What else the workload checks in a file of labrys' own format."""
+    _assertions: DataChecker | None = None
+    """Reports the assertions of a client that failed, if a workload is given."""
+    _main: DataChecker | None = None
+    """The workload's main checker, if `model` does not determine it."""
 
     def _limits(self) -> Limits:
         """Return the limits of a check that begins now."""
@@ -131,7 +135,7 @@ def _check(events: EventFile, reading: Reading, limits: Limits) -> Checked:
         nil_read=reading.nil_read or default_nil_read(reading.model, events.form),
         failed_cas=reading.failed_cas or default_failed_cas(reading.model),
     )
-    main = _checker(how)
+    main = how._main or _checker(how)
     with judge.no_collection():
         evidence = Evidence(limits=limits, spread=spread)
         results = {main.name: judge_events(main, events, evidence)}
@@ -141,7 +145,20 @@ def _check(events: EventFile, reading: Reading, limits: Limits) -> Checked:
                 result = judge_events(other, events, evidence)
                 if result.verdict is not Verdict.VALID or result.data:  # else it has nothing to say
                     results[other.name] = result
+        if how._assertions and events.form == "jsonl" and _has_failed_assert(events):
+            results[how._assertions.name] = judge_events(how._assertions, events, evidence)
     return _checked(events.name, how, readings, results)
+
+
+def _has_failed_assert(events: EventFile) -> bool:
+    """Look for the error code in the bytes, which is much faster than to read the events."""
+    from labrys.checkers.run.errors import FAILED_ASSERT
+
+    files = (events, *map(EventFile, events.joined))
+    try:
+        return any(FAILED_ASSERT.encode() in lines for file in files for lines in file.pieces())
+    except Unfit:
+        return True
 
 
 def _checker(how: Reading) -> DataChecker:

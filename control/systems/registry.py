@@ -115,6 +115,32 @@ def find_model(name: str) -> type[Model]:
     return own_file.load(path).model(inside)
 
 
+def workload_with_model(name: str) -> Workload[Any] | None:
+    """Return the workload whose plain class is meant by PATH.py[:CLASS]; None for a `Model`.
+
+    A plain class cannot judge a history without the marked methods. Raises UsageError.
+    """
+    path, inside = split(name)
+    file = own_file.load(path)
+    if inside in file.models or (file.models and not inside):
+        return None
+    fitting = {
+        model: workload
+        for workload in file.workloads.values()
+        if isinstance(workload, PromiseWorkload) and (model := workload.promise.model)
+        if inside in ("", model.__name__)
+    }
+    if len(fitting) == 1:
+        return next(iter(fitting.values()))
+    if not file.models:
+        raise UsageError(
+            f"--model {name}: names neither a subclass of Model nor the model of exactly one "
+            "Workload.of(CLIENT, model=CLASS); for a client with marked methods, write "
+            "--workload FILE.py with the file that has the client"
+        )
+    return None
+
+
 def workloads_for(system: str) -> Mapping[str, Workload[Any]]:
     """Return all workloads by name: those of labrys, and those in the system's own file.
 
