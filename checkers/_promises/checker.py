@@ -6,6 +6,7 @@ compared with the other responses of the same method.
 """
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any, Final, cast
 
 import msgspec
@@ -14,7 +15,7 @@ from labrys.checkers._promises.model import PlainModel, Response
 from labrys.checkers._promises.objects import Call, Outcome
 from labrys.checkers._promises.promise import PromiseError, place_of, shown
 from labrys.checkers._promises.results import ANY, is_field_name, scalars, unknown_fields
-from labrys.checkers.budget import Budget
+from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import RETURNED, History
 from labrys.checkers.linearizability.checker import Judged, Linearizable, _undecided
@@ -25,6 +26,7 @@ from labrys.checkers.linearizability.search import Stuck, Survived
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
 _MISTAKE: Final = "model-mistake"
+_BEAMS: Final = (2,)
 _GONE: Final = "not-found"
 """A refusal that is about the object, whether or not the model knows it."""
 
@@ -77,7 +79,7 @@ class ModelChecker(Linearizable):
     def _decided(self, subject: Subject, budget: Budget) -> Survived | Stuck | GaveUp:
         model = self._plain
         model.mistake = None
-        decided = decide(subject.search(budget), budget)
+        decided = _with_narrow_beam(subject, budget) or decide(subject.search(budget), budget)
         if model.has_learned and model.pure and not isinstance(decided, Survived):
             model.pure = frozenset()  # the search took it for granted that queries change nothing
             return self._decided(subject, budget)
@@ -99,7 +101,7 @@ class ModelChecker(Linearizable):
         if not (first.is_ok and methods[first.f].returns_id):
             return False
         created = (one for one in self._history.operations if methods[one.f].returns_id)
-        return sum(one.value == first.value for one in created) > 1
+        return len([one for one in created if one.value == first.value]) > 1
 
     def _misreading(self, subject: Subject, stuck: Stuck) -> PromiseError | None:
         """Return the mistake, if the model rejects a form of response that is the usual one."""
@@ -148,6 +150,17 @@ class ModelChecker(Linearizable):
         return (
             one.value[RETURNED] for one in self._history.operations if one.f == name and one.is_ok
         )
+
+
+def _with_narrow_beam(subject: Subject, budget: Budget) -> Survived | None:
+    """Look for an order among the likeliest ones. That is mostly enough, and calls the model least."""
+    for width in _BEAMS:
+        search = subject.search(budget)
+        search.beam = width
+        with suppress(BudgetSpent):  # the search that follows will say so
+            if search.run() is None:
+                return search.survived()
+    return None
 
 
 def _has(field: str) -> Callable[[Any], bool]:

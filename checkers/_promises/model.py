@@ -151,8 +151,8 @@ class PlainModel(Narrating):
         options = [*dict.fromkeys(map(_expectation, outcomes))]
         text = f"the model {' or '.join(options[:_STATES_SHOWN])}"
         text += " or others" * (len(options) > _STATES_SHOWN)
-        for outcome in outcomes if response is not None else ():
-            candidates = _candidates(outcome.result, response.result).values()
+        for outcome in outcomes:
+            candidates = _candidates(outcome.result, response and response.result).values()
             if old := [each for some in candidates for each in some if each in outcome.state.ids]:
                 return f"{text}, and the id {shown(old[0])} was given out before"
         return text

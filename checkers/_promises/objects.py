@@ -44,14 +44,14 @@ class Call:
         self.method = method
         self.is_query = method.kind is Kind.QUERY
         self._text = text
-        given = msgspec.json.decode(text)
+        given: dict[str, Any] = msgspec.json.decode(text)
         is_mutable = any(isinstance(value, list | dict) for value in given.values())
         self._arguments = None if is_mutable else given
 
     def arguments(self) -> dict[str, Any]:
         """Return arguments that the model may keep and change."""
         given = self._arguments
-        return msgspec.json.decode(self._text) if given is None else given
+        return msgspec.json.decode(self._text, type=dict[str, Any]) if given is None else given
 
 
 class State:
@@ -142,7 +142,7 @@ class Objects:
             return "no object"
         instance = self._loaded(state.pickled)
         try:
-            if type(instance).__repr__ is not object.__repr__:
+            if any("__repr__" in vars(base) for base in type(instance).__mro__[:-1]):
                 return shown(instance)
         except Exception:  # a broken __repr__ must not hide the finding
             pass
@@ -210,11 +210,10 @@ class Objects:
             return [self._mistake(state, call, problem)]
         if not call.is_query or names:
             return first
-        # A defaultdict grows when it is read.
-        if b"defaultdict" not in state.pickled and any(
-            each.state is not state and self.shown(each.state) != self.shown(state)
-            for each in first
-        ):
+        unchanged = sorted(self._pickled(self._loaded(state.pickled)))
+        changed = (each.state for each in first if each.state is not state)
+        has_changed = any(sorted(each.pickled) != unchanged for each in changed)
+        if has_changed and b"defaultdict" not in state.pickled:  # that grows when it is read
             problem = "changed the object, although it is a @query; mark it as an @operation"
             return [self._mistake(state, call, problem)]
         return [each._replace(state=state) for each in first]

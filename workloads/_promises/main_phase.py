@@ -1,9 +1,10 @@
 """The calls of the main phase: all workers crowd on a few objects, which are soon replaced.
 
-Races need several calls on one object at once, and the search for an order needs few calls on each
-object. Its cost grows exponentially with the writes that are in flight or have an unknown outcome,
-so their number on one object is limited. Some calls go back to older objects, which have been
-through a fault since they were last used.
+Races need several calls on one object at once, but the search for an order needs few orders to
+choose from. A write that begins while n others are in flight or have an unknown outcome multiplies
+their number by at most n + 1. With a model, an object is replaced before that product gets large.
+
+Some calls go back to older objects, which may have been through a fault since they were last used.
 """
 
 import itertools
@@ -23,10 +24,9 @@ from labrys.workloads.generator.context import CLIENTS_MASK, Context
 
 _WORKERS_PER_OBJECT: Final = 5
 _HOT_MIN: Final = 2
-_OPEN_WRITES_MAX: Final = 6
-"""The most writes on one object that are in flight or have an unknown outcome."""
-_UNKNOWN_MAX: Final = 3
-"""An object with this number of unknown outcomes is replaced."""
+_ORDERS_MAX: Final = 1_000
+_IN_FLIGHT_MAX: Final = 4
+"""The most writes at once on a service that has only one object, which cannot be replaced."""
 _WRITE_SHARE: Final = 0.6
 _OLD_SHARE: Final = 0.1
 _OLD_MAX: Final = 100
@@ -35,14 +35,16 @@ _REFUSAL_COST: Final = 5
 
 
 class _Object(Known):
-    __slots__ = ("calls_left", "is_written", "unknown", "writing")
+    __slots__ = ("calls_left", "is_written", "open_writes", "orders")
 
     def __init__(self, key: str | None, calls_left: float) -> None:
         super().__init__(key)
         self.calls_left = calls_left
         self.is_written = False
-        self.writing = 0
-        self.unknown = 0
+        self.open_writes = 0
+        """The writes that are in flight or have an unknown outcome."""
+        self.orders = 1
+        """An upper bound for the number of orders in which its writes can have taken effect."""
 
 
 class MainPhase:
@@ -71,15 +73,15 @@ class MainPhase:
         self._hot: list[_Object] = []
         self._old: deque[_Object] = deque(maxlen=_OLD_MAX)
         self._being_created = 0
-        self._open: dict[int | str, _Object] = {}
-        """By process: the object of its call."""
+        self._open: dict[int | str, tuple[_Object, int]] = {}
+        """By process: the object of its call, and the factor that the call adds to its orders."""
 
     def next(self, ctx: Context) -> Op | Pending:
         """See `Planner`."""
         if not ctx.free & CLIENTS_MASK:
             return PENDING
         chosen = self._object(ctx.rng)
-        mark = chosen and self._method(chosen, ctx.rng)
+        mark = None if chosen is None else self._method(chosen, ctx.rng)
         if chosen is None or mark is None:
             return self._on_new_object(ctx) if self._has_keys else PENDING
         if not mark.method.has_key:  # no answer will come that counts for this object
@@ -89,7 +91,7 @@ class MainPhase:
 
     def ended(self, completion: Op) -> None:
         """See `Planner`."""
-        target = self._open.pop(completion.process, None)
+        target, factor = self._open.pop(completion.process, (None, 1))
         if target is None:
             return
         mark, is_ok = self._marks[completion.f], completion.type is OpType.OK
@@ -97,8 +99,10 @@ class MainPhase:
         if is_ok:
             target.learn(mark, completion.value[RETURNED], self._marks)
         if kind in WRITES:
-            target.writing -= 1
-            target.unknown += completion.type is OpType.INFO and target is not self._whole
+            is_unknown = completion.type is OpType.INFO and target is not self._whole
+            target.open_writes -= not is_unknown
+            if completion.type is OpType.FAIL and not self._promise.is_answer(completion):
+                target.orders //= factor
             target.is_written |= is_ok
         if kind is Kind.CREATES:
             self._being_created -= 1
@@ -133,15 +137,21 @@ class MainPhase:
         """Return a method that can be called now, if there is one."""
         writes = [mark for mark in self._writes if self._can_write(mark, chosen)]
         reads = [mark for mark in self._reads if self._target(mark, chosen).allows(mark)]
-        is_unused = not (chosen.is_written or chosen.writing or chosen.unknown)
+        is_unused = not (chosen.is_written or chosen.open_writes)
         is_write = writes and (is_unused or not reads or rng.random() < _WRITE_SHARE)
         return rng.choice(writes if is_write else reads) if writes or reads else None
 
     def _can_write(self, mark: Mark, chosen: _Object) -> bool:
         target = self._target(mark, chosen)
-        is_limited = self._promise.model is not None
-        has_room = not is_limited or target.writing + target.unknown < _OPEN_WRITES_MAX
-        return has_room and target.allows(mark)
+        return self._has_room(target) and target.allows(mark)
+
+    def _has_room(self, target: _Object) -> bool:
+        """Whether the history of an object stays easy to check with one more write."""
+        if self._promise.model is None:
+            return True
+        if target is self._whole:
+            return target.open_writes < _IN_FLIGHT_MAX
+        return target.orders * (target.open_writes + 1) <= _ORDERS_MAX
 
     def _target(self, mark: Mark, chosen: _Object) -> _Object:
         return chosen if mark.method.has_key else self._whole
@@ -150,12 +160,18 @@ class MainPhase:
         arguments = target.arguments(mark, ctx.rng, self._numbers)
         op = assign(ctx, template(mark.method.name, arguments, key=target.key))
         assert type(op) is Op, "a worker is free"
-        self._open[op.process] = target
-        target.writing += mark.method.kind in WRITES
+        factor = 1
+        if mark.method.kind in WRITES:
+            target.open_writes += 1
+            is_counted = self._promise.model is not None and target is not self._whole
+            factor = target.open_writes if is_counted else 1
+        target.orders *= factor
+        self._open[op.process] = target, factor
+        self._retire(target)
         return op
 
     def _retire(self, target: _Object) -> None:
-        if target in self._hot and (target.calls_left <= 0 or target.unknown >= _UNKNOWN_MAX):
+        if target in self._hot and (target.calls_left <= 0 or not self._has_room(target)):
             self._hot.remove(target)
             self._old.append(target)
 

@@ -26,7 +26,9 @@ _IDS_PER_CALL: Final = 4
 
 def rehearsed(promise: Promise, marks: Mapping[str, Mark], client: type) -> Promise:
     """Return the promise with what its model knows. Raises PromiseError for a mistake."""
-    codes, fields, results = set(), set(), {}
+    codes: set[str] = set()
+    fields: set[str] = set()
+    results: dict[str, Any] = {}
     for mark, outcome in _Rehearsal(promise, marks).outcomes():
         if outcome.refusal is not None:
             codes.update([] if outcome.refusal is ANY else [outcome.refusal])

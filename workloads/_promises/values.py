@@ -43,7 +43,7 @@ class result_of:
         if self._field is None:
             return result
         try:
-            return result[self._field] if isinstance(result, dict | list) else None
+            return None if isinstance(result, str) else result[self._field]
         except (LookupError, TypeError):
             return None
 
