@@ -1,6 +1,6 @@
 """A plain class as the model, beside the same rules as a hand-written `Model`.
 
-    python -m benchmarks.promises [--ops-per-key N ...]
+    python -m benchmarks.promises
 
 Each history has 10,000 operations of 10 clients that are busy all the time, and 1 % of them time
 out. The figures are CPU seconds from the history in memory to the verdict, the least of three. The
@@ -10,7 +10,6 @@ The second table shows that the default keys keep the check decidable, also with
 many timeouts, and with models that no `Model` can express.
 """
 
-import argparse
 import gc
 import sys
 import time
@@ -18,6 +17,7 @@ from collections.abc import Callable, Hashable
 from functools import partial
 from typing import Any
 
+from msgspec.structs import replace
 from tests.workloads.promises import examples
 from tests.workloads.promises.in_memory import Run
 
@@ -27,8 +27,12 @@ from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.models import Action, Illegal, Model
 from labrys.checkers.verdict import Verdict
 from labrys.control.judging.judge import no_collection
+from labrys.workloads import generator
+from labrys.workloads._promises.main_phase import MainPhase
+from labrys.workloads._promises.planner import Planning
 
 _OPERATIONS = 10_000
+_LONG_KEYS = 150
 _RATIO_MAX = 2.0
 _TURNS = 3
 
@@ -100,19 +104,23 @@ class _Queue(_ByHand):
 _BY_HAND = {"cards": _Card, "transfers": _Accounts, "queues": _Queue}
 
 
-def main(args: list[str]) -> int:
+def main() -> int:
     """Print both tables."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--ops-per-key", type=int, nargs="+", default=[20])
     is_met = True
     print(f"{'model':10} {'per key':>8} {'plain':>7} {'Model':>7} {'ratio':>6}")
-    for per_key in parser.parse_args(args).ops_per_key:
+    for per_key in (None, _LONG_KEYS):
         for name, by_hand in _BY_HAND.items():
-            run = _run(name, clients=10, timeouts=0.01, ops_per_key=per_key)
+            if per_key and name == "queues":
+                continue  # neither kind of model can decide that in minutes
+            run = _run(name, clients=10, timeouts=0.01, per_key=per_key)
             checkers = partial(run.workload.checker, run.options), partial(_usual, by_hand)
             turns = [[_timed(make, run.history) for make in checkers] for _ in range(_TURNS)]
+            keys = per_key or "default"
             plain, usual = map(min, zip(*turns, strict=True))
-            print(f"{name:10} {per_key:8} {plain:7.2f} {usual:7.2f} {plain / usual:6.2f}", flush=True)
+            print(
+                f"{name:10} {keys:>8} {plain:7.2f} {usual:7.2f} {plain / usual:6.2f}",
+                flush=True,
+            )
             is_met &= plain <= _RATIO_MAX * usual < float("inf")
     print(f"\n{'model':10} {'clients':>8} {'timeouts':>9} {'plain':>7}")
     for name in examples.ALL:
@@ -124,13 +132,22 @@ def main(args: list[str]) -> int:
     return 0 if is_met else 1
 
 
-def _run(name: str, **how: Any) -> Run:
+def _run(name: str, per_key: int | None = None, **how: Any) -> Run:
+    """Return a run with the default keys, or with about `per_key` calls on each key."""
     workload = examples.ALL[name]
-    return Run(workload, workload.marked(), seed=1, **how).main(_OPERATIONS)
+    run = Run(workload, workload.marked(), seed=1, **how)
+    if per_key is None:
+        return run.main(_OPERATIONS)
+    unlimited = MainPhase(replace(workload.promise, model=None), workload.marks, per_key, 10)
+    run.play(generator.limit(_OPERATIONS, Planning(unlimited)))
+    return run
 
 
 def _usual(model: type[Model]) -> Checker:
-    return Linearizable(model())
+    """Return the check without the guard for users' models, which would only make it slower."""
+    checker = Linearizable(made := model())
+    checker._guarded = made
+    return checker
 
 
 def _timed(make: Callable[[], Checker], history: History) -> float:
@@ -143,4 +160,4 @@ def _timed(make: Callable[[], Checker], history: History) -> float:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(main())

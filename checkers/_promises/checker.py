@@ -5,28 +5,33 @@ is repeated while every call of the model is watched, and the responses that it 
 compared with the other responses of the same method.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from itertools import pairwise
 from typing import Any, Final, cast
 
 import msgspec
 
+from labrys.checkers._promises.choices import NewId
 from labrys.checkers._promises.model import PlainModel, Response
-from labrys.checkers._promises.objects import Call, Outcome
-from labrys.checkers._promises.promise import PromiseError, place_of, shown
-from labrys.checkers._promises.results import ANY, is_field_name, scalars, unknown_fields
+from labrys.checkers._promises.objects import Call, Outcome, place_in_model
+from labrys.checkers._promises.promise import PromiseError, shown
+from labrys.checkers._promises.results import ANY, is_field_name, scalars, type_of, unknown_fields
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence
-from labrys.checkers.history import RETURNED, History
+from labrys.checkers.history import FOREVER, RETURNED, History
 from labrys.checkers.linearizability.checker import Judged, Linearizable, _undecided
 from labrys.checkers.linearizability.decide import GaveUp, decide
 from labrys.checkers.linearizability.explain import explained
 from labrys.checkers.linearizability.object_history import Subject
 from labrys.checkers.linearizability.search import Stuck, Survived
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.wording import ended
 
 _MISTAKE: Final = "model-mistake"
-_BEAMS: Final = (2,)
+_BEAM: Final = 2
+_SUSPICIOUS_MIN: Final = 3
+"""If there are at least this many objects and all fail, the model may be what is wrong."""
 _GONE: Final = "not-found"
 """A refusal that is about the object, whether or not the model knows it."""
 
@@ -48,7 +53,7 @@ class ModelChecker(Linearizable):
                 hint = "the mistake is in the model or the client, so the service was not judged"
                 return CheckResult(Verdict.ERROR, finding.message, hint)
         if result.verdict is Verdict.INVALID:
-            return msgspec.structs.replace(result, hint=self._hint(result.findings))
+            return msgspec.structs.replace(result, hint=self._hint(result, evidence))
         return result
 
     def _judge_object(self, subject: Subject, budget: Budget) -> Judged:
@@ -85,15 +90,34 @@ class ModelChecker(Linearizable):
             return self._decided(subject, budget)
         return decided
 
-    def _hint(self, findings: Sequence[Finding]) -> str | None:
-        """Point to `transient` if all findings are about one refusal that the model never gives."""
-        code, *others = {each.data["refusal"] for each in findings if "refusal" in each.data}
-        if others or code in (None, _GONE, *self._plain.promise.model_codes):
-            return None
-        return (
-            f"if {code} only means that the caller should try again, pass transient={[code]} to "
-            "Workload.of"
-        )
+    def _hint(self, result: CheckResult, evidence: Evidence) -> str | None:
+        """Say what to look at if the findings suggest that the promise is stated wrongly."""
+        code, *others = {each.data["refusal"] for each in result.findings if "refusal" in each.data}
+        if not others and code not in (None, _GONE, *self._plain.promise.model_codes):
+            return (
+                f"if {code} only means that the caller should try again, pass transient={[code]} "
+                "to Workload.of"
+            )
+        used = {one.key for one in self._history.operations if one.is_ok}
+        if len(result.data["invalid_keys"]) == len(used) >= _SUSPICIOUS_MIN:
+            return "every object fails, so check that the model says what you mean"
+        first_fault_ns = min((event.time for event in evidence.faults), default=FOREVER)
+        for finding in result.findings:
+            if self._is_undisturbed(finding, first_fault_ns):
+                return (
+                    f"no fault and no concurrent call is involved in op {max(finding.ops)}, so "
+                    "first check that the model says what you mean"
+                )
+        return None
+
+    def _is_undisturbed(self, finding: Finding, first_fault_ns: int) -> bool:
+        """Whether the calls on its object came one after the other, before the first fault."""
+        moment = finding.moment or 0
+        calls = [
+            each for each in self._history.operations_by_key()[finding.key] if each.call < moment
+        ]
+        is_serial = all((a.ret or FOREVER) < b.call for a, b in pairwise(calls))
+        return is_serial and bool(calls) and ended(calls[-1]).time < first_fault_ns
 
     def _shares_id(self, subject: Subject) -> bool:
         """Whether the service gave the id of this object to another one too."""
@@ -112,7 +136,7 @@ class ModelChecker(Linearizable):
                 for outcome in self._plain.expected(action, end.state) if response else ():
                     if problem := self._problem(name, outcome, cast(Response, response)):
                         model: Any = self._plain.promise.model
-                        where = place_of(getattr(model, name))
+                        where = place_in_model(model, name)
                         return PromiseError(f"{model.__name__}.{name} {problem}", where)
         return None
 
@@ -128,11 +152,15 @@ class ModelChecker(Linearizable):
                 )
         if outcome.refusal is not None or response.refusal is not None:
             return None
-        if outcome.result is None and found is not None and name in promise.silent_in_model:
-            if self._always(name, lambda result: result is not None):
+        types = {*promise.model_types.get(name, ()), type_of(outcome.result)}
+        is_open = found is None or outcome.result is ANY or isinstance(outcome.result, NewId)
+        if not is_open and type_of(found) not in types:
+            if self._always(name, lambda result: type_of(result) not in types):
+                what = "nothing" if outcome.result is None else shown(outcome.result)
                 return (
-                    f"returns nothing, but the client's {name} returns values such as "
-                    f"{shown(found)}; return the right value, or ANY if the model cannot know it"
+                    f"returns {what}, but the client's {name} returns values such as "
+                    f"{shown(found)}; return the same type in both, or ANY if the model cannot "
+                    "know the result"
                 )
         elif extra := unknown_fields(outcome.result, found):
             usual = [field for field in sorted(extra) if self._always(name, _has(field))]
@@ -153,13 +181,12 @@ class ModelChecker(Linearizable):
 
 
 def _with_narrow_beam(subject: Subject, budget: Budget) -> Survived | None:
-    """Look for an order among the likeliest ones. That is mostly enough, and calls the model least."""
-    for width in _BEAMS:
-        search = subject.search(budget)
-        search.beam = width
-        with suppress(BudgetSpent):  # the search that follows will say so
-            if search.run() is None:
-                return search.survived()
+    """Look among the likeliest orders first. That is mostly enough, and calls the model least."""
+    search = subject.search(budget)
+    search.beam = _BEAM
+    with suppress(BudgetSpent):  # the search that follows will say so
+        if search.run() is None:
+            return search.survived()
     return None
 
 

@@ -22,7 +22,7 @@ def choose(options: Iterable[_T]) -> _T:
     branch = _current("choose")
     listed = list(islice(options, CHOICES_MAX + 1))
     if not listed:
-        raise ValueError("there is nothing to choose from")
+        raise ValueError("there is nothing to choose from; handle that case before choose()")
     if isinstance(options, Set):
         listed.sort(key=repr)
     return listed[branch.decide(len(listed))]

@@ -14,6 +14,7 @@ from typing import Any, Final
 from labrys.checkers import kinds
 from labrys.checkers._promises.promise import (
     CHECKS,
+    KEY,
     NOT_YET,
     WRITES,
     Kind,
@@ -36,6 +37,11 @@ from labrys.checkers.wording import ended, key_name, place
 EVENTUALLY_WITHIN_S: Final = 10.0
 _REFUSED_CHECK: Final = "refused-check"
 _NEVER_HELD: Final = "never-held"
+_UNDECLARED: Final = (
+    "if this error means that the service refused the call, let the client raise DefiniteError for "
+    "it (with JsonClient: refusals={STATUS: CODE})"
+)
+_WHOLE_RESPONSE: Final = "the @creates method returned a whole response; return only the id"
 _HINTS: Final = {
     kinds.DUPLICATED: "if equal arguments may get the same id, draw them with unique()",
     _REFUSED_CHECK: "if a correct service may refuse here, catch the DefiniteError in the method, "
@@ -189,8 +195,8 @@ class _Kept:
             return CheckResult(Verdict.INVALID, summary, _HINTS[findings[0].kind], findings)
         if not self._acknowledged:
             return vacuous(NOTHING_SUCCEEDED)
-        for lack, hint in self._lacks():
-            return CheckResult(Verdict.UNKNOWN, lack, hint, saw_too_little=True)
+        if lack := next(self._lacks(), None):
+            return CheckResult(Verdict.UNKNOWN, *lack)
         objects, answers = len(self._acknowledged), self._answers
         return CheckResult(
             Verdict.VALID, f"{counted(objects, 'object')}, {counted(answers, 'answered call')}"
@@ -207,8 +213,9 @@ class _Kept:
             yield (
                 f"{with_object(operation)} got no answer after the recovery; it ended with "
                 f"{error_code(end)}{_example(end)}",
-                "if this error means that the service refused the call, let the client raise "
-                "DefiniteError for it (with JsonClient: refusals={STATUS: CODE})",
+                _WHOLE_RESPONSE
+                if isinstance(operation.invoke.value.get(KEY), dict)
+                else _UNDECLARED,
             )
         for operation in self._waiting.values():
             yield (

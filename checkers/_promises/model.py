@@ -11,6 +11,7 @@ creation timed out thus gets its value from the first response that shows it.
 
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Sequence
+from functools import cached_property
 from itertools import islice, product
 from typing import Any, ClassVar, Final, cast
 
@@ -18,7 +19,14 @@ import msgspec
 
 from labrys.checkers._promises.choices import NewId
 from labrys.checkers._promises.kept import EVENTUALLY_WITHIN_S, Promises
-from labrys.checkers._promises.objects import NOT_CREATED, Call, Objects, Outcome, State
+from labrys.checkers._promises.objects import (
+    NOT_CREATED,
+    Call,
+    Objects,
+    Outcome,
+    State,
+    place_in_model,
+)
 from labrys.checkers._promises.promise import (
     CHECKS,
     Kind,
@@ -29,7 +37,7 @@ from labrys.checkers._promises.promise import (
     shown,
     with_object,
 )
-from labrys.checkers._promises.results import is_field_name, scalars
+from labrys.checkers._promises.results import ANY, is_field_name, scalars
 from labrys.checkers._support.narrating import Narrating
 from labrys.checkers.checker import DataChecker
 from labrys.checkers.history import RETURNED, Operation
@@ -47,11 +55,14 @@ _ILLEGAL: Final = Illegal("the model disagrees")
 class Response:
     """What the service answered to a call."""
 
-    __slots__ = ("refusal", "result")
-
     def __init__(self, result: Any, refusal: str | None) -> None:
         self.result = result
         self.refusal = refusal
+
+    @cached_property
+    def scalars(self) -> Counter[tuple[Any, Any]]:
+        """The scalars of the result, each after the name of its field."""
+        return Counter(scalars(self.result))
 
 
 class PlainModel(Narrating):
@@ -137,9 +148,13 @@ class PlainModel(Narrating):
 
     def sentence(self, operation: Operation, action: Action, state: Hashable) -> str:
         """See `Narrating`."""
+        model, objection = cast(type, self.promise.model), self.objection(action, state)
+        names_line = any(outcome.refusal is ANY for outcome in self.expected(action, state))
+        if not names_line and (where := place_in_model(model, operation.f)):
+            objection += f" ({where})"
         return (
-            f"{with_object(operation)} {outcome_text(operation)}, but "
-            f"{self.objection(action, state)}. The state is {self.shown(state)}."
+            f"{with_object(operation)} {outcome_text(operation)}, but {objection}. The state is "
+            f"{self.shown(state)}."
         )
 
     def objection(self, action: Action, state: Hashable) -> str:
@@ -152,7 +167,7 @@ class PlainModel(Narrating):
         text = f"the model {' or '.join(options[:_STATES_SHOWN])}"
         text += " or others" * (len(options) > _STATES_SHOWN)
         for outcome in outcomes:
-            candidates = _candidates(outcome.result, response and response.result).values()
+            candidates = _candidates(outcome.result, response or Response(None, None)).values()
             if old := [each for some in candidates for each in some if each in outcome.state.ids]:
                 return f"{text}, and the id {shown(old[0])} was given out before"
         return text
@@ -182,7 +197,7 @@ class PlainModel(Narrating):
         self, before: State, call: Call, outcome: Outcome, response: Response
     ) -> Iterator[State]:
         """Yield the states after a call, for each way to take its new ids from the response."""
-        candidates = _candidates(outcome.result, response.result)
+        candidates = _candidates(outcome.result, response)
         fresh = [[each for each in some if each not in before.ids] for some in candidates.values()]
         for ids in islice(product(*fresh), _NAMINGS_MAX) if candidates else ():
             if len({*ids}) == len(ids):
@@ -214,18 +229,18 @@ def _expectation(outcome: Outcome) -> str:
     return outcome.words if outcome.refusal is not None else f"returns {shown(outcome.result)}"
 
 
-def _candidates(expected: Any, found: Any) -> dict[NewId, list[Any]]:
+def _candidates(expected: Any, response: Response) -> dict[NewId, list[Any]]:
     """Return, for each placeholder in a result, the values of the response that it may stand for.
 
     They are in a field of the same name, and nothing else that is expected there accounts for them.
     """
-    known = Counter(scalars(expected))
-    spare = defaultdict(list)
-    for field, value in Counter(scalars(found)) - known:
-        if isinstance(value, int | float | str) and not isinstance(value, bool):
-            spare[field].append(value)
-            if is_field_name(field) and isinstance(value, str) and value.isdecimal():
-                spare[field].append(int(value))
-    places = [(field, value) for field, value in known if isinstance(value, NewId)]
+    known = [*scalars(expected)]
     # A field that is named after a new id has another name in the response.
-    return {value: spare[field] for field, value in places if not isinstance(field, NewId)}
+    places = {each: at for at, each in known if type(each) is NewId and type(at) is not NewId}
+    spare = defaultdict(list)
+    for (field, value), count in response.scalars.items() if places else ():
+        if type(value) in (int, float, str) and count > known.count((field, value)):
+            spare[field].append(value)
+            if is_field_name(field) and value.isdecimal():
+                spare[field].append(int(value))
+    return {placeholder: spare[field] for placeholder, field in places.items()}

@@ -10,6 +10,7 @@ import io
 import pickle
 import traceback
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from types import FunctionType
 from typing import Any, Final, NamedTuple
 
@@ -31,6 +32,7 @@ from labrys.checkers._promises.results import ANY, as_json
 
 _STATES_MAX: Final = 100_000
 """With more states than this, those of earlier objects are forgotten."""
+_LIKE_REFUSALS: Final = (ValueError, LookupError, RuntimeError)
 _NO_NAMES: Final[Mapping[NewId, Any]] = {}
 
 
@@ -180,13 +182,17 @@ class Objects:
                 instance, result = self._model(**call.arguments()), ANY
             else:
                 instance = self._loaded(state.pickled)
-                result = getattr(instance, call.method.name)(**call.arguments())
+                result = getattr(instance, call.method.name)
+                if callable(result) or not call.is_query or call.arguments():
+                    result = result(**call.arguments())  # otherwise a query reads an attribute
         except self._refusal as error:
             return Outcome(state, None, vars(error)["code"], f"refuses it with {error}")
         except AssertionError as error:
             return Outcome(state, None, ANY, f"refuses it: {_assertion(error)}")
         except (Exception, SystemExit) as error:
             problem = f"raised {type(error).__name__}: {error}"
+            if state is not NOT_CREATED and isinstance(error, _LIKE_REFUSALS):
+                problem += " (to refuse a call, use `assert` or raise DefiniteError(CODE))"
             return self._mistake(state, call, problem, self._place_of(error))
         try:
             result = as_json(result, of_model=True)
@@ -252,9 +258,7 @@ class Objects:
 
     def _mistake(self, state: State, call: Call, problem: str, where: str | None = None) -> Outcome:
         name = name_in_model(call.method)
-        function = getattr(self._model, name)
-        if where is None and inspect.isfunction(function):
-            where = place_of(inspect.unwrap(function))
+        where = where or place_in_model(self._model, name)
         text = f"{self._model.__name__}.{call_text(name, call.arguments())} {problem}"
         if state is not NOT_CREATED:
             text += f". The state was {self.shown(state)}"
@@ -274,12 +278,22 @@ def name_in_model(method: Method) -> str:
 
 def taken_by(model: type, method: Method) -> tuple[str, ...]:
     """Return the arguments of a client's method that the model has parameters for."""
-    function = getattr(model, name_in_model(method))
-    if function is object.__init__:
+    function = getattr(model, name_in_model(method), None)
+    if not inspect.isfunction(function):
         return ()
     parameters = inspect.signature(function).parameters
     takes_all = any(each.kind is each.VAR_KEYWORD for each in parameters.values())
     return tuple(name for name in method.parameters if takes_all or name in parameters)
+
+
+def place_in_model(model: type, name: str = "") -> str | None:
+    """Return the line of a method, or else of the class; None if that is not known."""
+    function = getattr(model, name, None)
+    if inspect.isfunction(function) and function.__code__.co_filename[0] != "<":
+        return place_of(inspect.unwrap(function))
+    with suppress(OSError, TypeError):
+        return file_and_line(inspect.getfile(model), inspect.getsourcelines(model)[1])
+    return None
 
 
 def _assertion(error: AssertionError) -> str:
@@ -288,7 +302,7 @@ def _assertion(error: AssertionError) -> str:
 
 
 class _Pickler(pickle.Pickler):
-    """Stores local classes and functions by their place in a list."""
+    """Stores classes and local functions by their place in a list."""
 
     def __init__(self, file: io.BytesIO, code: list[Any]) -> None:
         super().__init__(file)
@@ -296,7 +310,8 @@ class _Pickler(pickle.Pickler):
         self._places = {_identity(each): place for place, each in enumerate(code)}
 
     def persistent_id(self, value: Any) -> int | None:
-        if not isinstance(value, type | FunctionType) or "<" not in value.__qualname__:
+        is_local = isinstance(value, FunctionType) and "<" in value.__qualname__
+        if not is_local and not isinstance(value, type):
             return None
         place = self._places.setdefault(_identity(value), len(self._code))
         if place == len(self._code):

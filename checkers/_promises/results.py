@@ -4,6 +4,7 @@ The result of a model may also contain wildcards for what it does not know.
 """
 
 import dataclasses
+import inspect
 import math
 from collections.abc import Collection, Iterator, Mapping, Set
 from datetime import date, time, timedelta
@@ -118,6 +119,12 @@ def known_part(result: Any) -> Any:
     return None if result is ANY or isinstance(result, NewId) else result
 
 
+def type_of(result: Any) -> type:
+    """Return the JSON type of a result; float for every number."""
+    kind = type(known_part(result))
+    return float if kind in (int, bool) else kind
+
+
 def is_field_name(field: Any) -> bool:
     """Whether `scalars` yielded the name of a field, which JSON has turned into a string."""
     return bool(field == _AS_KEY)
@@ -183,4 +190,6 @@ def _simpler(value: Any) -> Any:
         return value.model_dump()
     if isinstance(value, Collection) or hasattr(type(value), "keys"):
         return list(value)
+    if inspect.isawaitable(value):
+        raise TypeError("that is not a result yet; an `await` is missing")
     raise TypeError(f"an object of the type {type(value).__name__} is not a JSON value")

@@ -140,10 +140,12 @@ def described(action: Action) -> str:
     if isinstance(action.result, tuple):  # the elements of a list or a set
         action = action._replace(result=listed(map(str, action.result)))
     match action:
-        case (_, tuple(micros), _) if all(isinstance(micro, tuple) for micro in micros):
+        case ("txn" | "look", tuple(micros), _) if all(_is_micro(micro) for micro in micros):
             return f"txn {listed(_micro_told(*micro) for micro in micros)}"
-        case (f, (old, new), _):
-            return f"{f} {old} -> {new}"
+        case ("cas", (old, new), _):
+            return f"cas {old} -> {new}"
+        case (f, tuple(arguments), result):
+            return described(Action(f, listed(map(str, arguments)) if arguments else None, result))
         case (f, None | "null", None):
             return f
         case (f, None | "null", result):
@@ -153,6 +155,10 @@ def described(action: Action) -> str:
         case (f, argument, result):
             return f"{f} {argument} -> {result}"
     raise AssertionError(f"no such action: {action}")
+
+
+def _is_micro(value: object) -> bool:
+    return isinstance(value, tuple) and len(value) == 3
 
 
 def _micro_told(f: str, key: str, value: str | None) -> str:

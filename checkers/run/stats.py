@@ -1,9 +1,10 @@
 """The stats checker: did enough happen, where it counts, for a verdict to mean anything?"""
 
 from collections import Counter
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any, Final
 
+from labrys.checkers._promises.promise import Kind, Promise
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
@@ -41,21 +42,31 @@ class Stats(Measuring):
     name = "stats"
 
     def __init__(
-        self, _is_read: Callable[[Op], bool] = lambda op: False, _harmless: Collection[str] = ()
+        self,
+        _is_read: Callable[[Op], bool] = lambda op: False,
+        _harmless: Collection[str] = (),
+        _promise: Promise | None = None,
     ) -> None:
-        """`_harmless` has the codes with which the system may always refuse an operation."""
+        """`_harmless` has the codes with which the system may always refuse an operation. Each
+        method of a `_promise` has to succeed at least once."""
+        self._promise = _promise
         self._is_read = _is_read
         self._harmless = _harmless
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Count the clients' operations."""
-        return _Counts(evidence.faults, self._is_read, self._harmless)
+        return _Counts(evidence.faults, self._is_read, self._harmless, self._promise)
 
 
 class _Counts:
     def __init__(
-        self, faults: Sequence[FaultEvent], is_read: Callable[[Op], bool], harmless: Collection[str]
+        self,
+        faults: Sequence[FaultEvent],
+        is_read: Callable[[Op], bool],
+        harmless: Collection[str],
+        promise: Promise | None,
     ) -> None:
+        self._promise = promise
         applied = [event.time for event in faults if event.stage is FaultStage.APPLIED]
         self._first_fault_ns = min(applied, default=None)
         self._calm = Calm(faults)
@@ -119,6 +130,8 @@ class _Counts:
             missing.append(f"only {total['ok']} operations succeeded, fewer than {OK_MIN}")
         elif is_cut_off:
             missing.append("no operation succeeded after the first fault")
+        unexercised = [*self._unexercised({*never, *refused})]
+        missing += [what for what, _ in unexercised]
         if not missing:
             return CheckResult(Verdict.VALID, summary, data=data)
         hint = _hint(total, is_cut_off=is_cut_off)
@@ -127,6 +140,10 @@ class _Counts:
                 f"a service that refuses every {refused[0]} would pass the other checks; if that "
                 f'is intended, declare harmless_errors = ["{self._last_refusal[refused[0]]}"]'
             )
+        if unexercised and len(missing) == len(unexercised):
+            hint = unexercised[0][1]
+        if self._promise and not total["ok"] and not self._promise.of_kind(Kind.CREATES):
+            hint += "; if an object has to be created first, mark that method with @creates"
         return CheckResult(
             Verdict.UNKNOWN,
             f"vacuous: {'; '.join(missing)} in the main phase",
@@ -135,6 +152,25 @@ class _Counts:
             data=data,
             saw_too_little=True,
         )
+
+    def _unexercised(self, reported: Collection[str]) -> Iterator[tuple[str, str]]:
+        """Yield the marked methods that never succeeded, each with a hint."""
+        for f, method in self._promise.methods.items() if self._promise else ():
+            counts = [of_phase[f] for of_phase in self._phases.values() if f in of_phase]
+            if f in reported or any(each["ok"] for each in counts):
+                continue
+            if counts and method.kind is Kind.EVENTUALLY:  # the promises checker judges that
+                continue
+            if tried := sum(sum(each.values()) for each in counts):
+                hint = (
+                    f"choose arguments with which {f} can succeed ({method.where}), or run longer"
+                )
+                yield f"no {f} succeeded ({tried} tried)", hint
+            elif method.needs_result:
+                hint = f"no call returned what {f} takes; check its result_of() ({method.where})"
+                yield f"{f} was never called", hint
+            else:
+                yield f"{f} was never called", "run longer, or raise the rate"
 
 
 def _hint(total: dict[str, int], *, is_cut_off: bool) -> str:

@@ -36,6 +36,7 @@ _INVOKE = (
     "the outcome of such an operation is unknown, unless the client raises DefiniteError to say "
     "that it had no effect"
 )
+_RETURN = "it has to return msgspec.structs.replace(op, type=OpType.OK, value=...)"
 _CLOSE = "close() must not raise, not even after open() has failed"
 _ASSERT = "a failed assertion makes the run invalid"
 
@@ -99,7 +100,7 @@ class GuardedClient:
         client = self._client
         self._begin()
         try:
-            return client.invoke(op)
+            completion = client.invoke(op)
         except DefiniteError as error:
             if self._may_refuse(op) and _is_own_refusal(error):
                 said = f"{_REFUSED}: {error.message}" if error.message else _REFUSED
@@ -116,6 +117,9 @@ class GuardedClient:
             where = place(error)
             message = f"{error} ({where})" if where else str(error)
             raise IndefiniteError(name_of(error), message) from error
+        if not isinstance(completion, Op):
+            self._tell(f"{place_of(type(client))}: invoke returned {completion!r:.60}; {_RETURN}")
+        return completion
 
     def _abandon(self) -> tuple[Call, ...] | None:
         """See `RecordingClient`."""
@@ -138,16 +142,19 @@ class GuardedClient:
         return assertion
 
 
-def assert_has(connection: object, operations: Iterable[str], workload: str) -> None:
+def assert_has(
+    connection: object, operations: Iterable[str], workload: str, _where: str = "client"
+) -> None:
     """Raise UsageError if a connection lacks operations that a workload needs of it."""
     kind = type(connection)
     if connection is None:
         raise UsageError("client: returned None instead of a connection")
     missing = [name for name in operations if not callable(getattr(connection, name, None))]
     if missing:
+        name = getattr(connection, "_class_name", kind.__name__)  # in a simulation it is remote
+        where = place_of(kind) if ":" in place_of(kind) else _where
         raise UsageError(
-            f"{place_of(kind)}: {kind.__name__} has no {', '.join(missing)}, which workload "
-            f"{workload} calls"
+            f"{where}: {name} has no {', '.join(missing)}, which workload {workload} calls"
         )
 
 

@@ -364,7 +364,9 @@ def _of_scenario(
     errors = UnhandledErrors(system.harmless_errors)
     if is_scripted:  # its author decides how much load and which faults are enough
         return [*of_data, *of_nodes, *([] if spec.availability is None else [availability]), errors]
-    stats = Stats(scenario.workload.has_no_effect, system.harmless_errors)
+    stats = Stats(
+        scenario.workload.has_no_effect, system.harmless_errors, scenario.declared.promise
+    )
     workload = scenario.workload
     exercise = Exercise(workload.model, workload.reads | workload.writes, system.offers)
     return [*of_data, stats, FaultCoverage(), availability, *of_nodes, errors, Perf(), exercise]

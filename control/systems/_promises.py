@@ -9,10 +9,11 @@ import sys
 from collections.abc import Iterable
 from typing import Any
 
+from labrys.checkers._promises.objects import place_in_model
 from labrys.checkers._promises.promise import Kind, PromiseError
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads._promises.marks import marks_of
-from labrys.workloads._promises.mistakes import check_model, place_of_class
+from labrys.workloads._promises.mistakes import check_model
 from labrys.workloads._promises.workload import PromiseWorkload, workload_of
 
 
@@ -76,11 +77,12 @@ def _stated(client: type, scope: dict[str, Any]) -> list[PromiseWorkload]:
 
 def _assert_no_model_is_forgotten(client: type, scopes: Iterable[dict[str, Any]]) -> None:
     """A model that is not used would leave a run valid without its checks."""
-    marks, kinds = marks_of(client), (Kind.OPERATION, Kind.QUERY)
-    modelled = [name for name, mark in marks.items() if mark.method.kind in kinds]
+    marks = marks_of(client)
+    modelled = [name for name, mark in marks.items() if mark.method.kind is Kind.OPERATION]
+    modelled = modelled or [name for name, mark in marks.items() if mark.method.kind is Kind.QUERY]
     values = (each for scope in (vars(client), *scopes) for each in scope.values())
     for each in values if modelled else ():
-        if not isinstance(each, type) or marks_of(each) or issubclass(client, each):
+        if not isinstance(each, type) or marks_of(each) or each in client.__mro__:
             continue
         if not all(inspect.isfunction(getattr(each, name, None)) for name in modelled):
             continue
@@ -89,7 +91,8 @@ def _assert_no_model_is_forgotten(client: type, scopes: Iterable[dict[str, Any]]
         except PromiseError:
             continue
         raise PromiseError(
-            f"{each.__name__} looks like a model of {client.__name__}, but nothing uses it; add "
-            f"the line WORKLOAD = Workload.of({client.__name__}, model={each.__name__})",
-            place_of_class(each),
+            f"{each.__name__} looks like a model of {client.__name__}, but no workload uses it; "
+            f"write WORKLOAD = Workload.of({client.__name__}, model={each.__name__}), with the "
+            "assignment",
+            place_in_model(each),
         )

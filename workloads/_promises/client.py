@@ -1,6 +1,6 @@
 """Performs the calls of a history with the marked methods of a connection."""
 
-from typing import Any
+from typing import Any, Final
 
 import msgspec
 
@@ -10,6 +10,9 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _REFUSED
 from labrys.workloads.client import DefiniteError, UnavailableError
 from labrys.workloads.run_keys import RunKeys
+
+CONNECT: Final = "labrys_open"
+DISCONNECT: Final = "labrys_close"
 
 
 class PromiseClient:
@@ -24,8 +27,7 @@ class PromiseClient:
 
     def open(self) -> None:
         """Connect."""
-        if callable(connect := getattr(self._connection, "open", None)):
-            connect()
+        self._optionally(CONNECT, "open")
 
     def invoke(self, op: Op) -> Op:
         """Call the method."""
@@ -48,5 +50,12 @@ class PromiseClient:
 
     def close(self) -> None:
         """Disconnect."""
-        if callable(disconnect := getattr(self._connection, "close", None)):
-            disconnect()
+        self._optionally(DISCONNECT, "close")
+
+    def _optionally(self, name: str, plain_name: str) -> None:
+        """A connection that has the methods, but not their marks, has only the plain names."""
+        method = getattr(self._connection, name, None) or getattr(
+            self._connection, plain_name, None
+        )
+        if callable(method):
+            method()

@@ -84,7 +84,8 @@ class MainPhase:
         mark = None if chosen is None else self._method(chosen, ctx.rng)
         if chosen is None or mark is None:
             return self._on_new_object(ctx) if self._has_keys else PENDING
-        if not mark.method.has_key:  # no answer will come that counts for this object
+        # Without operations, a stalled read must not hold up the creation of further objects.
+        if not (mark.method.has_key and self._writes):
             chosen.calls_left -= 1
             self._retire(chosen)
         return self._call(ctx, mark, self._target(mark, chosen))

@@ -7,10 +7,9 @@ import os
 import textwrap
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
 from typing import Any, Final
 
-from labrys.checkers._promises.objects import name_in_model
+from labrys.checkers._promises.objects import name_in_model, place_in_model
 from labrys.checkers._promises.promise import (
     CHECKS,
     KEY,
@@ -22,10 +21,9 @@ from labrys.checkers._promises.promise import (
     place_of,
 )
 from labrys.checkers.models.model import Model
-from labrys.workloads._promises.marks import Mark, did_you_mean
+from labrys.workloads._promises.marks import Mark, did_you_mean, marks_of
 from labrys.workloads.generator import MARKS
 
-_RESERVED: Final = frozenset({"open", "close", *MARKS})
 _UNPREDICTABLE: Final = {
     "time": "return ANY for a time",
     "random": "use choose() for what the server decides",
@@ -65,6 +63,9 @@ def check_model(model: Any, marks: Mapping[str, Mark]) -> None:
     """Raise PromiseError unless the class has a fitting method for each operation and query."""
     if not isinstance(model, type) or issubclass(model, Model):
         raise PromiseError("model: give a plain class, not an instance or a subclass of Model")
+    for mark in marks_of(model).values():
+        problem = "marks belong on the client; in the model, use an ordinary method with `assert`"
+        raise PromiseError(f"{model.__name__}.{mark.method.name}: {problem}", mark.method.where)
     for base in model.__mro__[:-1]:
         for name, value in vars(base).items():
             is_constant = name.startswith("__") or name.isupper()
@@ -72,13 +73,14 @@ def check_model(model: Any, marks: Mapping[str, Mark]) -> None:
                 raise PromiseError(
                     f"{model.__name__}.{name} would be shared by all objects: set it in __init__, "
                     "or write its name in capitals if it is a constant",
-                    place_of_class(model),
+                    place_in_model(model),
                 )
     modelled = [mark for mark in marks.values() if mark.method.kind not in CHECKS]
     if not any(mark.method.kind is Kind.CREATES for mark in modelled):
         _check_parameters(model, "__init__", ())
     for mark in modelled:
-        _check_parameters(model, name_in_model(mark.method), mark.method.parameters)
+        if mark.method.kind is not Kind.QUERY or not _is_attribute(model, mark.method.name):
+            _check_parameters(model, name_in_model(mark.method), mark.method.parameters)
     keyed = [mark for mark in modelled if mark.method.has_key or mark.method.kind is Kind.CREATES]
     for mark in modelled if keyed else ():
         if mark not in keyed:
@@ -99,6 +101,21 @@ def check_model(model: Any, marks: Mapping[str, Mark]) -> None:
                 )
 
 
+def check_all_are_marked(client: type, model: type, marks: Mapping[str, Mark]) -> None:
+    """Raise PromiseError for a method that the client and the model have, and nothing calls."""
+    for name, _ in inspect.getmembers(model, inspect.isfunction):
+        function = getattr(client, name, None)
+        if name.startswith("_") or name in marks or not inspect.isfunction(function):
+            continue
+        is_own = not function.__module__.startswith("labrys.") and name not in ("open", "close")
+        if is_own and not (_is_used(model, name) or _is_used(client, name)):
+            raise PromiseError(
+                f"{client.__name__}.{name} is in the model too, but has no mark, so it would never "
+                "be called; mark it as an @operation or a @query",
+                place_of(function),
+            )
+
+
 def returns_a_value(function: Callable[..., Any]) -> bool:
     """Whether a function has a `return` with a value, or its source is not known."""
     body = _body(function)
@@ -110,8 +127,10 @@ def _mistakes(
 ) -> Iterator[tuple[str, str | None]]:
     """Yield what is wrong with one method, and the line if it is not that of the mark."""
     method = mark.method
-    if method.name in _RESERVED or method.name.startswith("_"):
-        yield "labrys cannot call a method with this name; rename it", None
+    if method.name in MARKS or method.name.startswith("_"):
+        yield "labrys reserves this name; rename the method", None
+    if method.name == "call" and any(base.__name__ == "JsonClient" for base in client.__mro__):
+        yield "it replaces the method that sends requests; rename it", None
     if isinstance(
         inspect.getattr_static(client, method.name), staticmethod | classmethod | property
     ):
@@ -152,14 +171,27 @@ def _calls_async(client: type, node: ast.AST | None) -> bool:
     return False
 
 
+def _is_attribute(model: type, name: str) -> bool:
+    """Whether the objects of a model have a property or a plain attribute of this name."""
+    if inspect.isfunction(getattr(model, name, None)):
+        return False
+    return hasattr(model, name) or _is_used(model, name)
+
+
+def _is_used(owner: type, name: str) -> bool:
+    """Whether a method of a class refers to an attribute of this name."""
+    functions = inspect.getmembers(owner, inspect.isfunction)
+    return any(name in inspect.unwrap(function).__code__.co_names for _, function in functions)
+
+
 def _check_parameters(model: type, name: str, given: tuple[str, ...]) -> None:
     function = getattr(model, name, None)
     if function is object.__init__:
         return
     if not inspect.isfunction(function):
         meant = did_you_mean(name, {*vars(model)} - {name})
-        raise PromiseError(f"{model.__name__} has no method `{name}`{meant}", place_of_class(model))
-    where = place_of_class(model) if function.__code__.co_filename[0] == "<" else place_of(function)
+        raise PromiseError(f"{model.__name__} has no method `{name}`{meant}", place_in_model(model))
+    where = place_in_model(model, name)
     if inspect.iscoroutinefunction(function):
         raise PromiseError(f"{model.__name__}.{name} must not be async: it sends nothing", where)
     for each in list(inspect.signature(function).parameters.values())[1:]:
@@ -179,13 +211,6 @@ def _check_parameters(model: type, name: str, given: tuple[str, ...]) -> None:
                 else "the client's method has none"
             )
         raise PromiseError(f"{model.__name__}.{name} takes `{each.name}`, but {why}", where)
-
-
-def place_of_class(model: type) -> str | None:
-    """Return the line of a class, or None if it is not known."""
-    with suppress(OSError, TypeError):
-        return file_and_line(inspect.getfile(model), inspect.getsourcelines(model)[1])
-    return None
 
 
 def _body(function: Callable[..., Any]) -> list[ast.AST] | None:

@@ -6,15 +6,23 @@ refusals and fields the model knows, which later tells its mistakes from those o
 
 import itertools
 import random
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 import msgspec
 
 from labrys.checkers._promises.choices import NewId
-from labrys.checkers._promises.objects import NOT_CREATED, Objects, Outcome, State, taken_by
-from labrys.checkers._promises.promise import Kind, Promise, PromiseError, place_of, shown
-from labrys.checkers._promises.results import ANY, is_field_name, known_part, scalars
+from labrys.checkers._promises.objects import (
+    NOT_CREATED,
+    Objects,
+    Outcome,
+    State,
+    place_in_model,
+    taken_by,
+)
+from labrys.checkers._promises.promise import Kind, Promise, PromiseError, shown
+from labrys.checkers._promises.results import ANY, is_field_name, known_part, scalars, type_of
 from labrys.workloads._promises.known import Known
 from labrys.workloads._promises.marks import Mark
 from labrys.workloads._promises.mistakes import returns_a_value
@@ -29,7 +37,10 @@ def rehearsed(promise: Promise, marks: Mapping[str, Mark], client: type) -> Prom
     codes: set[str] = set()
     fields: set[str] = set()
     results: dict[str, Any] = {}
+    types: dict[str, set[type]] = defaultdict(set)
     for mark, outcome in _Rehearsal(promise, marks).outcomes():
+        if outcome.refusal is None:
+            types[mark.method.name].add(type_of(outcome.result))
         if outcome.refusal is not None:
             codes.update([] if outcome.refusal is ANY else [outcome.refusal])
         elif outcome.result is not None:
@@ -49,7 +60,7 @@ def rehearsed(promise: Promise, marks: Mapping[str, Mark], client: type) -> Prom
         promise,
         model_codes=frozenset(codes),
         model_fields=frozenset(fields),
-        silent_in_model=frozenset(marks.keys() - results.keys()),
+        model_types={name: frozenset(each) for name, each in types.items()},
     )
 
 
@@ -87,6 +98,8 @@ class _Rehearsal:
         method, objects = mark.method, self._objects
         arguments = known.arguments(mark, self._rng, self._numbers)
         call = objects.call(method, objects.arguments_text(method.name, arguments))
+        for outcome in objects.outcomes(state, call):  # with placeholders for the new ids
+            self._sound(outcome)
         count = 0 if method.kind is Kind.QUERY else _IDS_PER_CALL
         names = {NewId(number): f"id{next(self._numbers)}" for number in range(count)}
         return self._rng.choice([*map(self._sound, objects.outcomes(state, call, names))])
@@ -110,5 +123,5 @@ class _Rehearsal:
                         f"{self._model.__name__}.{name} returns {shown(result)}, but "
                         f"{mark.method.name} takes `{parameter}` from that result; return new_id() "
                         "in its place",
-                        place_of(getattr(self._model, name)),
+                        place_in_model(self._model, name),
                     )

@@ -9,7 +9,7 @@ import msgspec
 
 from labrys.checkers._promises.kept import EVENTUALLY_WITHIN_S, Promises
 from labrys.checkers._promises.model import PlainModel
-from labrys.checkers._promises.promise import READS, WRITES, Promise, PromiseError
+from labrys.checkers._promises.promise import READS, WRITES, Kind, Promise, PromiseError
 from labrys.checkers.checker import DataChecker
 from labrys.checkers.history import Operation
 from labrys.checkers.op import Op
@@ -19,7 +19,7 @@ from labrys.workloads._promises.final_phase import FinalPhase
 from labrys.workloads._promises.listed import Listed, check_listed, without_ids
 from labrys.workloads._promises.main_phase import MainPhase
 from labrys.workloads._promises.marks import Mark, did_you_mean, marks_of
-from labrys.workloads._promises.mistakes import check_client, check_model
+from labrys.workloads._promises.mistakes import check_all_are_marked, check_client, check_model
 from labrys.workloads._promises.planner import Planning
 from labrys.workloads._promises.rehearsal import rehearsed
 from labrys.workloads.client import DefiniteError
@@ -50,6 +50,12 @@ class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
     """The class of the client."""
     marks: Mapping[str, Mark]
     promise: Promise
+
+    @property
+    def has_one_object(self) -> bool:
+        """Whether its model describes the service as a whole."""
+        is_keyed = any(method.has_key for method in self.promise.of_kind(*WRITES, Kind.QUERY))
+        return self.promise.model is not None and not is_keyed
 
     def checker(self, options: PromiseOptions) -> DataChecker:
         """See `Workload`."""
@@ -91,6 +97,7 @@ def workload_of(
     promise = Promise(methods, model, DefiniteError, frozenset(transient))
     if model is not None:
         check_model(model, marks)
+        check_all_are_marked(client, model, marks)
         promise = rehearsed(promise, marks, client)
 
     def main_phase(options: PromiseOptions, concurrency: int) -> Generator:

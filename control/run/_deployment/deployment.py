@@ -26,7 +26,7 @@ from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, stream
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems._roles.stack import Stack
-from labrys.control.systems.own_file import _unused_command
+from labrys.control.systems.own_file import _unused_command, place_of
 from labrys.control.systems.process_system import Access
 from labrys.workloads.client import UnavailableError
 
@@ -94,7 +94,8 @@ class Deployment:
         self.leaders.begin()
         if needs:
             first = system.client(scenario.client_nodes[0], access)
-            assert_has(first, sorted(needs), scenario.spec.workload)
+            where = f"{place_of(scenario.system)}: client()"
+            assert_has(first, sorted(needs), scenario.spec.workload, where)
         send_first_requests(scenario, lambda node: system.client(node, access))
         return not needs or self._probe(access)
 

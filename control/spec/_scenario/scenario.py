@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Callable, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -9,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from labrys.checkers.run._facts.after_heal import Declared
 from labrys.control.environments._backends.table import Backend, backend_for
 from labrys.control.environments.base import Environment
+from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import build_packages, packages_for
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.node_names import by_role
@@ -65,7 +67,19 @@ class Scenario:
         if self.workload.options is BankOptions:
             of_system = {**self.system.option_defaults, **spec.system_options}
             given = {"level": self.system.transaction_level(of_system), **given}
+        if isinstance(self.workload, PromiseWorkload) and self._finds_old_data:
+            if self.workload.has_one_object:
+                raise UsageError(
+                    f"workload {self.workload.name}: its model describes the whole service, whose "
+                    "data outlives a run; give the methods a parameter `key`, or test a new service"
+                )
+            given = {"unique_from": secrets.randbelow(10**9), **given}
         return parse_options(self.workload, given, concurrency=spec.concurrency)
+
+    @property
+    def _finds_old_data(self) -> bool:
+        is_kept = self.spec.attach or self.system.data_outlives_runs
+        return is_kept and not self.backend.is_simulated
 
     @cached_property
     def exposing(self) -> Exposing | None:

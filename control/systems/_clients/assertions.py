@@ -34,7 +34,7 @@ def words_of(error: BaseException, frame: FrameType, line: int) -> str:
         return message or linecache.getline(frame.f_code.co_filename, line).strip() or "no message"
     first, newline, rest = (message or f"assert {ast.unparse(node.test)}").partition("\n")
     values = dict(_values(node, frame))
-    if not values or any(text in message for text in values.values()):
+    if not values or (message and any(text in first for text in values.values())):
         return f"{first}{newline}{rest}"
     facts = " and ".join(f"{source} is {value}" for source, value in values.items())
     return f"{first}, where {facts}{newline}{rest}"

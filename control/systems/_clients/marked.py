@@ -5,6 +5,7 @@ be turned into JSON, and the traceback of a failed assertion be read.
 """
 
 import inspect
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -13,6 +14,7 @@ from labrys.checkers._promises.results import as_json
 from labrys.checkers.run.errors import _BAD_COMPLETION
 from labrys.control.systems._clients.raised import failed_assertion
 from labrys.control.systems.process_system import Access
+from labrys.workloads._promises.client import CONNECT, DISCONNECT
 from labrys.workloads._promises.marks import marks_of
 from labrys.workloads.client import DefiniteError, IndefiniteError
 
@@ -33,25 +35,35 @@ class _MarkedClient:
         self.__client = client
         self.__access = access
         self.__loop: EventLoop | None = None
+        # Under these names `open` and `close` are found even if operations have taken theirs.
+        vars(self).update({CONNECT: self.open, DISCONNECT: self.close})
         vars(self).update({method.name: partial(self.__call, method) for method in methods})
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.__client, name)
 
     def __dir__(self) -> list[str]:
-        return [*{*dir(self.__client), "open", "close"}]
+        return [*{*dir(self.__client), "open", "close", CONNECT, DISCONNECT}]
 
     def open(self) -> None:
-        if callable(connect := getattr(self.__client, "open", None)):
-            self.__finished(connect())
+        self.__finished(self.__unmarked("open")())
 
     def close(self) -> None:
-        disconnect = getattr(self.__client, "close", None)
-        disconnect = disconnect if callable(disconnect) else lambda: None
+        disconnect = self.__unmarked("close")
         if self.__loop is None and not inspect.iscoroutinefunction(disconnect):
             disconnect()
         else:
             self.__event_loop().end(disconnect, self.__access.timeout_s)
+
+    def __unmarked(self, name: str) -> Callable[[], Any]:
+        """Return the client's method, or that of a base class if the name is an operation's."""
+        client = self.__client
+        if name not in marks_of(type(client)):
+            found = getattr(client, name, None)
+            return found if callable(found) else lambda: None
+        bases = (base for base in type(client).__mro__ if name not in marks_of(base))
+        inherited = (getattr(base, name) for base in bases if hasattr(base, name))
+        return partial(next(inherited, lambda client: None), client)
 
     def __call(self, method: Method, /, *arguments: Any, **named: Any) -> Any:
         try:
