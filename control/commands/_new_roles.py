@@ -15,6 +15,10 @@ USUAL_PORTS: Final = {
     **{"redis": 6379, "valkey": 6379, "rabbitmq": 5672, "nats": 4222, "kafka": 9092},
 }
 """For services that name no port, and whose image is not on this machine."""
+_TOOL: Final = re.compile(
+    r"admin|\bui\b|exporter|grafana|prometheus|commander|insight|express|backup|bouncer|proxy"
+)
+_WORKER: Final = re.compile(r"worker|celery|sidekiq|consumer|scheduler|cron")
 
 
 class Tier(NamedTuple):
@@ -30,23 +34,37 @@ def tiers_of(
     groups: Sequence[Sequence[str]],
     likeliest: Sequence[str],
     ports_of: Callable[[Mapping[str, Any]], Sequence[int]],
+    is_app: bool,
 ) -> list[Tier]:
     """Return the tiers in the order of their start; none if the file has no application.
 
     `groups` are the services with the same image, without jobs. The application is the one that is
     built from the user's sources and depends on most others; otherwise the `likeliest` nodes.
+    If the file is known to have one (`is_app`), it may also come from an image, and have workers.
     """
     built = [group for group in groups if "build" in services[group[0]]]
-    stacks = [_with_needed(group, groups, services) for group in (*built, likeliest)]
-    stack = max(stacks, key=len)
+    others = [group for group in groups if group != likeliest and not _is_tool(group[0], services)]
+    tops = (*built, *(others if is_app else ()), likeliest)
+    stack = max((_with_needed(top, groups, services) for top in tops), key=len)
+    workers = workers_among(stack[-1], services) if is_app else []
+    if workers:
+        stack[-1:] = [*([name] for name in workers), [n for n in stack[-1] if n not in workers]]
+    has_roles = len(stack) > 1 or (is_app and stack[0] != likeliest)
     tiers: list[Tier] = []
-    for group in stack if len(stack) > 1 else ():
+    for group in stack if has_roles else ():
         service = services[group[0]]
         said = json.dumps([service.get("image"), service.get("command")])
         usual = [port for word, port in USUAL_PORTS.items() if word in said or word == group[0]]
-        port = next(iter(ports_of(service) or usual), None)
+        port = None if group[0] in workers else next(iter(ports_of(service) or usual), None)
         tiers.append(Tier(_role_for(group, [tier.role for tier in tiers]), group, port))
     return tiers
+
+
+def workers_among(group: Sequence[str], services: Mapping[str, Any]) -> list[str]:
+    """Return the services that share the image of an application, but serve no requests."""
+    silent = [name for name in group if not {"ports", "expose"} & services[name].keys()]
+    workers = [name for name in silent if _WORKER.search(name)]
+    return workers if len(workers) < len(group) else []
 
 
 def declared(tier: Tier, services: Mapping[str, Any]) -> str:
@@ -56,6 +74,10 @@ def declared(tier: Tier, services: Mapping[str, Any]) -> str:
         named = tier.services if len(tier.services) > 1 else tier.services[0]
         words.append(f"service={json.dumps(named)}")
     return f"{tier.role} = Role({', '.join(words)})"
+
+
+def _is_tool(name: str, services: Mapping[str, Any]) -> bool:
+    return bool(_TOOL.search(f"{name} {services[name].get('image')}"))
 
 
 def _with_needed(

@@ -197,7 +197,9 @@ def _write_job_here(
     from labrys.control.spec._project.compose_model import as_named
     from labrys.control.spec.spec import read_project_defaults
     from labrys.control.suite.cells import read_suite
+    from labrys.control.systems._roles.stack import Stack
     from labrys.control.systems.file_names import short_name
+    from labrys.control.systems.registry import find_system
 
     suite = _nightly_suite.path_of(name)
     defaults = read_project_defaults()[1]
@@ -210,7 +212,8 @@ def _write_job_here(
             if "services" in defaults:
                 tested["services"] = defaults["services"]
             else:
-                tested |= new_compose._fields_for(new_compose._services_in(compose))
+                has_roles = name is not None and issubclass(find_system(tested["system"]), Stack)
+                tested |= new_compose._fields_for(new_compose._services_in(compose), has_roles)
         _write({suite: _nightly_suite.text(tested, defaults)})
         yield "wrote", suite
     specs = [cell.spec for cell in read_suite(suite).cells]

@@ -84,7 +84,8 @@ class {name}(ProcessSystem):
 '''
 _IMAGE_NAME: Final = re.compile(r"[A-Za-z0-9][\w.:/@-]*", re.ASCII)
 _JOB_NAME: Final = re.compile(r"init|migrat|set-?up|seed|bootstrap|job|creat")
-_DATABASES: Final = frozenset({*SYSTEMS, *_new_roles.USUAL_PORTS, "db", "database", "kv"})
+_PRODUCTS: Final = frozenset({*SYSTEMS, *_new_roles.USUAL_PORTS})
+_DATABASES: Final = _PRODUCTS | {"db", "database", "kv"}
 _ETCD: Final = '''\
 from labrys.control.systems.builtin.etcd import Etcd
 
@@ -104,13 +105,15 @@ def text(
     """
     files = [file] if isinstance(file, Path) else file
     services = _services_in(files)
-    fields, tiers = _fields_for(services), _tiers_in(services)
+    fields, tiers = _fields_for(services, is_app), _tiers_in(services, is_app)
     nodes = fields.get("services") or [name for tier in tiers for name in tier.services]
     first = services[nodes[-1 if tiers else 0]]
     words = [f"--compose {shlex.quote(str(each))}" for each in files]
     words += [f"--{field} {','.join(map(str, values))}" for field, values in fields.items()]
     start = f"labrys test {' '.join(words)}"
     faults = "partition,kill,pause" if _count(nodes, services) > 1 else "kill,pause"
+    if is_app and len(tiers) > 1:
+        faults += ",answers"  # a lost response makes an application repeat its request
     more = f"--system {_typed(path)} --faults {faults}"
     is_etcd = not (tiers or is_app) and _image_name(first).startswith("etcd")
     known = _parts(class_name, is_app) | {"port": port_of(first)}
@@ -151,19 +154,22 @@ def _with_todos(client: str) -> str:
 
 
 def _has_application(files: Sequence[Path]) -> bool:
-    """Whether the services that get the clients are most likely an application.
+    """Whether the file is most likely about an application, and not about a database.
 
-    They are a database if they or their image are named like one, or if several of them form a
-    cluster that depends on nothing else.
+    docs/containers.md lists the rules.
     """
     services = _services_in(files)
-    tiers = _tiers_in(services)
+    tiers = _tiers_in(services, is_app=False)
     names = tiers[-1].services if tiers else nodes_among(services)
     first = services[names[0]]
     if tiers and "build" in first:
         return True
-    words = re.findall(r"[a-z]+", f"{names[0]} {_image_name(first)}".lower())
-    return _DATABASES.isdisjoint(words) and (bool(tiers) or len(names) == 1)
+    words = {*re.findall(r"[a-z]+", f"{names[0]} {_image_name(first)}".lower())}
+    if words & (_PRODUCTS - {"etcd"}):  # for etcd, the file that is written works unchanged
+        around = _tiers_in(services, is_app=True)
+        return bool(around) and around[-1].services != names
+    is_alone = len(names) - len(_new_roles.workers_among(names, services)) == 1
+    return _DATABASES.isdisjoint(words) and (bool(tiers) or is_alone)
 
 
 def _image_name(service: Mapping[str, Any]) -> str:
@@ -179,12 +185,12 @@ def _services_in(files: Sequence[Path]) -> Mapping[str, Any]:
     return {name: service for name, service in services.items() if name in wanted}
 
 
-def _fields_for(services: Mapping[str, Any]) -> dict[str, list[Any]]:
+def _fields_for(services: Mapping[str, Any], is_app: bool) -> dict[str, list[Any]]:
     """Return `services` for a spec, and `ports` and `without` if these services need them.
 
     An application has roles in place of the first two.
     """
-    tiers = _tiers_in(services)
+    tiers = _tiers_in(services, is_app)
     nodes = [name for tier in tiers for name in tier.services] or [*nodes_among(services)]
     ports = [_named_ports(services[name]) for name in nodes]
     differ = all(ports) and not all(ports[0][0] in its for its in ports)
@@ -197,8 +203,9 @@ def _fields_for(services: Mapping[str, Any]) -> dict[str, list[Any]]:
     return {field: values for field, values in fields.items() if values}
 
 
-def _tiers_in(services: Mapping[str, Any]) -> list[_new_roles.Tier]:
-    return _new_roles.tiers_of(services, _servers(services), nodes_among(services), _ports_of)
+def _tiers_in(services: Mapping[str, Any], is_app: bool) -> list[_new_roles.Tier]:
+    groups, likeliest = _servers(services), nodes_among(services)
+    return _new_roles.tiers_of(services, groups, likeliest, _ports_of, is_app)
 
 
 def _count(names: Sequence[str], services: Mapping[str, Any]) -> int:

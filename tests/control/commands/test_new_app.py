@@ -14,6 +14,7 @@ from labrys.control.suite.cells import read_suite
 
 MARKED, KEY_VALUE = "shop-client", "register"
 POSTGRES = {"image": "postgres:16"}
+KEPT = POSTGRES | {"volumes": ["data:/data"]}
 STACK = {"web": {"build": ".", "depends_on": ["db"]}, "db": POSTGRES}
 
 
@@ -41,6 +42,12 @@ def new(tmp_path, monkeypatch):
         ({"web": {"build": "."}}, [], MARKED),
         ({"api": {"image": "acme/api:2", "scale": 2}}, [], MARKED),
         ({"main": POSTGRES}, [], KEY_VALUE),
+        ({"db": KEPT, "ui": {"image": "adminer", "depends_on": ["db"]}}, [], KEY_VALUE),
+        (
+            {"db": KEPT, "api": {"image": "acme/api", "depends_on": ["db"]}},
+            ["--database"],
+            KEY_VALUE,
+        ),
         ({"db": {"build": "."}}, [], KEY_VALUE),
         ({name: {"build": "."} for name in "abc"}, [], KEY_VALUE),
         ({name: {"build": "."} for name in "abc"}, ["--app"], MARKED),
@@ -62,6 +69,25 @@ def test_a_compose_file_gets_the_client_that_suits_it(new, services, words, work
     assert ("fill in    the TODOs in shop.py" in said) is (workload == MARKED)
     assert Path("shop.py").read_text().count("# TODO") == (3 if workload == MARKED else 0)
     assert ("instead, delete shop.py and add --" in said) is (not words)
+
+
+@pytest.mark.parametrize(
+    ("services", "roles"),
+    [
+        ({"db": KEPT, "api": {"image": "acme/api", "depends_on": ["db"]}}, ["db", "api"]),
+        ({"db": KEPT, "api": {"build": "."}}, ["api"]),
+        (
+            STACK | {"worker": {"build": ".", "command": "celery -b redis://"}},
+            ["db", "worker", "web"],
+        ),
+        ({"web": {"build": "."}, "worker": {"build": "."}}, ["worker", "web"]),
+    ],
+)
+def test_the_clients_go_to_the_application_and_not_to_its_database_or_worker(new, services, roles):
+    new("--ci", "github", services=services)
+    spec = read_suite(Path("shop-nightly.yaml")).cells[0].spec
+    assert (spec.workload, [*spec.services], [*spec.roles]) == (MARKED, roles, roles)
+    assert "6379" not in Path("shop.py").read_text()
 
 
 def test_an_image_can_be_an_application(new):
