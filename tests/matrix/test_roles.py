@@ -37,7 +37,7 @@ ROWS = {
         "tiers", {"cache": True}, r"app1 answered .*partition app1", "database"
     ),
     "no cache": Row("tiers", {}, None),
-    "books twice": Row("booking", {"idempotent": False}, r"Duplicate.*app\d answered .* twice"),
+    "books twice": Row("booking", {"idempotent": False}, r"has_one_seat.* len\(seats\) is [2-9]"),
     "books once": Row("booking", {"idempotent": True}, None),
 }
 CELLS = [

@@ -1,5 +1,6 @@
 """A booking service: `python app.py DB_HOST...`. It tries again when the database is silent.
 
+POST /CUSTOMER books a seat, and GET /CUSTOMER lists the seats of the customer.
 A booking may have an idempotency key, `request`. Without one, a second try is a second seat.
 """
 
@@ -13,12 +14,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pg8000.exceptions import DatabaseError, InterfaceError
 from pg8000.native import Connection, PreparedStatement
 
-# With the lock, seats are taken in the order in which their bookings commit.
 BOOK = """
-    INSERT INTO bookings (show, customer, request)
-    SELECT :show, :customer, :request FROM pg_advisory_xact_lock(1)
+    INSERT INTO bookings (customer, request) VALUES (:customer, :request)
     ON CONFLICT (request) DO NOTHING"""
-BOOKED = "SELECT customer FROM bookings WHERE show = :show ORDER BY seat"
+BOOKED = "SELECT seat FROM bookings WHERE customer = :customer ORDER BY seat"
 PATIENCE_S = 10
 
 
@@ -42,8 +41,8 @@ class Handler(BaseHTTPRequestHandler):
         self.answer(BOOK, **json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
 
     def answer(self, sql: str, **values: object) -> None:
-        rows = self.ask(sql, show=self.path, **values)
-        body = json.dumps([customer for (customer,) in rows or ()]).encode()
+        rows = self.ask(sql, customer=self.path, **values)
+        body = json.dumps([seat for (seat,) in rows or ()]).encode()
         with suppress(OSError):  # the customer has given up
             self.send_response(503 if rows is None else 200)
             self.send_header("Content-Length", str(len(body)))

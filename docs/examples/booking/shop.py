@@ -4,20 +4,19 @@ from pathlib import Path
 
 from pg8000.native import Connection
 
-from labrys.system import Access, JsonClient, ProcessSystem, Role
+from labrys.system import Access, JsonClient, ProcessSystem, Role, creates, invariant
 
 
 class Shop(ProcessSystem):
     db = Role("postgres")
     app = Role(count=2, port=8000, health_path="/health")  # the last role serves the clients
 
-    offers = frozenset({"get", "append"})
     option_defaults = {"idempotent": False}
 
     @db.once_healthy
     def schema(self) -> None:
         with Connection("postgres", self.address("db"), timeout=10) as db:
-            columns = "show text, seat serial, customer int, request text UNIQUE"
+            columns = "seat serial, customer text, request text UNIQUE"
             db.run(f"CREATE TABLE bookings ({columns})")
 
     def install(self, node: str) -> None:
@@ -35,9 +34,11 @@ class Shop(ProcessSystem):
 class Customer(JsonClient):
     is_idempotent = False
 
-    def get(self, show: str) -> list[int]:  # the customers, in the order of their seats
-        return self.call("GET", f"/{show}")
+    @creates
+    def book(self, key: str) -> None:  # each key is a new customer, who books once
+        self.call("POST", f"/{key}", {"request": key if self.is_idempotent else None})
 
-    def append(self, show: str, customer: int) -> None:  # books one
-        request = f"{show}/{customer}" if self.is_idempotent else None
-        self.call("POST", f"/{show}", {"customer": customer, "request": request})
+    @invariant
+    def has_one_seat(self, key: str) -> None:
+        seats = self.call("GET", f"/{key}")
+        assert len(seats) == 1
