@@ -42,7 +42,8 @@ def reserve(show: str, customer: str) -> Response:
             return (423 if free else 409), None
         seat = random.choice(offered)
         held_until[show, seat] = time.monotonic() + HOLD_S
-    time.sleep(0.02)  # the charge
+    time.sleep(0.01)  # Authorize the charge.
+    time.sleep(0.01)  # Capture it.
     with lock:
         held_until.pop((show, seat), None)
         if shows[show][seat] is not None and BUG != "hold":
