@@ -9,6 +9,7 @@ from labrys.checkers.history import FINAL, Operation
 from labrys.checkers.text import counted
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.shrinking import smaller
+from labrys.control.shrinking._promises import phases_of, promise_of
 from labrys.control.shrinking.failure import Sighting
 from labrys.control.spec.spec import Spec
 from labrys.control.store.plans import faults_in, time_limit_of
@@ -38,10 +39,11 @@ class Size(msgspec.Struct, frozen=True):
 def size_of_run(run: RunDirectory, sighting: Sighting) -> Size:
     """Return the size of a run that has failed, without final writes and repeated reads."""
     history = run.read_history()
+    phase_of = phases_of(promise_of(run), history)
     operations = [
         each
         for each in history.operations
-        if (phase := history.phases.of(each.call)) not in (FINAL_WRITES, REREADS)
+        if (phase := phase_of(each.call)) not in (FINAL_WRITES, REREADS)
         and (phase != FINAL or each.is_ok)
     ]
     spec = run.spec()
