@@ -127,7 +127,7 @@ def main() -> int:
     parser.add_argument("--only", nargs="+", choices=SERVICES, default=SERVICES)
     parser.add_argument("--seeds", type=int, default=50, help="of each correct service")
     parser.add_argument("--seed", type=int, default=1, help="the first seed of each hunt")
-    parser.add_argument("--shrink-s", type=float, default=120, help="for labrys shrink --time")
+    parser.add_argument("--shrink-s", type=float, default=300, help="for labrys shrink --time")
     options = parser.parse_args()
     outcomes = []
     if options.seeds:

@@ -117,10 +117,10 @@ def eventually(
         time.sleep(0.05)
 
 
-def labrys(*words: str) -> "subprocess.CompletedProcess[str]":
+def labrys(*words: str, timeout_s: float = 100) -> "subprocess.CompletedProcess[str]":
     """Call another command and return what it said."""
     done = subprocess.run(
-        [LABRYS, *words], capture_output=True, text=True, timeout=100, check=False
+        [LABRYS, *words], capture_output=True, text=True, timeout=timeout_s, check=False
     )
     assert "Traceback" not in done.stdout + done.stderr
     return done
