@@ -6,18 +6,18 @@ compared with the other responses of the same method.
 """
 
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from itertools import pairwise
 from typing import Any, Final, cast
 
 import msgspec
 
 from labrys.checkers._promises.choices import NewId
+from labrys.checkers._promises.likely_orders import has_likely_order
 from labrys.checkers._promises.model import PlainModel, Response
 from labrys.checkers._promises.objects import Call, Outcome, place_in_model
 from labrys.checkers._promises.promise import PromiseError, shown
 from labrys.checkers._promises.results import ANY, is_field_name, scalars, type_of, unknown_fields
-from labrys.checkers.budget import Budget, BudgetSpent
+from labrys.checkers.budget import Budget
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FOREVER, RETURNED, History
 from labrys.checkers.linearizability.checker import Judged, Linearizable, _undecided
@@ -29,7 +29,6 @@ from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import ended
 
 _MISTAKE: Final = "model-mistake"
-_BEAM: Final = 2
 _SUSPICIOUS_MIN: Final = 3
 """If there are at least this many objects and all fail, the model may be what is wrong."""
 _GONE: Final = "not-found"
@@ -83,8 +82,13 @@ class ModelChecker(Linearizable):
 
     def _decided(self, subject: Subject, budget: Budget) -> Survived | Stuck | GaveUp:
         model = self._plain
-        model.mistake = None
-        decided = _with_narrow_beam(subject, budget) or decide(subject.search(budget), budget)
+        model.mistake, model.budget = None, budget
+        try:
+            if has_likely_order(subject, budget):
+                return Survived(None)
+            decided = decide(subject.search(budget), budget)
+        finally:
+            model.budget = None
         if model.has_learned and model.pure and not isinstance(decided, Survived):
             model.pure = frozenset()  # the search took it for granted that queries change nothing
             return self._decided(subject, budget)
@@ -178,16 +182,6 @@ class ModelChecker(Linearizable):
         return (
             one.value[RETURNED] for one in self._history.operations if one.f == name and one.is_ok
         )
-
-
-def _with_narrow_beam(subject: Subject, budget: Budget) -> Survived | None:
-    """Look among the likeliest orders first. That is mostly enough, and calls the model least."""
-    search = subject.search(budget)
-    search.beam = _BEAM
-    with suppress(BudgetSpent):  # the search that follows will say so
-        if search.run() is None:
-            return search.survived()
-    return None
 
 
 def _has(field: str) -> Callable[[Any], bool]:

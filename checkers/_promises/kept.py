@@ -225,7 +225,7 @@ class _Kept:
         for method in self._promise.of_kind(*CHECKS) if self._has_final_phase else ():
             keys = [key for key in self._acknowledged if key is not None] if method.has_key else []
             for key in keys if method.has_key else [None]:
-                if (key, method.name) not in self._checked and not method.needs_result:
+                if (key, method.name) not in self._checked and not method.sources:
                     of_key = "" if key is None else f" for {key_name(key)}"
                     yield (
                         f"{method.name} was not checked{of_key} after the recovery",

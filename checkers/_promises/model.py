@@ -39,6 +39,7 @@ from labrys.checkers._promises.promise import (
 )
 from labrys.checkers._promises.results import ANY, is_field_name, scalars
 from labrys.checkers._support.narrating import Narrating
+from labrys.checkers.budget import Budget
 from labrys.checkers.checker import DataChecker
 from labrys.checkers.history import RETURNED, Operation
 from labrys.checkers.models.model import Action, Illegal
@@ -46,6 +47,10 @@ from labrys.checkers.models.model import Action, Illegal
 _CHANGE: Final = "change"
 _OBSERVE: Final = "observe"
 """A query, or a refusal."""
+_PERHAPS: Final = "perhaps"
+"""A change that need not have happened."""
+_MOVES_PER_CALL: Final = 25
+"""A call of the model counts as this number of moves of the search."""
 _NAMINGS_MAX: Final = 50_000
 _STATES_SHOWN: Final = 3
 _ILLEGAL: Final = Illegal("the model disagrees")
@@ -76,11 +81,13 @@ class PlainModel(Narrating):
         self.objects = Objects(self.promise)
         self._responses: dict[tuple[bytes, str | None], Response] = {}
         self.pure = frozenset({_OBSERVE})
-        """Unless `has_learned`."""
+        """It is emptied once an observation may change a state."""
         self.has_learned = False
         """Whether an observation has ruled out a choice or shown an id, and so changed a state."""
         self.mistake: PromiseError | None = None
         """The first mistake of the model since this was reset. Such a step is illegal."""
+        self.budget: Budget | None = None
+        """That of the current search. One step may be a lot of work, so it spends moves too."""
         self.initial = (NOT_CREATED,)
         if not self.promise.of_kind(Kind.CREATES):
             self.initial = self._as_one([self._sound(each) for each in self.objects.initial()])
@@ -120,9 +127,12 @@ class PlainModel(Narrating):
         f, call, response = cast(tuple[str, Call, Response | None], action)
         if (states[0] is NOT_CREATED) is not (call.method.kind is Kind.CREATES):
             return self._out_of_turn(states, call, response)
-        found = []
+        found = [*states] if f is _PERHAPS else []
         for before in states:
-            for outcome in self.objects.outcomes(before, call):
+            outcomes = self.objects.outcomes(before, call)
+            if self.budget is not None:
+                self.budget.spend(_MOVES_PER_CALL * len(outcomes))
+            for outcome in outcomes:
                 if outcome.mistake is not None:
                     self.mistake = self.mistake or outcome.mistake
                 elif response is None or _agrees(outcome, response):
@@ -215,6 +225,11 @@ class PlainModel(Narrating):
 
     def _as_one(self, states: Sequence[State]) -> tuple[State, ...]:
         return tuple(sorted(dict.fromkeys(states), key=lambda state: state.pickled))
+
+
+def perhaps(action: Action) -> Action:
+    """Return the action of a call that timed out, such that it may also do nothing."""
+    return action._replace(f=_PERHAPS)
 
 
 def _agrees(outcome: Outcome, response: Response) -> bool:

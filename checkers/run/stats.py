@@ -166,7 +166,7 @@ class _Counts:
                     f"choose arguments with which {f} can succeed ({method.where}), or run longer"
                 )
                 yield f"no {f} succeeded ({tried} tried)", hint
-            elif method.needs_result:
+            elif method.sources:
                 hint = f"no call returned what {f} takes; check its result_of() ({method.where})"
                 yield f"{f} was never called", hint
             else:

@@ -34,14 +34,14 @@ class Known:
         name = mark.method.name
         if mark.method.returns_id:
             self.id = result
-        if result is not None and is_source(name, marks):
+        if result is not None and any(name in each.method.sources for each in marks.values()):
             results = self._results.setdefault(name, [])
             results.append(result)
             del results[:-_RESULTS_MAX]
 
     def allows(self, mark: Mark) -> bool:
         """Whether it has all results that a method takes."""
-        return not mark.method.needs_result or all(map(self._taken, mark.results().values()))
+        return not mark.method.sources or all(map(self._taken, mark.results().values()))
 
     def arguments(self, mark: Mark, rng: random.Random, numbers: Iterator[int]) -> dict[str, Any]:
         """Draw the arguments of one call. `numbers` are for `unique`."""
@@ -79,9 +79,3 @@ class Known:
             if mark.method.has_key and self.id is not None
             else arguments
         )
-
-
-def is_source(name: str, marks: Mapping[str, Mark]) -> bool:
-    """Whether another method takes the results of this one."""
-    takers = (mark for mark in marks.values() if mark.method.needs_result)
-    return any(each._method == name for mark in takers for each in mark.results().values())

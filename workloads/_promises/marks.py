@@ -95,8 +95,8 @@ def _marked(function: Any, kind: Kind, values: Mapping[str, Any]) -> Any:
         drawn = {each: checked(each, its) for each, its in values.items()}
     except PromiseError as error:
         raise PromiseError(f"{name}: {error}") from None
-    needs_result = any(isinstance(each, result_of) for each in drawn.values())
-    method = Method(name, kind, place_of(original), KEY in parameters, (*drawn,), needs_result)
+    sources = tuple(each._method for each in drawn.values() if isinstance(each, result_of))
+    method = Method(name, kind, place_of(original), KEY in parameters, (*drawn,), sources)
     vars(function)[_ATTRIBUTE] = Mark(method, original, drawn)
     return function
 

@@ -43,7 +43,7 @@ def check_client(client: type, marks: Mapping[str, Mark], *, has_model: bool) ->
     for mark in marks.values():
         for problem, line in _mistakes(client, mark, marks):
             raise PromiseError(f"{mark.method.name}: {problem}", line or mark.method.where)
-    if all(mark.method.needs_result for mark in marks.values() if mark.method.kind in WRITES):
+    if all(mark.method.sources for mark in marks.values() if mark.method.kind in WRITES):
         problem = "needs an @operation or a @creates that can be called first, to change the data"
     elif kinds.isdisjoint(READS):
         problem = (

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final, NamedTuple
 
-from labrys.checkers._promises.promise import Kind, Promise
+from labrys.checkers._promises.promise import Promise
 from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import FINAL, FOREVER, MAIN, Operation
@@ -172,7 +172,8 @@ class AfterHeal:
     def _see_main(self, operation: Operation) -> None:
         invoke, completion = operation.invoke, operation.completion
         is_write, is_ok, node = not self._is_read(invoke), operation.is_ok, invoke.node
-        if is_write and not operation.is_fail and not self._is_abandoned(operation):
+        is_change = is_write and not operation.is_fail
+        if is_change and (self._promise is None or self._promise.calls_for_check(operation)):
             self.written[invoke.key] = None
         if is_ok:
             self._worked.add(invoke.f)
@@ -187,11 +188,6 @@ class AfterHeal:
         # A read-only replica may report a mismatch, or that a queue is empty.
         if is_write and (not is_served or (is_ok and invoke.value is not None)):
             self._of_writes.see(node, completion, is_served=is_served, is_at_first=is_at_first)
-
-    def _is_abandoned(self, operation: Operation) -> bool:
-        """Whether it is a creation with an unknown outcome, whose object is never used."""
-        method = self._promise.methods.get(operation.f) if self._promise else None
-        return method is not None and method.kind is Kind.CREATES and not operation.is_ok
 
     def _see_cas(self, node: str, operation: Operation) -> None:
         if operation.is_ok:

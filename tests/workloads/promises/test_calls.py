@@ -10,6 +10,7 @@ from tests.workloads.promises.in_memory import Run
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, MAIN
+from labrys.checkers.run._facts.after_heal import AfterHeal, Declared
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.verdict import Verdict, combine
 from labrys.control.systems._clients.marked import as_called
@@ -169,6 +170,27 @@ def test_method_that_never_succeeds_or_is_never_called_is_unknown():
     assert result.verdict is Verdict.UNKNOWN
     assert "no refused succeeded" in result.summary
     assert "look was never called" in result.summary
+
+
+def test_object_without_any_result_to_ask_for_is_not_missed_after_the_recovery():
+    class Tubes:
+        @operation
+        def put(self, key):
+            return 1
+
+        @invariant(job=result_of(put))
+        def is_kept(self, key, job):
+            assert job
+
+    workload = Workload.of(Tubes)
+    run = Run(workload, Tubes(), timeouts=0.7, ops_per_key=1).main(20)
+    after = AfterHeal((), workload.has_no_effect, Declared(promise=workload.promise))
+    for each in run.history.operations:
+        after.see(each, MAIN)
+    assert 0 < len(after.unread()) < len(run.history.operations_by_key())
+    for each in run.final().history.operations[20:]:
+        after.see(each, FINAL)
+    assert after.unread() == []
 
 
 def test_methods_without_a_key_are_checked_once_and_unique_values_never_repeat():

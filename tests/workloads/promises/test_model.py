@@ -12,11 +12,11 @@ from tests.workloads.promises.examples import CARDS, JOBS, PRODUCTS, Card, Cards
 from tests.workloads.promises.in_memory import TIMEOUT, Refused, Run, check, history_of
 
 from labrys.checkers._promises.results import as_json
-from labrys.checkers.checker import Evidence, run_checker
+from labrys.checkers.checker import Evidence, Limits, run_checker
 from labrys.checkers.history import History
 from labrys.checkers.op import OpType
 from labrys.checkers.verdict import Verdict
-from labrys.system import ANY, Workload, choose, containing, operation, query
+from labrys.system import ANY, Workload, choose, containing, operation, query, unique
 
 ADD = ("add", {"stock": 3}, 7)
 
@@ -39,6 +39,30 @@ def test_correct_service_is_valid_in_spite_of_timeouts(name):
     workload = examples.ALL[name]
     run = Run(workload, workload.marked(), timeouts=0.1).main(120).final()
     assert {result.verdict for result in run.results().values()} == {Verdict.VALID}
+
+
+def test_queue_without_keys_is_decided_with_little_work_in_spite_of_timeouts():
+    class OneQueue:
+        items = ()
+
+        @operation(item=unique())
+        def push(self, item):
+            self.items += (item,)
+
+        @operation
+        def pop(self):
+            first, self.items = self.items[:1], self.items[1:]
+            return first[0] if first else None
+
+        @query
+        def size(self):
+            return len(self.items)
+
+    workload = Workload.of(OneQueue, model=examples.Queue)
+    run = Run(workload, OneQueue(), clients=1, timeouts=0.06).main(400)
+    assert sum(each.is_info for each in run.history.operations) > 10
+    evidence = Evidence(limits=Limits(moves=200_000))
+    assert workload.checker(run.options).check(run.history, evidence).verdict is Verdict.VALID
 
 
 def test_finding_has_the_call_the_expectation_and_the_state():
