@@ -124,7 +124,8 @@ class PlainModel(Narrating):
     def step(self, state: Hashable, action: Action) -> Hashable | Illegal:
         """See `Model`."""
         states: tuple[State, ...] = state  # type: ignore[assignment]
-        f, call, response = cast(tuple[str, Call, Response | None], action)
+        parts: tuple[str, Any, Any] = action  # a cast would take longer than a cached step
+        f, call, response = parts
         if (states[0] is NOT_CREATED) is not (call.method.kind is Kind.CREATES):
             return self._out_of_turn(states, call, response)
         found = [*states] if f is _PERHAPS else []
@@ -225,6 +226,11 @@ class PlainModel(Narrating):
 
     def _as_one(self, states: Sequence[State]) -> tuple[State, ...]:
         return tuple(sorted(dict.fromkeys(states), key=lambda state: state.pickled))
+
+
+def is_observation(action: Action) -> bool:
+    """Whether an action is a query or a refusal."""
+    return action.f is _OBSERVE
 
 
 def perhaps(action: Action) -> Action:

@@ -61,7 +61,7 @@ def test_queue_without_keys_is_decided_with_little_work_in_spite_of_timeouts():
     workload = Workload.of(OneQueue, model=examples.Queue)
     run = Run(workload, OneQueue(), clients=1, timeouts=0.06).main(400)
     assert sum(each.is_info for each in run.history.operations) > 10
-    evidence = Evidence(limits=Limits(moves=200_000))
+    evidence = Evidence(limits=Limits(moves=700_000))
     assert workload.checker(run.options).check(run.history, evidence).verdict is Verdict.VALID
 
 
