@@ -38,13 +38,14 @@ CASES = {
     ("cards_model", "lease"): Case(
         [call(0.01, 0, "issue", value=100), *SPEND_TWICE],
         [fault(0.112, "pause", 0.7)],
-        "k: spend(amount=60) returned -20 on n1 ..., but the model refuses it with no-funds. "
-        "The state is Card(left=40).",
+        "k: spend(amount=60) returned -20 on n1 ..., but the model refuses it with no-funds "
+        "(cards_model.py:...). The state is Card(left=40).",
     ),
     ("orders", "cancel"): Case(
         [call(0.01, 0, "create"), call(0.05, 0, "cancel")],
         [fault(0.1, "kill")],
-        "k (id 'o1'): status() returned 'open' on n1 ..., but the model returns 'cancelled'.",
+        "k (id 'o1'): status() returned 'open' on n1 ..., but the model returns 'cancelled' "
+        "(orders.py:...).",
     ),
     ("orders", "ids"): Case(
         [call(0.01, 0, "create"), call(0.6, 0, "create", key="other")],
@@ -68,7 +69,8 @@ CASES = {
         ],
         [fault(0.1, "kill")],
         "k: register(name='ada', email='second@example.com') returned ..., but the model refuses "
-        "it with taken. The state is Directory(emails={'ada': 'first@example.com'}).",
+        "it with taken (names.py:...). "
+        "The state is Directory(emails={'ada': 'first@example.com'}).",
     ),
     ("bank", "halves"): Case(
         [call(0.01, 0, "open_accounts"), call(0.1, 0, "transfer", source=0, target=1, amount=30)],
@@ -86,7 +88,7 @@ CASES = {
         [*ORDER, call(0.1, 0, "cancel", order={"result_of": 1})],
         [fault(0.2, "kill")],
         "k: overview() returned {'stock': 3, 'orders': []} on n1 ..., but the model returns "
-        "{'stock': 5, 'orders': []}.",
+        "{'stock': 5, 'orders': []} (stock.py:...).",
     ),
     ("seats", "hold"): Case(
         [
@@ -107,13 +109,13 @@ CASES = {
     ("wallet", "lock"): Case(
         [*PAY, call(0.4, 1, "pay", amount=50)],
         [fault(0.315, "pause", 1.5, "app1")],
-        "k: pay(amount=30) returned 70 on app1 ..., but the model returns 20. "
+        "k: pay(amount=30) returned 70 on app1 ..., but the model returns 20 (wallet.py:...). "
         "The state is Wallet(money=50).",
     ),
     ("wallet", "retry"): Case(
         PAY,
         [fault(0.315, "answers", 0.6, "db/app")],
-        "k: pay(amount=30) returned 40 on app1 ..., but the model returns 70. "
+        "k: pay(amount=30) returned 40 on app1 ..., but the model returns 70 (wallet.py:...). "
         "The state is Wallet(money=100).",
     ),
 }

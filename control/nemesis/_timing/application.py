@@ -132,7 +132,7 @@ class ApplicationRounds:
         plan = package.plan(turn, seed)
         if not isinstance(package, EventFault):
             return plan
-        event = {name: plan[name] for name in events.PLAN_FIELDS if name in plan}
+        event: dict[str, Any] = {name: plan[name] for name in events.PLAN_FIELDS if name in plan}
         if package.kind != "answers" and self._rng.random() < _AT_REPLICA:
             drawn = (package.plan(number, f"{seed}/{turn}") for number in range(_DRAWS))
             plan = next(filter(self._hits_one_replica, drawn), plan)

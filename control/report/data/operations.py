@@ -48,7 +48,7 @@ class Operation(msgspec.Struct, frozen=True):
 
     @property
     def result(self) -> Any:
-        value = self.completion.value if self.completion and self.outcome == OK else None
+        value: Any = self.completion.value if self.completion and self.outcome == OK else None
         return value[RETURNED] if self.is_call and is_result(value) else value
 
     @property
