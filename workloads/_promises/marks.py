@@ -82,7 +82,7 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
 def _marked(function: Any, kind: Kind, values: Mapping[str, Any]) -> Any:
     if not inspect.isfunction(function):
         raise PromiseError(
-            f"@{kind} goes on an ordinary method, and takes the values of each parameter by its "
+            f"@{kind} is for an ordinary method, and takes the values of each parameter by its "
             f"name, as in @{kind}(amount=[30, 60])"
         )
     name, original = function.__name__, inspect.unwrap(function)
