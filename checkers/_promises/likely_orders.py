@@ -44,8 +44,8 @@ def has_likely_order(subject: Subject, budget: Budget) -> bool:
 def _depth_first(subject: Subject) -> bool:
     """Whether a limited depth-first search finds an order.
 
-    A position is the number of steps that have begun, those of them that are not placed, and the
-    state. A step can come next if it began before the first of the others returned.
+    A position is the number of steps that have begun, the ones still to be placed, and the state.
+    A step can come next if it began before the first of the others returned.
     """
     steps, step = subject.steps, subject.model.step
     call, ret, count = steps.call, steps.ret, len(steps)

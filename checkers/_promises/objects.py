@@ -31,7 +31,7 @@ from labrys.checkers._promises.promise import (
 from labrys.checkers._promises.results import ANY, as_json
 
 _STATES_MAX: Final = 100_000
-"""With more states than this, those of earlier objects are forgotten."""
+"""Beyond this number of states, the states of earlier objects are forgotten."""
 _LIKE_REFUSALS: Final = (ValueError, LookupError, RuntimeError)
 _NO_NAMES: Final[Mapping[NewId, Any]] = {}
 

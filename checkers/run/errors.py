@@ -208,6 +208,11 @@ def was_answered(operation: Operation) -> bool:
     return end is not None and (operation.is_ok or _is_answer(end))
 
 
+def _as_refusal(message: str) -> str:
+    """Return the message of an error that is an answer of the service."""
+    return f"{_REFUSED}: {message}" if message else _REFUSED
+
+
 def _is_answer(completion: Op) -> bool:
     if completion.type is not OpType.FAIL:
         return completion.type is OpType.OK

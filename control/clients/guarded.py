@@ -17,7 +17,7 @@ from labrys.checkers._promises.promise import NOT_YET
 from labrys.checkers._responses.calls import Call
 from labrys.checkers.op import Op
 from labrys.checkers.run.assertions import FAILED_ASSERT
-from labrys.checkers.run.errors import _REFUSED, ANSWERS
+from labrys.checkers.run.errors import ANSWERS, _as_refusal
 from labrys.control.errors import UsageError
 from labrys.control.systems._clients.raised import failed_assertion, is_unserved, name_of
 from labrys.control.systems.own_file import in_words, place, place_of
@@ -103,8 +103,7 @@ class GuardedClient:
             completion = client.invoke(op)
         except DefiniteError as error:
             if self._may_refuse(op) and _is_own_refusal(error):
-                said = f"{_REFUSED}: {error.message}" if error.message else _REFUSED
-                raise DefiniteError(error.code, said) from error
+                raise DefiniteError(error.code, _as_refusal(error.message)) from error
             raise
         except IndefiniteError:
             raise

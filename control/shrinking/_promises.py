@@ -9,13 +9,11 @@ from labrys.checkers.verdict import Finding
 from labrys.checkers.wording import ended
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
-from labrys.workloads._promises.workload import PromiseWorkload
 
 
 def promise_of(run: RunDirectory) -> Promise | None:
     """Return the promise of a run, or None if it has another kind of workload."""
-    workload = Scenario.of(run.spec()).workload
-    return workload.promise if isinstance(workload, PromiseWorkload) else None
+    return Scenario.of(run.spec()).declared.promise
 
 
 def needed_calls(promise: Promise, history: History, finding: Finding) -> set[int]:

@@ -6,7 +6,6 @@ Errors name the line in the file: `mydb.py:12: ...`.
 
 import ast
 import inspect
-import os
 import re
 import sys
 import traceback
@@ -24,6 +23,7 @@ import msgspec
 
 from labrys.checkers import catalogue
 from labrys.checkers._promises.promise import PromiseError
+from labrys.checkers._support.model_source import short_path
 from labrys.checkers.formats.text_file import not_utf8
 from labrys.checkers.models.model import Model
 from labrys.checkers.transactions.level_names import _level_named
@@ -518,5 +518,4 @@ def _module_name(path: Path) -> str:
 
 def _shown(path: Path) -> str:
     """Return the path relative to the current directory, if that is shorter."""
-    shown = os.path.relpath(path)
-    return str(path) if shown.startswith("..") else shown
+    return short_path(str(path))

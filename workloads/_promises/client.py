@@ -7,7 +7,7 @@ import msgspec
 from labrys.checkers._promises.promise import KEY, Promise
 from labrys.checkers.history import RETURNED
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import _REFUSED
+from labrys.checkers.run.errors import _as_refusal
 from labrys.workloads.client import DefiniteError, UnavailableError
 from labrys.workloads.run_keys import RunKeys
 
@@ -44,7 +44,7 @@ class PromiseClient:
             if error.code not in self._promise.model_codes:
                 raise
             # The model knows this refusal, so it is an answer even if it sounds like an outage.
-            said = f"{_REFUSED}: {error.message}" if error.message else _REFUSED
+            said = _as_refusal(error.message)
             return msgspec.structs.replace(op, type=OpType.FAIL, error=[error.code, said])
         return msgspec.structs.replace(op, type=OpType.OK, value={RETURNED: result})
 

@@ -22,7 +22,7 @@ from labrys.checkers.history import RETURNED
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _BAD_COMPLETION, _is_mistake, error_code
 from labrys.workloads._promises.known import Known
-from labrys.workloads._promises.marks import Mark
+from labrys.workloads._promises.marks import Mark, of_kind
 from labrys.workloads.generator import PENDING, Pending, assign, template
 from labrys.workloads.generator.context import Context
 
@@ -156,9 +156,10 @@ class FinalPhase:
             return
         hurt = map(self._objects.__getitem__, self._hurt)
         few = [*dict.fromkeys([*objects[:_REWRITTEN_MAX], *hurt])]
-        yield [_Call(mark, self._whole, None) for mark in self._of_kind(Kind.CREATES)]
+        yield [_Call(mark, self._whole, None) for mark in of_kind(self._marks, Kind.CREATES)]
         few += [*self._objects.values()][len(objects) :]
-        for mark in self._of_kind(Kind.OPERATION):  # one at a time, which is the cheapest to check
+        # One method at a time is the cheapest to check.
+        for mark in of_kind(self._marks, Kind.OPERATION):
             targets = few if mark.method.has_key else [self._whole]
             yield [_Call(mark, each, None) for each in targets if each.allows(mark)]
         yield self._reads(ctx, few, Kind.EVENTUALLY)
@@ -167,10 +168,7 @@ class FinalPhase:
     def _reads(self, ctx: Context, objects: list[Known], *kinds: Kind) -> list[_Call]:
         return [
             _Call(mark, target, arguments)
-            for mark in self._of_kind(*kinds)
+            for mark in of_kind(self._marks, *kinds)
             for target in (objects if mark.method.has_key else [self._whole])
             for arguments in target.all_arguments(mark, ctx.rng, self._numbers)
         ]
-
-    def _of_kind(self, *kinds: Kind) -> list[Mark]:
-        return [mark for mark in self._marks.values() if mark.method.kind in kinds]

@@ -18,7 +18,7 @@ from labrys.checkers._promises.promise import WRITES, Kind, Promise
 from labrys.checkers.history import RETURNED
 from labrys.checkers.op import Op, OpType
 from labrys.workloads._promises.known import Known
-from labrys.workloads._promises.marks import Mark
+from labrys.workloads._promises.marks import Mark, of_kind
 from labrys.workloads.generator import PENDING, Pending, assign, template
 from labrys.workloads.generator.context import CLIENTS_MASK, Context
 
@@ -61,9 +61,9 @@ class MainPhase:
         """The values of `unique` count up from `first_number`."""
         self._promise = promise
         self._marks = marks
-        self._creating = self._of_kind(Kind.CREATES)
-        self._writes = self._of_kind(Kind.OPERATION)
-        self._reads = self._of_kind(Kind.QUERY, Kind.INVARIANT)
+        self._creating = of_kind(marks, Kind.CREATES)
+        self._writes = of_kind(marks, Kind.OPERATION)
+        self._reads = of_kind(marks, Kind.QUERY, Kind.INVARIANT)
         self._ops_per_key = ops_per_key if self._writes else 1
         self._hot_max = max(_HOT_MIN, math.ceil(concurrency / _WORKERS_PER_OBJECT))
         self._keys, self._numbers = itertools.count(), itertools.count(first_number)
@@ -175,6 +175,3 @@ class MainPhase:
         if target in self._hot and (target.calls_left <= 0 or not self._has_room(target)):
             self._hot.remove(target)
             self._old.append(target)
-
-    def _of_kind(self, *kinds: Kind) -> list[Mark]:
-        return [mark for mark in self._marks.values() if mark.method.kind in kinds]

@@ -73,6 +73,17 @@ def marks_of(client: type) -> dict[str, Mark]:
     return found
 
 
+def of_kind(marks: Mapping[str, Mark], *kinds: Kind) -> list[Mark]:
+    """Return the marks of these kinds, in the order of their definition."""
+    return [mark for mark in marks.values() if mark.method.kind in kinds]
+
+
+def is_optional(parameter: inspect.Parameter) -> bool:
+    """Whether a call may leave the parameter out."""
+    is_rest = parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
+    return is_rest or parameter.default is not parameter.empty
+
+
 def did_you_mean(name: str, known: Iterable[str]) -> str:
     """Return ` (did you mean X?)`, or nothing if no known name is similar."""
     close = difflib.get_close_matches(name, list(known), n=1)
@@ -115,11 +126,7 @@ def _parameters(function: Any, kind: Kind, values: Mapping[str, Any]) -> list[st
     for each in listed[1:]:
         if each.kind is each.POSITIONAL_ONLY:
             raise PromiseError(f"`{each.name}` is passed by name, so remove the `/`")
-        is_optional = each.default is not each.empty or each.kind in (
-            each.VAR_POSITIONAL,
-            each.VAR_KEYWORD,
-        )
-        if each.name not in (KEY, *values) and not is_optional:
+        if each.name not in (KEY, *values) and not is_optional(each):
             raise PromiseError(
                 f"`{each.name}` has no values: write @{kind}({each.name}=[...]), or call it `key` "
                 "if it names the object"

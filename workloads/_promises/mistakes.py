@@ -21,7 +21,7 @@ from labrys.checkers._promises.promise import (
     place_of,
 )
 from labrys.checkers.models.model import Model
-from labrys.workloads._promises.marks import Mark, did_you_mean, marks_of
+from labrys.workloads._promises.marks import Mark, did_you_mean, is_optional, marks_of
 from labrys.workloads.generator import MARKS
 
 _UNPREDICTABLE: Final = {
@@ -195,11 +195,7 @@ def _check_parameters(model: type, name: str, given: tuple[str, ...]) -> None:
     if inspect.iscoroutinefunction(function):
         raise PromiseError(f"{model.__name__}.{name} must not be async: it sends nothing", where)
     for each in list(inspect.signature(function).parameters.values())[1:]:
-        is_optional = each.default is not each.empty or each.kind in (
-            each.VAR_POSITIONAL,
-            each.VAR_KEYWORD,
-        )
-        if each.name in given or is_optional:
+        if each.name in given or is_optional(each):
             continue
         why = f"the client's method has only {', '.join(given)}"
         if each.name == KEY:

@@ -1,7 +1,7 @@
 """Tries a model out before the run, with calls like those of a run and without a service.
 
 That finds most crashes and all that is unpredictable within milliseconds. It also shows which
-refusals and fields the model knows, which later tells its mistakes from those of the service.
+refusals and fields the model knows, which later helps to decide whether the model is to blame.
 """
 
 import itertools
@@ -24,7 +24,7 @@ from labrys.checkers._promises.objects import (
 from labrys.checkers._promises.promise import Kind, Promise, PromiseError, shown
 from labrys.checkers._promises.results import ANY, is_field_name, known_part, scalars, type_of
 from labrys.workloads._promises.known import Known
-from labrys.workloads._promises.marks import Mark
+from labrys.workloads._promises.marks import Mark, of_kind
 from labrys.workloads._promises.mistakes import returns_a_value
 
 _OBJECTS: Final = 10
@@ -74,9 +74,8 @@ class _Rehearsal:
 
     def outcomes(self) -> Iterator[tuple[Mark, Outcome]]:
         """Yield how the calls of the operations and queries ended."""
-        marks, rng = self._marks.values(), self._rng
-        creating = [mark for mark in marks if mark.method.kind is Kind.CREATES]
-        others = [mark for mark in marks if mark.method.kind in (Kind.OPERATION, Kind.QUERY)]
+        rng, creating = self._rng, of_kind(self._marks, Kind.CREATES)
+        others = of_kind(self._marks, Kind.OPERATION, Kind.QUERY)
         for _ in range(_OBJECTS):
             known = Known(None)
             if creating:

@@ -29,7 +29,7 @@ from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
 
 _FINAL_NUMBERS: Final = 1_000_000_000
-"""The values of `unique` in the final phase are this much larger than those of the main phase."""
+"""Added to the numbers for `unique` in the final phase, so that they are new."""
 
 
 class PromiseOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

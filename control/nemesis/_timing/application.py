@@ -7,18 +7,16 @@ fault in the middle of them, undoes it soon, and waits until the application ser
 """
 
 import math
-from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from itertools import count
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.pace import SECOND_NS, Pace, Steps
-from labrys.control.nemesis._timing.rounds import EXTRA_ROUNDS, loses_minority
+from labrys.control.nemesis._timing.rounds import TakingTurns, loses_minority
 from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.package import FaultPackage, deal
 from labrys.control.nemesis.process.crash import CrashFault
-from labrys.control.nemesis.schedule import Rounds, Timetable
+from labrys.control.nemesis.schedule import Timetable
 
 _HOLDS_S: Final = ((0.25, 0.6), (0.6, 1.5), (1.1, 2.0), (2.1, 4.0), (3.1, 7.0))
 """How long faults last. The ranges take turns, since the application's timeouts are unknown."""
@@ -26,11 +24,11 @@ _CRASH_HOLDS_S: Final = ((0.02, 0.2), (0.1, 0.5), (0.5, 2.5))
 """The same for crashes, which have done most of their harm at once."""
 _LONG_HOLDS_S: Final = (11.0, 35.0)
 _LONG_EVERY: Final = 8
-"""One in so many pauses outlasts the locks of 10 or 30 s, in a run that ends after its rounds."""
+"""With a number of rounds, every eighth pause on average outlasts a lock of 10 or 30 s."""
 _HOLD_MIN_S: Final = 0.2
 """The time limit shortens no fault to less than this."""
 _OPERATIONS_MAX: Final = 40
-"""In such a run about so many operations begin during a fault at most, which keeps it cheap."""
+"""The most operations that begin during one fault of such a run, which keeps it cheap."""
 _REST: Final = 3
 """In a run that lasts until its time limit: how much longer than an outage the rest after it is."""
 _ANSWERS: Final = (4, 8, 16)
@@ -38,7 +36,7 @@ _ANSWERS: Final = (4, 8, 16)
 _NODE_WAIT_NS: Final = 3 * SECOND_NS
 """How long a node that is still silent is awaited after that."""
 _BURST_S: Final = 0.4
-"""The operations of at most so much time begin at once."""
+"""A burst has at most the operations that would normally begin in this time."""
 _DELAY_S: Final = (0.001, 0.3)
 """From a burst to a fault that waits for no event. It may hit work that follows the response."""
 _AT_REQUEST: Final = 0.75
@@ -46,25 +44,21 @@ _AT_REQUEST: Final = 0.75
 _CRASH_AT_REQUEST: Final = 0.5
 _REQUESTS_AWAITED: Final = 15
 _WITHIN_MAX_S: Final = 3.0
-"""At a low rate a fault waits longer for a request: for so many of them, and at most so long."""
+"""At a low rate a fault waits longer: for that number of requests, up to this time."""
 _AT_REPLICA: Final = 0.6
 """How often a pause or a crash is aimed at one node that serves clients, besides its turn."""
 _DRAWS: Final = 16
-"""Among so many plans of a kind, each group of its targets comes up."""
+"""The number of plans to draw so that each group of targets comes up."""
 
 
-class ApplicationRounds:
+class ApplicationRounds(TakingTurns):
     """Rounds with one short fault each."""
 
     def __init__(
         self, packages: Sequence[FaultPackage], timetable: Timetable, seed: str, pace: Pace
     ) -> None:
-        self._packages = {package.kind: package for package in packages}
-        self._timetable = timetable
-        self._seed = seed
-        self._pace = pace
+        super().__init__(packages, timetable, seed, pace)
         self._rng = pace.rng
-        self._turns: Counter[str] = Counter()
         self._end_ns = 0
 
     def steps(self) -> Steps:
@@ -75,22 +69,6 @@ class ApplicationRounds:
         for package in self._kinds():
             yield from self._round(package)
         yield from pace.end(writes=0)
-
-    def _kinds(self) -> Iterator[FaultPackage]:
-        """Yield the kind of fault of each round."""
-        if not self._packages:
-            return
-        weights = {kind: package.weight for kind, package in self._packages.items()}
-        rounds, turns = Rounds(weights, 1, self._seed), Counter[str]()
-        last = self._timetable.rounds
-        for number in count() if last is None else range(last):
-            kind = next(kind for kind in weights if rounds.of_turn(kind, turns[kind]) == number)
-            turns[kind] += 1
-            yield self._packages[kind]
-            if number + 1 == (last or len(weights)):
-                for package in list(self._packages.values()) * EXTRA_ROUNDS:
-                    if not self._pace.has_shown(package):
-                        yield package
 
     def _round(self, package: FaultPackage) -> Steps:
         pace, plan = self._pace, self._plan(package)
@@ -123,7 +101,7 @@ class ApplicationRounds:
         )
 
     def _may_fail_over(self, package: FaultPackage) -> bool:
-        """Whether the fault in force has stopped a minority of a replicated role."""
+        """Whether the active fault has stopped a minority of a replicated role."""
         return loses_minority(package, self._pace.done) and self._rng.random() < 0.5
 
     def _plan(self, package: FaultPackage) -> dict[str, Any]:

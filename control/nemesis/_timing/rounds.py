@@ -7,6 +7,7 @@ stay while the next fault strikes. If the writes do not come, everything is undo
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import count
 from typing import Any, Final
 
 from labrys.control.nemesis._timing.events import KINDS, PLAN_FIELDS, without_event
@@ -38,8 +39,8 @@ _STOPPING: Final = frozenset({"kill", "power", "pause", "freeze"})
 """The kinds of faults whose targets do nothing at all."""
 
 
-class MixedRounds:
-    """Rounds in which all kinds of faults take turns."""
+class TakingTurns:
+    """The base of scripts in which the kinds of faults take turns, one in each round."""
 
     def __init__(
         self, packages: Sequence[FaultPackage], timetable: Timetable, seed: str, pace: Pace
@@ -50,6 +51,29 @@ class MixedRounds:
         self._pace = pace
         self._turns: Counter[str] = Counter()
 
+    def _kinds(self) -> Iterator[FaultPackage]:
+        """Yield the kind of fault of each round. Without a number of rounds it never ends.
+
+        A kind that has not taken effect gets extra rounds: at the end, or after the first turns.
+        """
+        if not self._packages:
+            return
+        weights = {kind: package.weight for kind, package in self._packages.items()}
+        rounds, turns = Rounds(weights, 1, self._seed), Counter[str]()
+        last = self._timetable.rounds
+        for number in count() if last is None else range(last):
+            kind = next(kind for kind in weights if rounds.of_turn(kind, turns[kind]) == number)
+            turns[kind] += 1
+            yield self._packages[kind]
+            if number + 1 == (last or len(weights)):
+                for package in list(self._packages.values()) * EXTRA_ROUNDS:
+                    if not self._pace.has_shown(package):
+                        yield package
+
+
+class MixedRounds(TakingTurns):
+    """Rounds whose faults may overlap."""
+
     def steps(self) -> Steps:
         """Yield the whole script."""
         pace = self._pace
@@ -57,19 +81,6 @@ class MixedRounds:
         for package in self._kinds():
             yield from self._round(package)
         yield from pace.end(pace.rng.choice(_WRITES))
-
-    def _kinds(self) -> Iterator[FaultPackage]:
-        """Yield the kind of fault of each round."""
-        if not self._packages:
-            return
-        weights = {kind: package.weight for kind, package in self._packages.items()}
-        rounds = Rounds(weights, 1, self._seed)
-        for number in range(self._timetable.rounds or 0):
-            kind = next(k for k in weights if rounds.of_turn(k, self._turns[k]) == number)
-            yield self._packages[kind]
-        for package in list(self._packages.values()) * EXTRA_ROUNDS:
-            if not self._pace.has_shown(package):
-                yield package
 
     def _round(self, package: FaultPackage) -> Steps:
         pace, progress = self._pace, self._pace.progress

@@ -149,7 +149,7 @@ class RequestWatch(Watch):
         self._has_begun.set()
 
     def _await_request(self, within_s: float) -> None:
-        """Wait until a request begins, at most so long. It may return early."""
+        """Wait up to `within_s` for a request to begin. It may return early."""
         self._has_begun.wait(within_s)
         self._has_begun.clear()
 

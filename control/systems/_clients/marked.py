@@ -56,7 +56,7 @@ class _MarkedClient:
             self.__event_loop().end(disconnect, self.__access.timeout_s)
 
     def __unmarked(self, name: str) -> Callable[[], Any]:
-        """Return the client's method, or that of a base class if the name is an operation's."""
+        """Return the client's method, or the inherited one if an operation has taken the name."""
         client = self.__client
         if name not in marks_of(type(client)):
             found = getattr(client, name, None)
