@@ -7,9 +7,10 @@ import signal
 import subprocess
 import sys
 import sysconfig
+import threading
 import time
 import venv
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final, NamedTuple
@@ -17,6 +18,9 @@ from typing import Any, Final, NamedTuple
 import yaml
 from benchmarks.native import open_counter
 from benchmarks.yardstick._stores import HERE, system, with_bug
+
+STOPPING: Final = threading.Event()
+"""Once this is set, the hunts of all threads end."""
 
 _POLL_S: Final = 0.1
 _STOP_S: Final = 60
@@ -30,8 +34,16 @@ class Seed(NamedTuple):
     verdict: str
     why: str
     """The kinds of its findings if it is invalid, else what labrys says."""
-    spec: str = ""
-    """The whole test of an invalid seed of a hunt, in YAML."""
+    run: Path | None = None
+    """Where a hunt has stored an invalid seed."""
+
+
+class Shrunk(NamedTuple):
+    """What is left of a finding. Both sizes are infinite if shrinking has stored no run."""
+
+    faults: float
+    operations: float
+    cpu_s: float
 
 
 class Hunt(NamedTuple):
@@ -39,6 +51,7 @@ class Hunt(NamedTuple):
 
     seeds: list[Seed]
     cpu_s: float
+    shrunk: Shrunk | None = None
 
     @property
     def is_found(self) -> bool:
@@ -72,36 +85,37 @@ class Labrys(NamedTuple):
         if run.verdict == "error":
             sys.exit(f"{store} does not run with labrys {self.name}: {run.why}")
 
-    def hunt(self, store: str, words: Sequence[str], budget_s: float = math.inf) -> Hunt:
+    def hunt(self, store: str, words: Sequence[str], budget_s: float, folder: Path) -> Hunt:
         """Hunt until labrys ends; with a budget, at most to the first invalid seed or its end."""
-        with TemporaryDirectory(prefix="yardstick-") as folder:
-            out, errors = Path(folder, "out"), Path(folder, "errors")
-            command = self._command("hunt", "--system", system(store), "--jobs", "1")
-            command += ["--runs-dir", folder, *words]
-            counter, own_ns = open_counter(), time.thread_time_ns()
-            with out.open("w") as stdout, errors.open("w") as stderr:
-                process = subprocess.Popen(command, stdout=stdout, stderr=stderr)
-            try:
-                while True:
-                    time.sleep(_POLL_S)
-                    has_ended = process.poll() is not None
-                    all_ns = int.from_bytes(os.read(counter, 8), sys.byteorder)
-                    cpu_s = (all_ns - (time.thread_time_ns() - own_ns)) / 1e9
-                    hunt = Hunt(_seeds(out.read_text()), cpu_s)
-                    if has_ended or cpu_s >= budget_s or (hunt.is_found and budget_s < math.inf):
-                        break
-            finally:
-                os.close(counter)
-                _stop(process)
-            if has_ended and not hunt.seeds:
-                sys.exit(f"labrys hunt: exit code {process.returncode}\n{errors.read_text()}")
-        return hunt
+        command = self._command("hunt", "--system", system(store), "--jobs", "1")
+        command += ["--runs-dir", str(folder), *words]
+
+        def is_over(printed: str, cpu_s: float) -> bool:
+            is_found = Hunt(_seeds(printed), cpu_s).is_found
+            return cpu_s >= budget_s or (is_found and budget_s < math.inf)
+
+        ended = _run_until(is_over, command, folder)
+        seeds = _seeds(ended.in_time)
+        if not seeds and not ended.was_stopped:
+            sys.exit(f"labrys hunt of {store} has finished no seed:\n{ended.errors}")
+        return Hunt(seeds, ended.cpu_s)
+
+    def shrink(self, run: Path, budget_s: float, folder: Path) -> Shrunk:
+        """Shrink a run. When it is stopped at the budget, labrys keeps the smallest test so far."""
+        command = self._command("shrink", str(run), "--jobs", "1", "--runs-dir", str(folder))
+        command += ["--time", "3600"]  # On a busy machine its own limit would come first.
+        ended = _run_until(lambda _, cpu_s: cpu_s >= budget_s, command, folder)
+        sizes = [line["after"] for line in _lines(ended.printed) if "after" in line]
+        if not sizes:
+            return Shrunk(math.inf, math.inf, ended.cpu_s)
+        return Shrunk(sizes[-1]["faults"], sizes[-1]["operations"], ended.cpu_s)
 
     def confirmed(self, store: str, seed: Seed) -> Seed:
         """Return the seed of a hunt; as a `false alarm` if it is invalid without the flaw too."""
-        if seed.spec and self.test(store, yaml.safe_load(seed.spec)).verdict == "invalid":
-            return seed._replace(verdict="false alarm")
-        return seed
+        if seed.run is None:
+            return seed
+        without = self.test(store, yaml.safe_load((seed.run / "test.yaml").read_text()))
+        return seed._replace(verdict="false alarm") if without.verdict == "invalid" else seed
 
     def _command(self, *words: str) -> list[str]:
         return [str(self.python), "-m", "labrys", *words, "--json"]
@@ -128,6 +142,40 @@ def _output(*command: str | Path) -> bytes:
     return done.stdout
 
 
+class _Ended(NamedTuple):
+    in_time: str
+    """What the command had printed when it ended, or when it was told to."""
+    cpu_s: float
+    """Until then."""
+    was_stopped: bool
+    printed: str
+    errors: str
+
+
+def _run_until(
+    is_over: Callable[[str, float], bool], command: Sequence[str], folder: Path
+) -> _Ended:
+    """Run a command until it ends, or until its output and its CPU time say that it is over."""
+    out, errors = folder / "out", folder / "errors"
+    counter, own_ns = open_counter(), time.thread_time_ns()
+    with out.open("w") as stdout, errors.open("w") as stderr:
+        process = subprocess.Popen(command, stdout=stdout, stderr=stderr)
+    try:
+        while not STOPPING.wait(_POLL_S):
+            has_ended = process.poll() is not None
+            all_ns = int.from_bytes(os.read(counter, 8), sys.byteorder)
+            cpu_s = (all_ns - (time.thread_time_ns() - own_ns)) / 1e9
+            in_time = out.read_text()
+            if has_ended or is_over(in_time, cpu_s):
+                break
+        else:
+            raise KeyboardInterrupt
+    finally:
+        os.close(counter)
+        _stop(process)
+    return _Ended(in_time, cpu_s, not has_ended, out.read_text(), errors.read_text())
+
+
 def _stop(process: subprocess.Popen[bytes]) -> None:
     process.send_signal(signal.SIGTERM)
     try:
@@ -137,10 +185,13 @@ def _stop(process: subprocess.Popen[bytes]) -> None:
         process.wait()
 
 
+def _lines(printed: str) -> list[dict[str, Any]]:
+    """Return the whole lines that a command with `--json` has printed so far."""
+    return [json.loads(line) for line in printed.split("\n")[:-1]]
+
+
 def _seeds(printed: str) -> list[Seed]:
-    """Return the seeds in the whole lines that `labrys hunt --json` has printed so far."""
-    lines = [json.loads(line) for line in printed.split("\n")[:-1]]
-    return [_seed(line) for line in lines if "seed" in line and "verdict" in line]
+    return [_seed(line) for line in _lines(printed) if "seed" in line and "verdict" in line]
 
 
 def _seed(line: Mapping[str, Any]) -> Seed:
@@ -148,7 +199,7 @@ def _seed(line: Mapping[str, Any]) -> Seed:
         return Seed(line["seed"], line["verdict"], line["why"])
     run = Path(line["path"])
     kinds = _kinds(json.loads((run / "results.json").read_text()))
-    return Seed(line["seed"], "invalid", kinds, (run / "test.yaml").read_text())
+    return Seed(line["seed"], "invalid", kinds, run)
 
 
 def _kinds(results: Mapping[str, Any]) -> str:

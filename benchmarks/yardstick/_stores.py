@@ -21,7 +21,7 @@ class Bug(NamedTuple):
     store: str
     name: str
     is_held_out: bool
-    """Every third bug of a store, in alphabetical order, is not for tuning."""
+    """Whether held-out.txt lists it. Such a bug is not for tuning."""
 
     def __str__(self) -> str:
         return f"{self.store}/{self.name}"
@@ -63,7 +63,8 @@ def bugs_of(store: str) -> list[Bug]:
     if store in BUILT_IN:
         return [Bug(store, name, is_held_out=False) for name in BUILT_IN[store]]
     names = sorted(path.stem for path in (HERE / store / "bugs").glob("*.yaml"))
-    return [Bug(store, name, place % 3 == 0) for place, name in enumerate(names, start=1)]
+    held_out = (HERE / "held-out.txt").read_text().splitlines()
+    return [Bug(store, name, f"{store}/{name}" in held_out) for name in names]
 
 
 def _switch(store: str) -> str:

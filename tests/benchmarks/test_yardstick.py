@@ -1,11 +1,15 @@
 """The yardstick's runner works, and the scripts still show their bugs."""
 
+import math
 import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+from benchmarks.yardstick._goals import GOALS
+from benchmarks.yardstick._hunts import Result
+from benchmarks.yardstick._labrys import Hunt, Labrys, Seed, Shrunk
 
 ROOT = Path(__file__).parents[2]
 STORES = ROOT / "benchmarks" / "yardstick"
@@ -24,7 +28,7 @@ def yardstick(*words):
 def test_a_hunt_prints_the_finding_and_what_it_cost():
     done = yardstick("hunt", *ONE_BUG, *ITS_SCRIPT)
     assert done.returncode == 0, done.stderr
-    assert re.search(r"raft/ack-before-flush +tuned +now +yes +[\d.]+ +\d+  lost\n", done.stdout)
+    assert re.search(r"raft/ack-before-flush +now +1 +yes +[\d.]+ +\d+  lost\n", done.stdout)
     assert re.search(r"now +tuned +1 of +1 found", done.stdout)
 
 
@@ -32,7 +36,30 @@ def test_a_hunt_ends_when_its_budget_is_used_up():
     no_end = ("--", "--no-swarm", "--faults", "none", "--time-limit", "1h")
     done = yardstick("hunt", *ONE_BUG, "--budget", "1", *no_end)
     assert done.returncode == 0, done.stderr
-    assert re.search(r"now +all +0 of +1 found", done.stdout)
+    assert re.search(r"now +tuned +0 of +1 found", done.stdout)
+
+
+def results(*verdicts, cpu_s=10, shrunk=None):
+    hunts = [Hunt([Seed(1, verdict, "")], cpu_s, shrunk) for verdict in verdicts]
+    return [Result(Labrys(), 1, hunt) for hunt in hunts]
+
+
+@pytest.mark.parametrize(
+    ("found", "cpu_s", "is_met"), [(69, 13, True), (68, 13, False), (69, 14, False)]
+)
+def test_the_yardstick_needs_both_the_count_and_the_rate(found, cpu_s, is_met):
+    verdicts = ["invalid"] * found + ["false alarm"] * (75 - found)
+    assert GOALS["yardstick"].is_met(results(*verdicts, cpu_s=cpu_s)) == is_met
+
+
+@pytest.mark.parametrize(
+    ("middle", "is_met"),
+    [((3, 10), True), ((4, 10), False), ((3, 11), False), ((math.inf, math.inf), False)],
+)
+def test_the_median_finding_must_be_small_in_both_ways(middle, is_met):
+    sizes = [(1, 2), middle, (18, 300)]
+    found = [one for size in sizes for one in results("invalid", shrunk=Shrunk(*size, 5))]
+    assert GOALS["shrinking"].is_met([*found, *results("valid")]) == is_met
 
 
 def test_a_bug_that_does_not_exist_is_refused():
@@ -45,23 +72,48 @@ def test_a_bug_that_does_not_exist_is_refused():
 def test_a_bug_of_raftkv_is_hunted_and_confirmed_by_a_run_without_it():
     done = yardstick("hunt", "--store", "raftkv", "--bug", "stale-read", "--", "--no-invariants")
     assert done.returncode == 0, done.stderr
-    assert re.search(r"raftkv/stale-read +tuned +now +yes ", done.stdout)
+    assert re.search(r"raftkv/stale-read +now +1 +yes ", done.stdout)
 
 
 @pytest.mark.nightly
 @pytest.mark.timeout(900)
-def test_a_goal_is_printed_with_its_figure():
-    done = yardstick("goals", "--only", "etcd-3.5.1")
+def test_the_bug_of_a_release_of_etcd_is_found():
+    done = yardstick("hunt", "--store", "etcd", "--budget", "600")
     assert done.returncode == 0, done.stderr
-    assert "# etcd-3.5.1; the goal: found" in done.stdout
-    assert re.search(r"now +all +1 of +1 found", done.stdout)
+    assert re.search(r"now +tuned +1 of +1 found", done.stdout)
+
+
+@pytest.mark.nightly
+@pytest.mark.timeout(300)
+def test_the_finding_of_each_first_seed_is_shrunk():
+    done = yardstick("hunt", *ONE_BUG, "--seed", "5", "--first-seeds", "2", "--shrink", *ITS_SCRIPT)
+    assert done.returncode == 0, done.stderr
+    assert re.findall(r"now +(\d+) +yes .* shrunk to 1 faults", done.stdout) == ["5", "1005"]
+    assert "2 of 2 findings have at most 3 faults and 10 operations" in done.stdout
+
+
+@pytest.mark.nightly
+@pytest.mark.timeout(300)
+def test_interrupted_goals_are_printed_as_far_as_they_are_known():
+    command = [sys.executable, "-m", "benchmarks.yardstick", "goals"]
+    command += ["--only", "invariants", "correct", "--", "--seeds", "1", "--time-limit", "1"]
+    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as process:
+        rows = (line for line in process.stdout if line.startswith("raftkv/"))
+        if not (next(rows, None) and next(rows, None)):
+            pytest.skip("CPU time cannot be counted here")
+        process.terminate()
+        summary = process.stdout.read()
+    assert process.returncode == 130
+    assert "first seeds 1, 1001, 2001" in summary
+    assert re.search(r"invariants: 60 of 63 .*\n +now +unfinished +\d+ of \d+ found", summary)
+    assert re.search(r"correct: no false alarm .*\n +now +not measured", summary)
 
 
 @pytest.mark.nightly
 def test_a_commit_is_measured_beside_today():
     done = yardstick("hunt", *ONE_BUG, "--before", "HEAD", *ITS_SCRIPT)
     assert done.returncode == 0, done.stderr
-    assert re.findall(r"(\w+) +all +1 of +1 found", done.stdout) == ["HEAD", "now"]
+    assert re.findall(r"(\w+) +tuned +1 of +1 found", done.stdout) == ["HEAD", "now"]
 
 
 @pytest.mark.nightly

@@ -37,7 +37,7 @@ class RaftStore(ProcessSystem):
         flaws = sorted(script.stem for script in HERE.glob("bugs/*.yaml"))
         # The copy of this file in a stored run has no scripts beside it.
         if flaws and options["flaw"] and options["flaw"] not in flaws:
-            raise UsageError(f"flaw={options['flaw']}: must be one of {', '.join(flaws)}")
+            raise UsageError(f"flaw={options['flaw']}: must be the name of a script in bugs/")
 
     def install(self, node: str) -> None:
         self.upload(node, {name: (HERE / name).read_bytes() for name in PROGRAM})

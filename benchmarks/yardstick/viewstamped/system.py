@@ -48,7 +48,7 @@ class Viewstamped(ProcessSystem):
         flaws = sorted(spec.stem for spec in _FOLDER.glob("bugs/*.yaml"))
         # The copy of this file in a stored run has no folder of bugs beside it.
         if flaws and options["flaw"] and options["flaw"] not in flaws:
-            raise UsageError(f"flaw={options['flaw']}: must be one of {', '.join(flaws)}")
+            raise UsageError(f"flaw={options['flaw']}: must be the name of a script in bugs/")
 
     @classmethod
     def fetch(cls, env: object, options: Mapping[str, Any]) -> None:
