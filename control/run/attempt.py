@@ -73,10 +73,17 @@ class Forked:
         run = partial(_child, spec, runs_dir, keep, to_the_end)
         self._process = _Child(run, when_orphaned=signal.SIGTERM)
         self.reader = self._process.pipe
+        self._interruptions = 0
 
     def interrupt(self) -> None:
         """See `Attempt`."""
+        self._interruptions += 1
         self._process.interrupt()
+
+    def _interrupt_up_to(self, count: int) -> None:
+        """Interrupt it until that has happened so many times in all."""
+        while self._interruptions < count:
+            self.interrupt()
 
     def ended(self) -> Ended:
         """See `Attempt`."""
@@ -107,11 +114,8 @@ def run_forked(
     An interruption is passed on, so that the run undoes its faults and removes its nodes.
     """
     attempt = Forked(spec, runs_dir, _keep, to_the_end=to_the_end)
-    asked = 0
     while not wait_forked([attempt], _POLL_S):
-        for _ in range(asked, interruption.count):
-            attempt.interrupt()
-        asked = interruption.count
+        attempt._interrupt_up_to(interruption.count)
     return attempt.ended()
 
 

@@ -1,6 +1,7 @@
 """The seeds of a hunt on real nodes: each run has a process, and is never killed."""
 
 import itertools
+import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -19,17 +20,18 @@ _POLL_S: Final = 0.2
 
 @contextmanager
 def real_pool(
-    jobs: int, trial: Trial, runs_dir: Path, interruption: Interruption
+    jobs: int, trial: Trial, runs_dir: Path, interruption: Interruption, stop: threading.Event
 ) -> Iterator[RunAll]:
     """Yield a function that runs `jobs` seeds at a time.
 
-    Runs that are under way at the end undo their faults and remove their nodes first.
+    Runs that are under way at the end undo their faults and remove their nodes first. Those that
+    `stop` has ended count only if they are invalid.
     """
     under_way: dict[Forked, int] = {}
 
     def run_all(seeds: Sequence[int]) -> Iterator[Hunted]:
         to_do = iter(seeds)
-        while not interruption.count:
+        while not stop.is_set():
             for seed in itertools.islice(to_do, jobs - len(under_way)):
                 spec = trial.spec_of(seed)
                 run = Forked(spec, runs_dir, _may_be_kept, to_the_end=trial._goes_on)
@@ -38,11 +40,17 @@ def real_pool(
                 return
             for run in wait_forked([*under_way], _POLL_S):
                 yield _hunted(trial, under_way.pop(run), run.ended())
+        for seed, ended in _ended(under_way, interruption):
+            if ended.verdict is Verdict.INVALID:
+                yield _hunted(trial, seed, ended)
+            else:
+                _remove(ended)
 
     try:
         yield run_all
     finally:
-        _end([*under_way], interruption)
+        for _, ended in _ended(under_way, interruption):
+            _remove(ended)
 
 
 def _may_be_kept(verdict: Verdict) -> bool:
@@ -62,15 +70,15 @@ def _hunted(trial: Trial, seed: int, ended: Ended) -> Hunted:
     return hunted
 
 
-def _end(runs: list[Forked], interruption: Interruption) -> None:
-    """Interrupt the runs, again at each further signal, and remove their directories."""
-    asked = 0
+def _ended(runs: dict[Forked, int], interruption: Interruption) -> Iterator[tuple[int, Ended]]:
+    """Interrupt the runs, again at each further signal; yield each with its seed as it ends."""
     while runs:
-        for _, run in itertools.product(range(asked, max(1, interruption.count)), runs):
-            run.interrupt()
-        asked = max(asked, 1, interruption.count)
-        for run in wait_forked(runs, _POLL_S):
-            runs.remove(run)
-            path = run.ended().path
-            if path is not None and (left := RunDirectory(Path(path))).results.exists():
-                left.remove()
+        for run in runs:
+            run._interrupt_up_to(max(1, interruption.count))
+        for run in wait_forked([*runs], _POLL_S):
+            yield runs.pop(run), run.ended()
+
+
+def _remove(ended: Ended) -> None:
+    if ended.path is not None and (left := RunDirectory(Path(ended.path))).results.exists():
+        left.remove()
