@@ -40,7 +40,7 @@ class PowerOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     systems; the default for raftkv in the simulation."""
     expire_s: float | None = None
     """After how long the kernel writes unflushed changes to the disk: 30 s by default. Simulated
-    disks never do."""
+    disks do so only with this option, and never for raftkv."""
     lie: bool = False
     """Whether flushes do nothing, as on a disk with a volatile cache. Such a disk loses
     acknowledged writes, so if a majority fails, even a correct database loses data."""
@@ -94,6 +94,7 @@ class Power(CrashFault):
         self._names = options.names or self.default_names
         self._expire_s = options.expire_s or volume.WRITEBACK_S
         self._flush_set_up = options.flush_set_up
+        self._given_expire_s = options.expire_s
         self._layer = Layer(env, system)
 
     @classmethod
@@ -104,8 +105,11 @@ class Power(CrashFault):
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target, and what happens to writes that were not flushed."""
         unsynced = random.Random(f"{seed}/unsynced/{turn}").choice(self._unsynced)
-        lie = {} if self._writeback_s is None else {"lie": True}
-        more = lie if self._flush_set_up else {**lie, "flush_set_up": False}
+        more: dict[str, Any] = {} if self._writeback_s is None else {"lie": True}
+        if not self._flush_set_up:
+            more["flush_set_up"] = False
+        if self._given_expire_s is not None:
+            more["expire_s"] = self._given_expire_s
         return {**super().plan(turn, seed), "unsynced": unsynced, "seed": f"{seed}/{turn}", **more}
 
     def apply(self, planned: Planned) -> Outcome:

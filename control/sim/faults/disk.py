@@ -12,6 +12,7 @@ from labrys.control.nemesis.storage.disk import Disk, DiskOptions
 from labrys.control.nemesis.storage.power import Power, PowerOptions
 from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.faults._shared import AlwaysAvailable, watches
+from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.systems.base import DataSystem
 
 
@@ -21,6 +22,9 @@ class _HasRealFiles(Protocol):
 
     def _flush_set_up(self, *, with_data: bool) -> None:
         """Make the names of all files durable, and their data if it is asked for."""
+
+    def _write_back_every(self, period_ns: int) -> None:
+        """Make everything durable after each period from now on."""
 
 
 class SimLayer(Layer):
@@ -84,17 +88,17 @@ class SimPower(AlwaysAvailable, Power):
     _mix = (TIME, FILE, ACK, UNFLUSHED)
 
     def __init__(self, env: Environment, system: DataSystem, options: PowerOptions) -> None:
-        if options.expire_s is not None:
-            raise UsageError(
-                "power: expire_s: not available in the simulation: unflushed changes are never "
-                "written back"
-            )
         super().__init__(env, system, options)
         self._layer = SimLayer(env, system)
         machines = simulated(env).machines.values()
         self._as_real = [machine for machine in machines if isinstance(machine, _HasRealFiles)]
         if self._as_real:  # as on real nodes: correct programs rely on a journal
             self._names = options.names or volume.JOURNAL
+        elif options.expire_s is not None:
+            raise UsageError(
+                "power: expire_s: not available in the simulation of raftkv, whose unflushed "
+                "changes are never written back"
+            )
 
     def begin(self) -> None:
         """Make the set-up of a program durable, as on real nodes.
@@ -103,6 +107,8 @@ class SimPower(AlwaysAvailable, Power):
         """
         for machine in self._as_real:
             machine._flush_set_up(with_data=self._flush_set_up)
+            if self._given_expire_s is not None:
+                machine._write_back_every(round(self._given_expire_s * SECOND_NS))
 
     def _make_watches(self) -> dict[str, Watch]:
         return watches(self.env, self.system)

@@ -37,7 +37,12 @@ def test_power_failures_tell_a_store_that_saves_in_time(
 
 @pytest.mark.parametrize(
     ("option", "verdict"),
-    [("", "valid"), pytest.param("flush_set_up: false", "invalid", marks=pytest.mark.nightly)],
+    [
+        ("", "valid"),
+        ("flush_set_up: false, expire_s: 0.15", "valid"),
+        pytest.param("flush_set_up: false", "invalid", marks=pytest.mark.nightly),
+        pytest.param("flush_set_up: false, expire_s: 0.3", "invalid", marks=pytest.mark.nightly),
+    ],
 )
 def test_the_files_of_the_set_up_are_durable_as_on_real_nodes(
     option: str, verdict: str, tmp_path: Path

@@ -1,0 +1,71 @@
+"""What a hunt leaves out because the system's file does not promise it. Explicit flags win."""
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.nemesis import ALL, packages_for
+from labrys.control.nemesis.network.answers import Answers
+from labrys.control.spec.spec import Spec
+from labrys.control.systems.process_system import ProcessSystem
+from labrys.control.systems.registry import find_system
+from labrys.workloads.registry import WORKLOADS
+from labrys.workloads.set import Level
+from labrys.workloads.workload import Workload
+
+
+def levels(system: type[ProcessSystem], workload: Workload[Any]) -> tuple[str | None]:
+    """Return the level at which a hunt checks the reads of a workload; None is its default."""
+    is_eventual = system.allows_stale_reads and _can_be_eventual(workload)
+    return (Level.EVENTUAL.value if is_eventual else None,)
+
+
+def promised(
+    system: type[ProcessSystem], workloads: Sequence[Workload[Any]], say: Callable[[str], None]
+) -> Sequence[Workload[Any]]:
+    """Return the workloads that ask no more of reads than the system promises; all if none does."""
+    if not system.allows_stale_reads:
+        return workloads
+    kept = [each for each in workloads if not _needs_fresh_reads(system, each)] or workloads
+    if others := ", ".join(each.name for each in workloads if each not in kept):
+        say(f"left out {others}: {system.__name__} has allows_stale_reads")
+    return kept
+
+
+def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
+    """Return the lines that say which faults and checks the seeds of a swarm go without.
+
+    Raises UsageError if no fault is left to choose.
+    """
+    system, packages = find_system(spec.system), packages_for(spec.system)
+    name, found = system.__name__, []
+    if system.allows_stale_reads and "level" not in spec.workload_options:
+        found.append(
+            f"left out the check for stale reads, where a workload has level=eventual: {name} has "
+            "allows_stale_reads"
+        )
+    if system.survives_faults is None or not chooses_faults:
+        return found
+    kinds = [kind for kind in (*ALL, Answers.kind) if packages[kind].refusal(system, {}) is None]
+    if {*kinds}.isdisjoint(system.survives_faults):
+        raise UsageError(
+            f"{name}: survives_faults has no fault that a hunt can inject here; add one of "
+            f"{', '.join(kinds)}, or give --faults"
+        )
+    if others := ", ".join(kind for kind in kinds if kind not in system.survives_faults):
+        found.append(f"left out the faults {others}: not in survives_faults of {name}")
+    return found
+
+
+def _can_be_eventual(workload: Workload[Any]) -> bool:
+    is_built_in = WORKLOADS.get(workload.name) is workload
+    return is_built_in and isinstance(getattr(workload.options(), "level", None), Level)
+
+
+def _needs_fresh_reads(system: type[ProcessSystem], workload: Workload[Any]) -> bool:
+    """The workloads of a user, like those of Maelstrom, state their own promises."""
+    if WORKLOADS.get(workload.name) is not workload or "request" in workload.needs:
+        return False
+    if "txn" in workload.needs and "level" in workload.options.__struct_fields__:
+        return system.transaction_level(system.option_defaults) is None
+    return bool(workload.reads) and not _can_be_eventual(workload)
