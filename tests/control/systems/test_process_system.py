@@ -1,7 +1,9 @@
 """What every system has from its base class, on fake nodes."""
 
+import subprocess
 import threading
 import time
+from pathlib import Path
 
 import pytest
 from tests.control.nemesis.nemesis_fakes import FakeEnvironment
@@ -84,3 +86,24 @@ def test_database_that_labrys_did_not_start_needs_no_process() -> None:
     env = FakeEnvironment(("n1",))
     env.answers = {"n1": Output(0, "dead", "")}
     assert Answering(env).await_healthy(1, give_up=never)
+
+
+@pytest.mark.parametrize(("folder", "is_made"), [("home/a/data", True), ("home/../data", False)])
+def test_a_data_dir_below_the_home_exists_after_the_installation(
+    folder: str, is_made: bool, tmp_path: Path
+) -> None:
+    class Shell(FakeEnvironment):
+        def home(self, node: str) -> str:
+            return f"{tmp_path}/{node}/home"
+
+        def run(self, node: str, script: str, *, timeout_s: float = 10.0) -> Output:
+            return Output(subprocess.run(["sh", "-c", script], check=False).returncode, "", "")
+
+    class WithData(Db):
+        def data_dir(self, node: str) -> str:
+            return f"{tmp_path}/{node}/{folder}"
+
+    system = WithData(Shell())
+    for _ in range(2):
+        system.install_all()
+    assert {Path(system.data_dir(node)).is_dir() for node in system.nodes} == {is_made}

@@ -61,7 +61,6 @@ def tick() -> None:
         write(f"{DATA}/counts", dict(counts))
 
 
-os.makedirs(DATA, exist_ok=True)
 flush_folder(os.path.dirname(DATA))
 flush_folder(DATA)
 if MODE == "unflushed-settings":
