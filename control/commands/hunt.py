@@ -93,6 +93,7 @@ def hunt(
               labrys hunt --system ./mydb.py --env netns --time-budget 10m
               labrys hunt --seeds 5000 --cluster tcp://10.0.0.1:8786
     """
+    from labrys.control.hunt._search import stated_promises
     from labrys.control.hunt.command import hunt_and_print
     from labrys.control.hunt.swarm import vary
     from labrys.control.hunt.trial import Trial
@@ -119,9 +120,11 @@ def hunt(
     elif varied is not None and "workload" not in fields:
         from labrys.control.suite.every_workload import trial_of_any
 
-        trial = trial_of_any(fields, varied)
+        trial = trial_of_any(fields, varied, left_out.append)
     else:
         trial = Trial(resolve(fields), varied)
+    if swarm:
+        left_out += stated_promises.lines(trial.spec, chooses_faults="faults" not in fields)
     return hunt_and_print(
         msgspec.structs.replace(trial, to_the_end=to_the_end, set_aside=set_aside),
         runs_dir,

@@ -204,6 +204,9 @@ class FaultPackage(ABC):
     @classmethod
     def not_in_all(cls, system: type) -> str | None:
         """Return why `--faults all` leaves this fault out for a system, or None."""
+        survived = getattr(system, "survives_faults", None)
+        if survived is not None and cls.kind not in survived:
+            return "it is not in its survives_faults"
         return cls.refusal(system, {}) or getattr(system, "_faults_only_by_name", {}).get(cls.kind)
 
     @property

@@ -378,6 +378,12 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
             is_words(system.harmless_errors),
             "a list of error codes, e.g. ['bad-answer']",
         ),
+        (
+            "survives_faults",
+            system.survives_faults,
+            system.survives_faults is None or is_words(system.survives_faults),
+            "a list of kinds of faults, e.g. ['kill']",
+        ),
         ("port", system.port, _is_port(system.port), "a whole number from 1 to 65535"),
         ("health_path", system.health_path, _is_page(system.health_path), "a string such as '/ok'"),
         (

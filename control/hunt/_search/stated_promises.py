@@ -4,8 +4,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.nemesis import ALL, packages_for
-from labrys.control.nemesis.network.answers import Answers
+from labrys.control.nemesis.nemesis import ALL, packages_for, possible
 from labrys.control.spec.spec import Spec
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.registry import find_system
@@ -46,11 +45,13 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
         )
     if system.survives_faults is None or not chooses_faults:
         return found
-    kinds = [kind for kind in (*ALL, Answers.kind) if packages[kind].refusal(system, {}) is None]
-    if {*kinds}.isdisjoint(system.survives_faults):
+    kinds = [kind for kind in ALL if packages[kind].refusal(system, {}) is None]
+    if all(
+        packages[kind].nodes_min > spec.nodes for kind in possible(ALL, spec.env, spec.system)[0]
+    ):
         raise UsageError(
-            f"{name}: survives_faults has no fault that a hunt can inject here; add one of "
-            f"{', '.join(kinds)}, or give --faults"
+            f"{name}: survives_faults has no fault that a hunt can inject here; add one, such as "
+            "kill, or give --faults"
         )
     if others := ", ".join(kind for kind in kinds if kind not in system.survives_faults):
         found.append(f"left out the faults {others}: not in survives_faults of {name}")
@@ -68,4 +69,4 @@ def _needs_fresh_reads(system: type[ProcessSystem], workload: Workload[Any]) -> 
         return False
     if "txn" in workload.needs and "level" in workload.options.__struct_fields__:
         return system.transaction_level(system.option_defaults) is None
-    return bool(workload.reads) and not _can_be_eventual(workload)
+    return bool(workload.reads or "get" in workload.needs) and not _can_be_eventual(workload)

@@ -36,6 +36,7 @@ _OF_SERVING: Final = (
     *("offers", "port", "health_path", "pypi_package", "progress_within_s", "keeps_data_mib"),
     *("redirects_clients", "data_outlives_runs", "image", "releases", "bugs", "probes", "aims"),
     *("transaction_level", "swarm_options", "followers_refuse", "_has_client_command"),
+    "allows_stale_reads",
 )
 """What the role that serves the clients says for the whole."""
 
@@ -275,6 +276,9 @@ def stacked(owner: type, find: Callable[[str], type[ProcessSystem]]) -> type[Pro
     facts |= {**_where(owner, classes), **_capabilities(classes)}
     facts["healthy_within_s"] = max(each.healthy_within_s for each in classes.values())
     facts["_has_native_clients"] = any(each._has_native_clients for each in classes.values())
+    stated = [each.survives_faults for each in classes.values()]
+    if survived := [frozenset(kinds) for kinds in stated if kinds is not None]:
+        facts["survives_faults"] = frozenset.intersection(*survived)
     stack: type[Stack] = type(owner.__name__, (Stack,), facts)
     stack.__module__ = owner.__module__  # only now, or its private facts would count as the user's
     defaults = {

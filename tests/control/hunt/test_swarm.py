@@ -37,13 +37,17 @@ def test_transactions_are_checked_at_the_level_that_the_system_promises(given, l
     assert {vary(spec, seed, ()).workload_options.get("level") for seed in (1, 2, 3)} == {level}
 
 
-@pytest.mark.parametrize(
-    ("given", "drawn"), [({}, {None, False}), ({"flush_set_up": True}, {True})]
-)
-def test_some_seeds_can_lose_the_files_of_the_set_up(given, drawn):
-    fields = {"env": "sim", "seed": 1, "system": mydb.__file__, "faults": {"power": given}}
-    seeds = [vary(resolve(fields), seed, ["faults"]) for seed in range(12)]
-    assert {spec.faults["power"].get("flush_set_up") for spec in seeds} == drawn
+def disks_of(system: str, **given: object) -> list[tuple[bool | None, float | None]]:
+    spec = resolve({"env": "sim", "seed": 7, "system": system, "faults": {"power": given}})
+    powers = [vary(spec, seed, ["faults"]).faults["power"] for seed in range(7, 17)]
+    return [(power.get("flush_set_up"), power.get("expire_s")) for power in powers]
+
+
+def test_only_every_fifth_seed_can_lose_old_data_and_the_files_of_the_set_up():
+    assert disks_of(mydb.__file__) == ([(None, 30)] * 4 + [(False, None)]) * 2
+    assert set(disks_of(mydb.__file__, flush_set_up=True, expire_s=5)) == {(True, 5)}
+    assert set(disks_of("etcd")) == {(None, 30)}
+    assert set(disks_of("raftkv")) == {(None, None)}
 
 
 def test_every_choice_comes_up_and_can_be_run() -> None:
