@@ -19,7 +19,7 @@ import msgspec
 
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
-from labrys.checkers.history import FINAL, HEAL, MAIN, Operation, Phases
+from labrys.checkers.history import DEAD, FINAL, HEAL, MAIN, Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.run import liveness
 from labrys.checkers.run._facts.after_heal import AfterHeal, Declared
@@ -193,6 +193,8 @@ class _Collected:
             return f"it had {counted(had, 'operation')}, and its history has {self._operations}"
         if self._after is None:
             return None
+        if DEAD in self._phases.began_ns:
+            return "its rounds were given up, as no write was answered even without a fault"
         for phase, what in ((MAIN, "main phase"), (HEAL, "heal"), (FINAL, "final reads")):
             if phase not in self._phases.began_ns:
                 return f"it ended before the {what}"

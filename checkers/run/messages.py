@@ -22,6 +22,7 @@ from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
 NO_MESSAGE: Final = "labrys: no message, line "
 FLOOD: Final = "labrys: flood: "
+FLOOD_HINT: Final = "look for a loop that writes, or for a message that is passed on for ever"
 _COUNTS: Final = "labrys: messages:"
 _NUMBER: Final = re.compile(r" (\w+)=(\d{1,18})\b")
 
@@ -100,8 +101,8 @@ class _PerOperation:
             hinted = hint if data["bad_lines"] else None
             return CheckResult(Verdict.INVALID, summary, hinted, tuple(findings), data)
         if flood := next((each.flood for each in read if each.flood), None):
-            hint = "look for a loop that writes, or for a message that is passed on for ever"
-            return CheckResult(Verdict.UNKNOWN, f"the run was stopped: {flood}", hint, data=data)
+            says = f"the run was stopped: {flood}"
+            return CheckResult(Verdict.UNKNOWN, says, FLOOD_HINT, data=data)
         if self._per_op_max is not None and per_op is None:
             why = f"{summary}; no operation to count them by"
             return CheckResult(Verdict.UNKNOWN, why, data=data, saw_too_little=True)

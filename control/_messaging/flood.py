@@ -11,7 +11,6 @@ UNREAD_BYTES_MAX: Final = 512 * MIB
 BAD_LINES_MAX: Final = 10_000
 """Of one node."""
 LINES_PER_S_MAX: Final = 200_000
-LOGGED_PER_S_MAX: Final = 1_000_000
 BYTES_PER_S_MAX: Final = 2048 * MIB
 """Of all nodes together. Only simulated nodes get there: their messages take almost no time."""
 
@@ -22,11 +21,9 @@ def log_bytes_max(now_ns: int) -> int:
 
 
 class Gauge:
-    """Measures one stream of all nodes, second by second."""
+    """Measures the output of all nodes, second by second."""
 
-    def __init__(self, verb: str, lines_max: int) -> None:
-        self._verb = verb
-        self._lines_max = lines_max
+    def __init__(self) -> None:
         self._second = self._lines = self._bytes = 0
 
     def excess(self, now_ns: int, lines: int, size_bytes: int) -> str | None:
@@ -35,10 +32,8 @@ class Gauge:
             self._second, self._lines, self._bytes = now_ns // SECOND_NS, 0, 0
         self._lines += lines
         self._bytes += size_bytes
-        if self._lines > self._lines_max:
-            return f"the nodes have {self._verb} more than {self._lines_max} lines in one second"
+        if self._lines > LINES_PER_S_MAX:
+            return f"the nodes have written more than {LINES_PER_S_MAX} lines in one second"
         if self._bytes > BYTES_PER_S_MAX:
-            return (
-                f"the nodes have {self._verb} more than {BYTES_PER_S_MAX // MIB} MiB in one second"
-            )
+            return f"the nodes have written more than {BYTES_PER_S_MAX // MIB} MiB in one second"
         return None

@@ -114,7 +114,7 @@ class Router:
         self._askers: set[str] = set()
         """The clients that have ever sent one."""
         self._messages = 0
-        self._gauge = flood.Gauge("written", flood.LINES_PER_S_MAX)
+        self._gauge = flood.Gauge()
         self._is_flooded = False
 
     # ---- nodes --------------------------------------------------------------------------------

@@ -10,7 +10,6 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers.run._logs.marks import ENDED, End, read_end
-from labrys.control._messaging import flood
 from labrys.control._messaging.first_requests import first_requests_of
 from labrys.control._messaging.launch import with_streams
 from labrys.control._messaging.router import Router
@@ -76,7 +75,6 @@ class _Environment(OwnEnvironment):
         self._native = native
         self._say = say
         self._stop = stop
-        self._logged = flood.Gauge("logged", flood.LOGGED_PER_S_MAX)
         self._settings = settings_of(spec.system_options)
         self._router = Router(
             stage.world,
@@ -112,15 +110,11 @@ class _Environment(OwnEnvironment):
         process.take_messages = partial(router.take_output, node)
         process.real_env = LOCAL.env
         process.on_end = partial(router.end_life, node)
-        process.on_line = partial(self._has_logged, node)
+        if self._settings.log_stderr:
+            process.on_line = lambda line: self._say(f"{node}: {line}")
+        machine.on_flood = partial(router.give_in, node)
         router.listener = self.world._tracer
         router.begin_life(node)
-
-    def _has_logged(self, node: str, line: str) -> None:
-        if excess := self._logged.excess(self.world.now_ns, 1, len(line)):
-            self._router.give_in(node, excess)
-        elif self._settings.log_stderr:
-            self._say(f"{node}: {line}")
 
     def collect_logs(self, node: str, into: Path) -> None:
         """End the log with the numbers of the node's messages, and write it."""

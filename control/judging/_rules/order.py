@@ -32,6 +32,7 @@ VERDICT_RULES: Final[tuple[Rule, ...]] = (
     coverage.excuse_silent_nodes,  # coverage: unknown to valid
     coverage.require_events,  # coverage: valid to unknown
     regression.accept_regression,  # checkers that saw too little: unknown to valid
+    simulation.name_flood,  # adds an unknown result; availability: invalid to unknown
     causes.complete_evidence,  # evidence: valid to unknown, so it has to see the final verdicts
 )
 """Only these rules may change a verdict."""

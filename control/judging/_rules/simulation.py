@@ -7,11 +7,15 @@ import msgspec
 
 from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run._logs.marks import INEXACT, TOO_EARLY, UNKNOWN_CALL, without_time
+from labrys.checkers.run.availability import Availability
 from labrys.checkers.run.logs import _AFTER_UNKNOWN_CALLS, LogPatterns
+from labrys.checkers.run.messages import FLOOD, FLOOD_HINT, Messages
 from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.judging._rules.facts import Facts, Results
 
 NAME: Final = "simulation"
+FLOODED: Final = "flood"
 _FLUSHES: Final = "flushes"
 _OURS: Final = "labrys: "
 
@@ -27,6 +31,20 @@ def excuse_unknown_calls(results: Results, facts: Facts) -> Results:
         liveness, verdict=Verdict.UNKNOWN, summary=summary, findings=()
     )
     return results | {_liveness.NAME: excused}
+
+
+def name_flood(results: Results, facts: Facts) -> Results:
+    """Make a run unknown that a flood has ended. labrys killed that node, so requests may fail."""
+    if not backend_of(facts.spec.env).is_simulated:
+        return results
+    lines = (line for log in facts.evidence.logs.values() for line in log if FLOOD in line)
+    if (line := next(lines, None)) is None:
+        return results
+    says = f"the run was stopped: {line.partition(FLOOD)[2].strip()}"
+    flood = CheckResult(Verdict.UNKNOWN, says, FLOOD_HINT)
+    if Availability.name in results and results[Availability.name].verdict is Verdict.INVALID:
+        results = results | {Availability.name: flood}
+    return results if Messages.name in results else results | {FLOODED: flood}
 
 
 def add_notes(results: Results, facts: Facts) -> Results:

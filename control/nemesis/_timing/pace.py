@@ -19,12 +19,22 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.history import DEAD, PHASE
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.stats import OK_MIN
 from labrys.control.nemesis._timing import events as _events
 from labrys.control.nemesis._timing.progress import Progress
 from labrys.control.nemesis.package import FaultPackage
-from labrys.workloads.generator import MARKS, NEVER, Generator, Pending, Step, assign, template
+from labrys.workloads.generator import (
+    MARKS,
+    NEVER,
+    Generator,
+    Pending,
+    Step,
+    assign,
+    mark,
+    template,
+)
 from labrys.workloads.generator.context import Context
 
 SECOND_NS: Final = 1_000_000_000
@@ -43,6 +53,8 @@ _DRAWS: Final = 8
 _OUTAGE: Final = 4
 """After so many operations in a row without an answer, only `_LOOKS` begin per election time."""
 _LOOKS: Final = 5
+_SILENCE_NS: Final = _LONG_WAIT_NS // 2
+"""Once writes have failed for so long without a fault, the next fault waits for an answer."""
 
 Steps = Iterator[Op | Pending]
 """What the nemesis does next, or until when it has nothing to do."""
@@ -70,6 +82,8 @@ class Pace:
         """Clients slow down to this rate, unless they have to keep theirs."""
         self.burst = 0
         """So many operations begin at once."""
+        self.is_dead = False
+        """Whether the cluster was given up, which ends the rounds."""
         self._gap_ns = 0
         """From the last operation to the next."""
         self._completion: Op | None = None
@@ -110,6 +124,7 @@ class Pace:
         """Wait until the cluster has shown how it works without a fault."""
         progress = self.progress
         yield from self.wait(lambda: bool(progress.writes), patience_ns)
+        yield from self._await_life()
         first_ns = progress.writes[0] if progress.writes else self.now_ns
         self._elections_ns.append(first_ns - progress.started_ns)
         # How nodes answer without a fault tells a follower from a broken node; see `AfterHeal`.
@@ -125,6 +140,7 @@ class Pace:
 
     def strike(self, package: FaultPackage, plan: Mapping[str, Any]) -> Steps:
         """Apply a fault, in place of the last one of its kind."""
+        yield from self._await_life()
         yield from self.undo([package]) if package in self.in_force else self.sleep(_STEP_NS)
         self.in_force.append(package)
         yield from self._do(package, template(package.start_f, plan))
@@ -153,6 +169,22 @@ class Pace:
     def sleep(self, length_ns: int) -> Steps:
         """Do nothing for so long."""
         return self.wait(lambda: False, length_ns)
+
+    def _await_life(self) -> Steps:
+        """Give a cluster that fails without a fault all the time that it may need, or give it up.
+
+        Further faults would show nothing, and would keep a slow cluster from ever recovering.
+        """
+        progress = self.progress
+        since_ns = progress.failing_since_ns
+        is_silent = progress.failed_writes and self.now_ns - since_ns >= _SILENCE_NS
+        if progress.dead_after_s is None or self.in_force or not is_silent:
+            return
+        until_ns = since_ns + round(progress.dead_after_s * SECOND_NS)
+        yield from self.wait(lambda: not progress.failed_writes, until_ns - self.now_ns)
+        if progress.failed_writes >= OK_MIN:
+            self.is_dead = True
+            yield mark(PHASE, DEAD)
 
     def _do(self, package: FaultPackage, op: Op) -> Steps:
         yield msgspec.structs.replace(op, process=NEMESIS)
@@ -225,6 +257,8 @@ class InRounds(Generator, frozen=True):
 
     def op(self, ctx: Context) -> Step | None:
         """Return the next op of the nemesis if one is due, otherwise one of a client."""
+        if self.pace.is_dead:
+            return None
         until = NEVER
         if ctx.free & ctx.bit_of(NEMESIS):
             self.pace.now_ns = ctx.time

@@ -10,8 +10,12 @@ from labrys.checkers.run.errors import _is_answer
 class Progress:
     """Counts and times of the operations of one run."""
 
-    def __init__(self, is_write: Callable[[Op], bool], started_ns: int) -> None:
-        """`started_ns`: when the nodes were started."""
+    def __init__(
+        self, is_write: Callable[[Op], bool], started_ns: int, dead_after_s: float | None = None
+    ) -> None:
+        """`started_ns`: when the nodes were started. A cluster counts as dead if it answers no
+        write for `dead_after_s` without a fault; None: it never does."""
+        self.dead_after_s = dead_after_s
         self.started_ns = started_ns
         self.oks = 0
         self.ended = 0
@@ -31,6 +35,10 @@ class Progress:
         """When an operation last began, and when one last got an answer."""
         self.unanswered = 0
         """How many have begun since then."""
+        self.failed_writes = 0
+        """How many writes in a row got no answer, of those that began after the last `mark`."""
+        self.failing_since_ns = started_ns
+        """When the first of them ended."""
         self._is_write = is_write
         self._writing: set[int | str] = set()
         self._asking: set[int | str] = set()
@@ -38,6 +46,7 @@ class Progress:
     def mark(self) -> None:
         """Count writes and answers anew."""
         self.writes = []
+        self.failed_writes = 0
         self.answers.clear()
         self._asking.clear()
         self._writing.clear()
@@ -64,4 +73,8 @@ class Progress:
         if is_ok and op.process in self._writing:
             self.writes.append(op.time)
             self.writer = op.node
+        if op.process in self._writing:
+            if not self.failed_writes:
+                self.failing_since_ns = op.time
+            self.failed_writes = 0 if _is_answer(op) else self.failed_writes + 1
         self._writing.discard(op.process)

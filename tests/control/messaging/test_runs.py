@@ -122,7 +122,7 @@ def test_a_hunt_tells_the_bugs_of_a_compiled_node_from_its_right_form(tmp_path, 
             for case in [
                 ("sim", "exec yes", "lines that are no message"),
                 ("local", "exec yes $(printf %09999d 0) >&2", "n0 has logged"),
-                ("sim", "exec yes >&2", "have logged more than"),
+                ("sim", "exec yes >&2", "n0 has logged"),
                 ("local", f"exec yes '{TO_ITSELF}'", "MiB of messages wait to be read"),
             ]
         ),

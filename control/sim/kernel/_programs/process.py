@@ -23,6 +23,7 @@ from labrys.control.sim.base_machine import Hold
 from labrys.control.sim.clock import Clock
 from labrys.control.sim.cpu import Cpu
 from labrys.control.sim.disk_fault import Crash
+from labrys.control.sim.kernel._programs.log_budget import LogBudget
 from labrys.control.sim.kernel._programs.observer import Observer
 from labrys.control.sim.kernel._programs.traced_files import TracedFiles
 from labrys.control.sim.kernel._programs.unflushed import Unflushed
@@ -44,6 +45,8 @@ _TURN_ENDS: Final = ord("T")
 _READ_BYTES: Final = 1 << 16
 _CODES: Final = 256
 _SENDS: Final = ("send", "send_datagram")
+_MESSAGES: Final = frozenset({*_SENDS, "received", "messages"})
+"""The requests and events that carry data."""
 _DONE_ALREADY: Final = ("change", "sync", "digest")
 """Requests that tell what has happened, so a program that is stopped cannot take them back."""
 
@@ -64,6 +67,8 @@ class Machine(Host, Protocol):
     data_dir: str
     condition: DiskCondition | None
     has_no_power: bool
+    log_budget: LogBudget
+    on_flood: Callable[[str], None]
 
     def write_text(self, text: str) -> None:
         """Write a line to the log."""
@@ -147,6 +152,8 @@ class GuestProcess(ABC):
         """Let the process know of something; see `labrys.control.sim.own.guest.kernel`."""
         if self.is_alive:
             self._events.append(event)
+            if event[0] in _MESSAGES:
+                self._machine.log_budget.add_message(*event)
             if self._machine.cpu is not None and Hold.CPU in self.holds:
                 self._machine.cpu.waits += 1
             self._plan()
@@ -298,6 +305,8 @@ class GuestProcess(ABC):
                     self._method(request[0])(*request[1:])
                 return
             word, *args = requests.popleft()
+            if word in _MESSAGES:
+                self._machine.log_budget.add_message(*args)
             if self._traced is not None and word in _SENDS:
                 self._traced.look()
             (self._methods.get(word) or self._method(word))(*args)
@@ -360,6 +369,11 @@ class GuestProcess(ABC):
         self.log(line)
         if self._observer is not None:
             self._observer.has_logged(self, line)
+        budget = self._machine.log_budget
+        if not budget.admits(line, self._world.now_ns) and self.is_alive:
+            self._machine.on_flood(
+                f"{self.name} has logged {budget.lines} lines, and done little else"
+            )
 
     def _on_exit(self, code: int) -> None:
         self.kill()

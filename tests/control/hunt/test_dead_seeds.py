@@ -1,0 +1,74 @@
+"""A seed ends early if its cluster is dead or floods its log, and a slow one still passes."""
+
+from pathlib import Path
+
+import pytest
+from tests.control.hunt import sick_store
+
+from labrys.checkers.verdict import Verdict
+from labrys.control.commands.cli import main
+from labrys.control.interruption import Interruption
+from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.sim.kernel._programs import log_budget
+from labrys.control.sim.own import requirements
+from labrys.control.spec.spec import resolve
+
+pytestmark = pytest.mark.skipif(requirements.obstacle() is not None, reason="simulates no program")
+KILLS = {"faults": ["kill"], "fault_rounds": 2, "rate": 3, "concurrency": 2}
+
+
+def run(folder: Path, habit: str, **fields: object) -> Outcome:
+    given = {"system": sick_store.FILE, "system_options": {"habit": habit}, "env": "sim", "seed": 1}
+    spec = resolve({**given, "time_limit": 1000, **fields})
+    return run_test(spec, folder, interruption=Interruption(), say=lambda line: None, draw=False)
+
+
+def exit_codes(outcome: Outcome, *commands: str) -> list[object]:
+    codes = []
+    for command in commands:
+        with pytest.raises(SystemExit) as ended:
+            main([command, str(outcome.run.path)])
+        codes.append(ended.value.code)
+    return codes
+
+
+@pytest.fixture(autouse=True)
+def with_a_small_budget(tmp_path, monkeypatch):
+    monkeypatch.setattr(log_budget, "_AT_FIRST_BYTES", 50_000)
+    monkeypatch.setattr(log_budget, "_PER_SECOND_BYTES", 1000)
+    monkeypatch.chdir(tmp_path)
+
+
+def test_a_cluster_that_takes_no_write_is_given_up_and_is_not_valid_if_it_recovers(tmp_path):
+    outcome = run(tmp_path, "slower", **KILLS | {"fault_rounds": 50})
+    checkers = outcome.results["checkers"]
+    assert outcome.results["verdict"] == Verdict.UNKNOWN
+    assert "its rounds were given up" in checkers["evidence"]["summary"]
+    assert checkers["coverage"]["data"]["kinds"]["kill"]["applied"] == 1
+    assert exit_codes(outcome, "check", "replay") == [3, 3]
+
+
+def test_a_slow_cluster_gets_its_time_after_each_fault(tmp_path):
+    assert run(tmp_path, "slow", **KILLS).results["verdict"] == Verdict.VALID
+
+
+def test_a_cluster_may_say_that_it_is_slower(tmp_path):
+    file = tmp_path / "patient.py"
+    patient = "    healthy_within_s = 60\n    only_nodes"
+    file.write_text(Path(sick_store.FILE).read_text().replace("    only_nodes", patient))
+    results = run(tmp_path, "slower", **KILLS, system=str(file)).results
+    assert results["verdict"] == Verdict.VALID, results["checkers"]
+
+
+@pytest.mark.parametrize("native", [False, pytest.param(True, marks=pytest.mark.nightly)])
+def test_a_flood_ends_the_run_and_convicts_nobody(tmp_path, native):
+    outcome = run(tmp_path, "floods", rate=30, availability="total", native=native)
+    assert outcome.results["verdict"] == Verdict.UNKNOWN
+    assert "the run was stopped: n1 has logged" in outcome.results["checkers"]["flood"]["summary"]
+    assert exit_codes(outcome, "check", "replay") == [3, 3]
+
+
+def test_a_program_may_log_as_much_about_its_work(tmp_path):
+    outcome = run(tmp_path, "verbose", rate=30, time_limit=1)
+    assert (outcome.run.node("n1") / "log").read_text().count("\n") > 2000
+    assert outcome.results["verdict"] == Verdict.VALID
