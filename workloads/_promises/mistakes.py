@@ -186,7 +186,7 @@ def _is_used(owner: type, name: str) -> bool:
 
 def _check_parameters(model: type, name: str, given: tuple[str, ...]) -> None:
     function = getattr(model, name, None)
-    if function is object.__init__:
+    if name == "__init__" and not inspect.isfunction(function):  # from object, list, dict, ...
         return
     if not inspect.isfunction(function):
         meant = did_you_mean(name, {*vars(model)} - {name})

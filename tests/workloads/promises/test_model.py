@@ -65,6 +65,23 @@ def test_queue_without_keys_is_decided_with_little_work_in_spite_of_timeouts():
     assert workload.checker(run.options).check(run.history, evidence).verdict is Verdict.VALID
 
 
+def test_model_may_inherit_from_a_built_in_container():
+    class Payments(list):
+        def spend(self, amount):
+            self.append(amount)
+            return self.balance()
+
+        def top_up(self, amount):
+            return self.spend(-amount)
+
+        def balance(self):
+            return 100 - sum(self)
+
+    workload = Workload.of(Cards, model=Payments)
+    assert check(workload, spend(60, 40), spend(30, 10)).verdict is Verdict.VALID
+    assert "The state is [60]." in check(workload, spend(60, 40), spend(30, 70)).findings[0].message
+
+
 def test_finding_has_the_call_the_expectation_and_the_state():
     result = check(CARDS, spend(60, 40), spend(60, -20))
     headline, _, change = result.findings[0].message.splitlines()
