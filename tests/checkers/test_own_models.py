@@ -163,6 +163,23 @@ def test_arguments_and_results_need_not_be_hashable(pack: Callable[[int], Any]) 
     assert json.dumps(pack(7), separators=(",", ":")) in result.findings[0].message
 
 
+def test_headline_has_the_reason_of_the_model() -> None:
+    result = check(Card, ("spend", 60, 40), ("spend", 60, -20))
+    assert "only 40 is left" in result.findings[0].message.splitlines()[0]
+
+
+def test_two_arguments_are_not_shown_as_an_argument_and_a_result() -> None:
+    def step(self: Any, state: Any, action: Any) -> Any:
+        _order, amount = action.arg
+        return state - amount if amount <= state else Illegal(f"only {state} is left")
+
+    model = card(action=lambda self, op: Action(op.f, tuple(op.invoke.value)), step=step)
+    spends = [("spend", [order, 70], [order, 70]) for order in (81, 82)]
+    message = check(model, *spends).findings[0].message
+    assert "spend [82,70]" in message.splitlines()[0]
+    assert "82 -> 70" not in message
+
+
 class Purse:
     left = 100
 
