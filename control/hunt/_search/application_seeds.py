@@ -20,7 +20,16 @@ _MIXED: Final = "mixed"
 """The turn of a seed with two usual kinds and one of the others."""
 _RACES: Final = "races"
 """The turn of a seed in which requests race each other. Its pauses let them pile up."""
-_TURNS: Final = ("pause", "kill", "answers", _RACES, "partition", "power", _MIXED)
+_DISK_ERRORS: Final = "disk errors"
+"""The turn of a seed in which disk errors alternate with kills.
+
+A program that survives a failed write may go on from memory. Only a restart shows what it has lost.
+"""
+_DISK_ERROR_FAULTS: Final = {
+    "disk": {"modes": ["error", "full", "readonly"]},
+    "kill": {"targets": ["all"]},
+}
+_TURNS: Final = ("pause", "kill", "answers", _RACES, "partition", "power", _DISK_ERRORS, _MIXED)
 """In the order of a hunt, which begins with those that find most."""
 _THREADS: Final = {"preempt_every": (3, 10), "stall_every": (200, 500)}
 """For a seed of races. The Python guest switches threads only when they wait, which hides races."""
@@ -67,7 +76,7 @@ def draw(
     """Return the faults of a seed, some of the `possible`, and the fields that were not set."""
     possible = () if _wants_no_faults(spec, asked_for) else possible
     place = small_seeds.place_of(spec, seed) // (2 if _has_cluster(spec) else 1)
-    turns = [each for each in _TURNS if each in possible or each not in _USUAL]
+    turns = [each for each in _TURNS if _is_possible(each, possible)]
     turn = turns[place % len(turns)]
     kinds = _kinds(turn, possible, rng("faults"))
     drawn: dict[str, Any] = {
@@ -83,12 +92,21 @@ def draw(
         drawn |= {name: rng(name).choice(among) for name, among in _THREADS.items()}
     given = spec.faults if isinstance(spec.faults, dict) else {}
     free = {name: value for name, value in drawn.items() if name not in asked_for}
-    return free | {"faults": {kind: given.get(kind) or {} for kind in kinds}}
+    options = _DISK_ERROR_FAULTS if turn == _DISK_ERRORS else {}
+    return free | {"faults": {kind: given.get(kind) or options.get(kind, {}) for kind in kinds}}
+
+
+def _is_possible(turn: str, possible: Sequence[str]) -> bool:
+    if turn == _DISK_ERRORS:
+        return all(kind in possible for kind in _DISK_ERROR_FAULTS)
+    return turn in possible or turn not in _USUAL
 
 
 def _kinds(turn: str, possible: Sequence[str], rng: random.Random) -> list[str]:
     if turn in possible:
         return [turn]
+    if turn == _DISK_ERRORS:
+        return [*_DISK_ERROR_FAULTS]
     if turn == _RACES and "pause" in possible:
         return ["pause"]
     usual = [kind for kind in possible if kind in _USUAL]

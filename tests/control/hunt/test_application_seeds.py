@@ -32,6 +32,17 @@ def test_roles_are_also_cut_off_from_each_other():
     assert ("partition",) in [each.fault_kinds for each in seeds(range(7), system=WALLET)]
 
 
+def test_disk_errors_are_followed_by_kills_early_if_both_are_possible():
+    errors = {"disk": {"modes": ["error", "full", "readonly"]}, "kill": {"targets": ["all"]}}
+    assert errors in [each.faults for each in seeds(range(7), system=WALLET)]
+    given = {"disk": {}, "kill": {"hold_s": 3}}
+    drawn = seeds(range(3), system=WALLET, faults=given)
+    assert errors | {"kill": given["kill"]} in [each.faults for each in drawn]
+    assert {each.fault_kinds for each in seeds(range(3), system=WALLET, faults=["disk"])} == {
+        ("disk",)
+    }
+
+
 def test_a_replicated_role_is_also_hunted_as_a_cluster():
     drawn = seeds(range(4), system=WALLET, roles={"redis": 3})
     assert [each.fault_timing for each in drawn] == ["application", "cluster"] * 2
