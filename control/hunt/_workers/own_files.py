@@ -1,169 +1,228 @@
-"""Whether a worker on another machine tests the same program as a hunt on this one would.
+"""Chooses the user's files that a hunt sends to the workers of a cluster.
 
-A system's file is code, and may take the program from anywhere. So two things are compared: the
-Python files around it and those that it imports, and whatever a set-up puts on the nodes.
+A system's file is code, and may take its program from anywhere. So a short run shows which files
+the test uses. A program can also open files unobserved, so those beside it are sent too, unless
+they are likely to be private or of no use.
 """
 
-import hashlib
-import importlib
 import os
-import socket
+import re
+import shlex
+import shutil
+import subprocess
 import sys
-import sysconfig
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.hunt._workers.own_errors import told_by_line
-from labrys.control.interruption import Interruption
-from labrys.control.run.attempt import run_forked
+from labrys.control.forking import Died, forked_map
+from labrys.control.hunt._workers.mounts import File, Tree
+from labrys.control.hunt._workers.rehearsal import Rehearsal, rehearse
+from labrys.control.spec._project import places
+from labrys.control.spec._project.tested import checkout_around, some
 from labrys.control.spec.spec import Spec
-from labrys.control.store.run_directory import SPEC, RunDirectory
-from labrys.control.systems import file_names, own_file
-from labrys.control.temporary import temporary_folder
+from labrys.control.store._provenance.git import _git
+from labrys.control.store._provenance.imports import is_installed
+from labrys.control.store._provenance.record import _is_program, project_of
+from labrys.control.store.run_directory import SPEC
+from labrys.control.systems.file_names import as_typed
+from labrys.control.systems.packages import cache
 
+_MIB_MAX: Final = 256
 _FILES_MAX: Final = 20_000
-_INSTALLED: Final = frozenset({"site-packages", "dist-packages", "node_modules"})
-_PROGRAM: Final = "files of the program"
-_CLIENT: Final = "files of the client"
-"""The keys in the `versions` of a run."""
-_SHORT_S: Final = 0.01
+_OF_MACHINE: Final = ("/bin", "/sbin", "/lib", "/lib64", "/usr", "/etc", "/proc", "/sys", "/dev")
+_SCRIPTS: Final = (".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".clj", ".exs", ".lua", ".sh")
+_SHARED: Final = ("/", "/tmp", "/var/tmp", "~")
+"""Folders whose files have nothing to do with each other."""
+_NOT_SOURCES: Final = ("pyvenv.cfg", "conda-meta", "CACHEDIR.TAG", SPEC, "history.jsonl")
+"""What marks an environment, a cache or a stored run."""
+_SECRET: Final = re.compile(
+    r"(.*\.(pem|key|p12|pfx|jks|env|tfstate)|id_(rsa|dsa|ecdsa|ed25519).*"
+    r"|(.*[._-])?(secret|credential|password)s?([._-].*)?)(?<!\.py)",
+    re.IGNORECASE,
+)
 
 
 class OwnFiles(msgspec.Struct, frozen=True):
-    """The user's files, as they are where the hunt was started."""
+    """What a worker needs to test the same program as this machine."""
 
-    checksums: dict[str, str | None]
-    """By absolute path."""
-    set_up: Spec
-    """A test that does little more than install the program."""
-    installed: str | None
-    """The checksum of what that put on the nodes."""
-    _client: str | None = None
-    """That of the files which a `client_command` names."""
+    tree: Tree
+    cwd: str
+    python_path: list[str]
+    path: list[str]
+    """The folders on `sys.path` and on PATH that have some of the files."""
+    rehearsal: Rehearsal
+    """The result of the short run on this machine."""
+    withheld: list[str]
+    """The hidden files that this run has read."""
+
+    def lines(self) -> Iterator[str]:
+        """Say what is sent."""
+        size = sum(len(file.content) for file in self.tree.files.values())
+        names = some([*map(as_typed, self.tree.files)])
+        yield f"--cluster: sending {_size(size)} to the workers: {names}"
+        if self.withheld:
+            names = some([*map(as_typed, self.withheld)])
+            yield f"--cluster: hidden files are not sent, although the test reads {names}"
 
 
-def own_files(spec: Spec) -> OwnFiles | None:
-    """Return the user's files of a resolved test; None if it has none. Raises UsageError."""
-    named = [
-        Path(file_names.split(name)[0])
-        for name in (spec.system, spec.workload)
-        if file_names.is_file(name)
-    ]
+def own_files(spec: Spec, runs_dir: Path) -> OwnFiles | None:
+    """Return the user's files of a resolved test; None if it has none.
+
+    Raises UsageError if they are too large.
+    """
+    project, runs_dir = project_of(spec), _whole(runs_dir)
+    named = [file for file in _named(spec) if _is_own(file, project)]
     if not named:
         return None
-    around = [file for folder in {path.parent for path in named} for file in _python_files(folder)]
-    files = sorted({*map(str, named), *around, *_imported().values()})
-    set_up = msgspec.structs.replace(
-        spec, faults=[], fault_plan=[], operations=[], time_limit=_SHORT_S
+    sizes: dict[Path, int] = {}
+    for folder in _folders_of(named, project):
+        _add(_beside(folder, runs_dir), sizes)
+    listed = [path for folder in {file.parent for file in sizes} for path in folder.glob("*")]
+    _add(named, sizes)
+    (rehearsal,) = forked_map(rehearse, [spec], jobs=1)
+    if isinstance(rehearsal, Died):
+        raise MachineError(f"--cluster: the process of a first run died: {rehearsal}")
+    used = [file for file in map(_whole, rehearsal.used) if _is_own(file, project)]
+    withheld = [file for file in used if file not in sizes and _is_hidden(file, project)]
+    _add((file for file in used if file not in withheld), sizes)
+    # An empty .git marks the top of the project, which native programs see at a fixed path.
+    folders = [project, Path.cwd(), *project.glob(".git"), *filter(os.path.isdir, listed)]
+    if runs_dir.parent in {path.parent for path in listed}:  # it will exist for a replay
+        folders.append(runs_dir)
+    names = [path for path in listed if path not in sizes and not os.path.isdir(path)]
+    files = {str(file): _read(file) for file in sizes}
+    around = {str(folder) for file in sizes for folder in file.parents}
+    return OwnFiles(
+        tree=Tree(files, [*map(str, folders)], [*map(str, names)]),
+        cwd=os.getcwd(),
+        python_path=[each for each in map(os.path.abspath, sys.path) if each in around],
+        path=[each for each in map(os.path.abspath, os.get_exec_path()) if each in around],
+        rehearsal=rehearsal,
+        withheld=[*map(str, withheld)],
     )
-    interruption = Interruption()
-    with temporary_folder("hunt") as folder, interruption.installed():
-        path = run_forked(set_up, folder, interruption).path
-        results = RunDirectory(Path(path)).stored_results() if path else None
-    if interruption.count:
-        raise KeyboardInterrupt
-    versions = results.versions if results else {}
-    checksums = {file: _checksum(file) for file in files}
-    return OwnFiles(checksums, set_up, versions.get(_PROGRAM), versions.get(_CLIENT))
 
 
-def _python_files(folder: Path) -> Iterator[str]:
-    """Yield those below a folder, but not of hidden folders, environments and stored runs."""
-    count = 0
-    for place, folders, names in os.walk(folder):
-        if place != str(folder) and {"pyvenv.cfg", SPEC, "history.jsonl"} & {*names}:
+def _named(spec: Spec) -> Iterator[Path]:
+    """Yield the files that a test names, also in an option such as Maelstrom's `bin`."""
+    fields = msgspec.structs.asdict(spec)
+    yield from (_whole(file) for _, file, _ in places.named_files(fields))
+    for value in (each for field in places.OPTIONS for each in fields[field].values()):
+        words = [str(value)]
+        with suppress(ValueError):  # an open quote: it is not a command
+            words += shlex.split(str(value))
+        yield from map(_whole, words)
+    if program := shutil.which(str(spec.system_options.get("bin", ""))):
+        yield _whole(program)
+
+
+def _whole(path: str | Path) -> Path:
+    return Path(os.path.abspath(os.path.expanduser(path)))
+
+
+def _is_own(file: Path, project: Path) -> bool:
+    """Whether it is a file that the worker's system, packages and downloads do not bring along."""
+    if not (os.path.isfile(file) and os.access(file, os.R_OK)) or is_installed(file):
+        return False
+    theirs = (cache().parent, *map(Path, (sys.prefix, sys.base_prefix, *_OF_MACHINE)))
+    # A project may lie in such a folder, as /usr/src/app does.
+    return not any(
+        file.is_relative_to(folder)
+        and not (project.is_relative_to(folder) and file.is_relative_to(project))
+        for folder in theirs
+    )
+
+
+def _is_hidden(file: Path, project: Path) -> bool:
+    """Whether it is hidden and not code. Libraries read such files for their credentials."""
+    names = Path(os.path.relpath(file, project)).parts
+    is_code = file.suffix in (".py", ".pyc") or _is_program(file)
+    return not is_code and any(name[0] == "." and name != ".." for name in names)
+
+
+def _folders_of(named: Iterable[Path], project: Path) -> list[Path]:
+    """Return the folders whose files belong to the test."""
+    code = (file for file in named if file.suffix in _SCRIPTS or _is_program(file))
+    shared = {*map(_whole, _SHARED)} | ({*map(_whole, os.get_exec_path())} - {project})
+    folders = (each.parent for file in code for each in (file, file.resolve()))
+    return [folder for folder in dict.fromkeys(folders) if folder not in shared]
+
+
+def _beside(top: Path, runs_dir: Path) -> Iterator[Path]:
+    """Yield the files in and below a folder that may be sent without being asked for."""
+    if any((folder / "CACHEDIR.TAG").exists() for folder in top.parents):
+        return  # the output of a compiler, such as target/release
+    ignored = {runs_dir, *_ignored(top)}
+    links, sent = [], set()
+    for place, folders, names in os.walk(top):
+        here = Path(place)
+        if here != top and not {*folders, *names}.isdisjoint(_NOT_SOURCES):
             folders.clear()
             continue
-        folders[:] = [name for name in folders if name[0] != "." and name not in _INSTALLED]
-        found = [os.path.join(place, name) for name in names if name.endswith(".py")]
-        count += len(found)
-        if count > _FILES_MAX:
-            raise UsageError(
-                f"--cluster: {folder} has more than {_FILES_MAX} Python files, too many to compare "
-                "with those of the workers; put your file into a folder of its own"
-            )
-        yield from found
+        folders[:] = sorted(name for name in folders if _may_send(here / name, ignored))
+        for file in (here / name for name in sorted(names)):
+            if _may_send(file, ignored) and file.is_file():
+                if file.is_symlink():
+                    links.append(file)
+                else:
+                    sent.add(file.resolve())
+                    yield file
+    yield from (link for link in links if link.resolve() in sent)
 
 
-def _imported() -> dict[str, str]:
-    """Return the files of all modules that are not of Python, a package or labrys, by module."""
-    library = Path(sysconfig.get_path("stdlib"))
-    return {
-        name: os.path.abspath(file)
-        for name, module in [*sys.modules.items()]
-        if isinstance(file := getattr(module, "__dict__", {}).get("__file__"), str)
-        and name.partition(".")[0] not in ("labrys", "__main__", "__mp_main__")
-        and _INSTALLED.isdisjoint(Path(file).parts)
-        and not Path(file).is_relative_to(library)
-    }
+def _may_send(path: Path, ignored: set[Path]) -> bool:
+    if path.name[0] == "." or _SECRET.fullmatch(path.name) or not os.access(path, os.R_OK):
+        return False
+    if is_installed(path):
+        return False
+    # Programs need these to start, or to start in the same steps, but git usually ignores them.
+    return path not in ignored or path.name in ("node_modules", "__pycache__")
 
 
-def _checksum(file: str) -> str | None:
-    try:
-        return hashlib.sha256(Path(file).read_bytes()).hexdigest()
-    except OSError:
-        return None
+def _ignored(top: Path) -> list[Path]:
+    """Return the files and folders below `top` that git ignores."""
+    if checkout_around(top) is not None:
+        with suppress(OSError, subprocess.SubprocessError):  # no git, or another user's checkout
+            words = ("ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory")
+            return [top / name for name in _git(top, *words).split("\0") if name]
+    return []
 
 
-class Worker:
-    """What the process of a worker knows of the user's files. It outlives hunts, and edits."""
-
-    def __init__(self) -> None:
-        self._hunt = ""
-        """The last one whose files were found to be the same."""
-        self._loaded: dict[str, str | None] = {}
-        """The files that its modules may be from."""
-
-    def assert_same(self, hunt: str, own: OwnFiles) -> None:
-        """Raise MachineError unless this machine has the same files; once for each hunt."""
-        if hunt == self._hunt:
-            return
-        self._hunt = ""
-        for file, wanted in own.checksums.items():
-            if (found := _checksum(file)) != wanted:
-                raise _refusal(f"{'has another' if found else 'cannot read'} {file}")
-        if own.checksums != self._loaded:
-            self._forget_modules()
-            self._loaded = own.checksums
-        versions, system = _versions(own.set_up), file_names.as_typed(own.set_up.system)
-        if versions.get(_PROGRAM) != own.installed:
-            raise _refusal(f"gets other files on its nodes from the `install` of {system}")
-        if versions.get(_CLIENT) != own._client:
-            raise _refusal(f"has another program for the `client_command` of {system}")
-        self._hunt = hunt
-
-    def _forget_modules(self) -> None:
-        """Let the next run import the user's files as they are now."""
-        for name, file in _imported().items():
-            if file in self._loaded:
-                del sys.modules[name]
-        folders = {os.path.dirname(file) for file in self._loaded}
-        sys.path[:] = [each for each in sys.path if each in _PATH or each not in folders]
-        own_file._load.cache_clear()
-        importlib.invalidate_caches()
-
-
-_PATH: Final = tuple(sys.path)
-"""Before any file of the user has added its folder."""
-
-
-def _versions(set_up: Spec) -> dict[str, str]:
-    from labrys.control.run.lifecycle import run_test
-
-    with temporary_folder("hunt") as folder, told_by_line():
-        outcome = run_test(
-            set_up, folder, interruption=Interruption(), say=lambda line: None, keep=lambda _: False
+def _add(files: Iterable[Path], sizes: dict[Path, int]) -> None:
+    """Add the sizes of these files. Raises UsageError as soon as all together pass a limit."""
+    total = sum(sizes.values())
+    for file in files:
+        if file not in sizes:
+            sizes[file] = file.stat().st_size
+            total += sizes[file]
+        if total > _MIB_MAX << 20:
+            largest = max(sizes, key=sizes.__getitem__)
+            problem = f"{as_typed(str(largest))} alone has {_size(sizes[largest])}"
+        elif len(sizes) > _FILES_MAX:
+            ((folder, count),) = Counter(each.parent for each in sizes).most_common(1)
+            problem = f"{as_typed(str(folder))} alone has at least {count} files"
+        else:
+            continue
+        raise UsageError(
+            f"--cluster: the files of the test exceed the limit of {_MIB_MAX} MiB in {_FILES_MAX} "
+            f"files; {problem}. Move what the test does not need out of its folder, or list it in "
+            ".gitignore"
         )
-    versions: dict[str, str] = outcome.results["versions"]
-    return versions
 
 
-def _refusal(what: str) -> MachineError:
-    return MachineError(
-        f"--cluster: the worker on {socket.gethostname()} {what}; each worker needs the same files "
-        "of yours as this machine, at the same paths"
-    )
+def _read(file: Path) -> File:
+    try:
+        facts = file.stat()
+        return File(file.read_bytes(), facts.st_mode & 0o777, facts.st_mtime_ns)
+    except OSError as error:
+        raise UsageError(f"--cluster: cannot read {file}: {error.strerror}") from error
+
+
+def _size(size_bytes: int) -> str:
+    mib = size_bytes / (1 << 20)
+    return f"{mib:.1f} MiB" if mib >= 1 else f"{mib * 1024:.1f} KiB"

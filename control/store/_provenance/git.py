@@ -35,7 +35,8 @@ def checkout_at(top: Path, named: Sequence[Path]) -> Checkout:
     Files that git does not track count only if they are `named`: run directories are such files.
     """
     git = _git_folder(top)
-    inside = tuple(file for file in named if file.is_relative_to(top))
+    whole = (Path(os.path.normpath(file)) for file in named)
+    inside = tuple(file for file in whole if file.is_relative_to(top))
     stamps = tuple(map(_changed_at, (git / "HEAD", git / "index", *inside)))
     return _asked(top, inside, (*stamps, int(time.monotonic() / _FRESH_S)))
 

@@ -5,12 +5,15 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from tests.whole_runs import eventually
 
+from labrys.control.sim.own.requirements import isolated
+
 DASK = Path(sys.executable).with_name("dask")
+_HIDE = 'mount -t tmpfs empty "$0" && exec "$@"'
 
 
 class DaskCluster:
@@ -32,18 +35,22 @@ class DaskCluster:
         )
         self.address = json.loads(file.read_text())["address"]
 
-    def add_worker(self, *words: str) -> "subprocess.Popen[bytes]":
-        """Start a worker of one thread, and wait until the scheduler knows it."""
+    def add_worker(self, *words: str, without: Path | None = None) -> "subprocess.Popen[bytes]":
+        """Start a worker of one thread, and wait until the scheduler knows it.
+
+        The folder `without` is empty for it, as on another machine.
+        """
+        hiding = (*isolated(os.geteuid() == 0), "sh", "-c", _HIDE, str(without)) if without else ()
         place = ("--local-directory", str(self._folder), "--nthreads", "1", "--no-nanny")
-        worker = self._start("worker", self.address, *place, *words)
+        worker = self._start("worker", self.address, *place, *words, around=hiding)
         log = self._folder / f"{len(self._processes)}.log"
         eventually(lambda: "Registered to" in log.read_text(), "the worker is registered")
         return worker
 
-    def _start(self, *words: str) -> "subprocess.Popen[bytes]":
+    def _start(self, *words: str, around: Sequence[str] = ()) -> "subprocess.Popen[bytes]":
         with (self._folder / f"{len(self._processes) + 1}.log").open("wb") as log:
             process = subprocess.Popen(
-                [DASK, *words, "--no-dashboard"],
+                [*around, DASK, *words, "--no-dashboard"],
                 stdout=log,
                 stderr=log,
                 cwd=self._folder,

@@ -1,28 +1,35 @@
-"""A worker of a cluster tests the user's files or nothing. An edit stands for another machine."""
+"""A hunt on a cluster sends the user's files to workers that cannot see them."""
 
-import contextlib
+import json
+import os
+import shutil
+import subprocess
 import sys
-from functools import cache
+from collections.abc import Iterator, Mapping
 from pathlib import Path
+from typing import NamedTuple
 
-import msgspec
 import pytest
 from tests.control.hunt.dask_cluster import dask_cluster
-from tests.whole_runs import labrys
+from tests.whole_runs import eventually, labrys
 
-from labrys.control.errors import MachineError
-from labrys.control.hunt._workers import own_files as _own_files
-from labrys.control.hunt._workers.own_files import Worker, own_files
-from labrys.control.sim.own import requirements
+from labrys.control.errors import UsageError
+from labrys.control.forking import _children
+from labrys.control.hunt._workers import own_files as choice
+from labrys.control.hunt._workers.own_files import own_files
+from labrys.control.sim._native import requirements
+from labrys.control.sim.own.requirements import isolated
 from labrys.control.spec.spec import resolve
-from labrys.control.systems.registry import find_system
 
 pytestmark = pytest.mark.skipif(requirements.obstacle() is not None, reason="no simulation here")
 
+SERVICES = Path(__file__).parents[2] / "promises/services"
+NODE = Path(__file__).parents[1] / "messaging/node.py"
 SYSTEM = """\
 from pathlib import Path
 from labrys.system import ProcessSystem
-import neighbour_of_mydb
+
+HERE = Path(__file__).parent
 
 class Client(dict):
     def open(self): pass
@@ -32,84 +39,192 @@ class Client(dict):
 class MyDb(ProcessSystem):
     only_nodes = 1
     offers = {"get", "put"}
-    port = neighbour_of_mydb.PORT
     def install(self, node):
-        settings = Path(__file__).parent.parent / "settings"
-        self.upload(node, {"settings": settings.read_bytes(), "db.py": b"import time; time.sleep(1e6)"})
+        read = [HERE / name for name in ("../settings", "build/made", ".env")]
+        files = {file.name: file.read_bytes() for file in read}
+        self.upload(node, {**files, "db.py": b"import time; time.sleep(1e6)"})
     def command(self, node): return [self.python(node), "db.py"]
     def health(self, node): return None
     def client(self, node, access): return Client()
-"""  # noqa: E501 - a user's file
+"""
+FILES = {
+    "settings": "",
+    "mine/mydb.py": SYSTEM,
+    "mine/build/made": "",
+    "mine/.env": "TOKEN=1",
+}
 
 
-@pytest.fixture
-def system(tmp_path, monkeypatch):
-    files = {
-        "settings": "sync",
-        "mine/mydb.py": SYSTEM,
-        "mine/neighbour_of_mydb.py": "PORT = 1",
-        "mine/src/store.py": "",
-        "mine/venv/pyvenv.cfg": "",
-        "mine/venv/bin/tool.py": "",
-        "mine/runs/test/1/test.yaml": "",
-        "mine/runs/test/1/system.py": "",
-    }
+class Remote(NamedTuple):
+    address: str
+    home: Path
+    """The user's folder, which is empty for the worker."""
+    worker: int
+
+
+@pytest.fixture(scope="module")
+def remote(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Remote]:
+    home = tmp_path_factory.mktemp("home")
+    with dask_cluster(tmp_path_factory.mktemp("dask")) as cluster:
+        yield Remote(cluster.address, home, cluster.add_worker(without=home).pid)
+
+
+def write(folder: Path, files: Mapping[str, str]) -> None:
     for name, text in files.items():
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(text)
-    imported = _own_files._imported
-    # Not the modules of the tests themselves.
-    monkeypatch.setattr(
-        _own_files,
-        "_imported",
-        lambda: {name: file for name, file in imported().items() if str(tmp_path) in file},
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+def git(*words: str) -> str:
+    user = ("-c", "user.name=a", "-c", "user.email=a@example.com")
+    return subprocess.check_output(["git", *user, *words], text=True).strip()
+
+
+def assert_replays(run: str = "latest") -> None:
+    replay = labrys("replay", run)
+    assert (replay.returncode, "replay     identical to" in replay.stdout) == (1, True), replay
+
+
+def test_a_system_of_labrys_has_no_files_to_send(tmp_path: Path) -> None:
+    assert own_files(resolve({"env": "sim"}), tmp_path) is None
+
+
+def test_used_files_and_neighbours_are_sent_but_nothing_private(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sent = {"mine/src/store.py": "", "mine/data/seed.json": "", "mine/node_modules/a/a.js": ""}
+    left_out = (
+        *("venv/pyvenv.cfg", "venv/bin/tool", "target/CACHEDIR.TAG", "target/debug/db"),
+        *("old/1/test.yaml", "old/1/system.py", "runs/notes", "build/unused", "local.yaml"),
+        *("id_rsa", "tls/server.key", "aws-credentials.json", ".aws/config", "../unrelated"),
     )
-    monkeypatch.setattr(_own_files.own_file, "_load", cache(_own_files.own_file._load.__wrapped__))
-    monkeypatch.setattr(sys, "path", [*sys.path])
-    yield tmp_path / "mine/mydb.py"
-    sys.modules.pop("neighbour_of_mydb", None)
-
-
-def test_a_system_of_labrys_has_no_files_to_compare():
-    assert own_files(resolve({"env": "sim"})) is None
-
-
-def test_other_files_are_refused_and_edited_ones_are_loaded_again(system, tmp_path):
-    own = own_files(resolve({"env": "sim", "system": str(system)}))
-    names = [Path(file).name for file in own.checksums]
-    assert names == ["mydb.py", "neighbour_of_mydb.py", "store.py"]
-    worker = Worker()
-    worker.assert_same("first", own)
-    for file, said in (
-        *((Path(file), f"has another {file}") for file in own.checksums),
-        (tmp_path / "settings", "gets other files on its nodes from the `install`"),
+    ignore = {"mine/.gitignore": "build\nlocal.yaml\nnode_modules\n"}
+    write(tmp_path, FILES | sent | ignore | {f"mine/{name}": "" for name in left_out})
+    monkeypatch.chdir(tmp_path / "mine")
+    git("init", "--quiet")
+    for link, target in (
+        ("link", "data/seed.json"),
+        ("in", ".aws/config"),
+        ("out", "../unrelated"),
     ):
-        text = file.read_text()
-        file.write_text(f"{text} ")
-        with pytest.raises(MachineError, match=said):
-            worker.assert_same("second", own)
-        file.write_text(text)
+        Path(link).symlink_to(target)
+    own = own_files(resolve({"env": "sim", "system": "./mydb.py"}), Path("runs"))
+    assert own is not None
+    names = {os.path.relpath(file, tmp_path) for file in own.tree.files if str(tmp_path) in file}
+    assert names == {*FILES, *sent, "mine/link"} - {"mine/.env"}
+    assert not [file for file in own.tree.files if file.startswith((sys.base_prefix, "/usr/"))]
+    assert "although the test reads ./.env" in [*own.lines()][-1]
 
-    neighbour = system.with_name("neighbour_of_mydb.py")
-    neighbour.unlink()
-    with pytest.raises(MachineError, match="cannot read"):
-        worker.assert_same("second", own)
 
-    neighbour.write_text("PORT = 22")
-    edited = {file: _own_files._checksum(file) for file in own.checksums}
-    worker.assert_same("third", msgspec.structs.replace(own, checksums=edited))
-    assert find_system(str(system)).port == 22
+def test_too_much_is_refused_before_anything_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write(tmp_path, FILES | {f"mine/many/{number}": "" for number in range(9)})
+    monkeypatch.chdir(tmp_path / "mine")
+    monkeypatch.setattr(choice, "forked_map", None)
+    spec = resolve({"env": "sim", "system": "./mydb.py"})
+    with open("dump", "wb") as dump:
+        dump.truncate(300 << 20)
+    with pytest.raises(UsageError, match=r"limit of 256 MiB .*; \./dump alone has 300\.0 MiB"):
+        own_files(spec, Path("runs"))
+    os.remove("dump")
+    monkeypatch.setattr(choice, "_FILES_MAX", 8)
+    with pytest.raises(UsageError, match=r"\./many alone has at least \d files"):
+        own_files(spec, Path("runs"))
+
+
+@pytest.mark.parametrize("is_root", [True, False])
+def test_files_appear_in_a_folder_that_the_worker_lacks(tmp_path: Path, is_root: bool) -> None:
+    write(tmp_path, {"kept": "theirs", "both": "theirs"})
+    program = f"""
+import os, subprocess
+from labrys.control.hunt._workers.mounts import File, Tree, is_here, show
+script = File(b"#!/bin/sh\\ncat kept both; ls -A; cat .env", 0o700, 0)
+files = {{"/labrys-elsewhere/a/run": script, "{tmp_path}/both": File(b" ours ", 0o600, 0)}}
+tree = Tree(files, ["{tmp_path}/empty"], ["{tmp_path}/.env"])
+assert not is_here(tree)
+show(tree)
+assert is_here(tree)
+subprocess.run("/labrys-elsewhere/a/run", cwd="{tmp_path}")
+"""
+    around = isolated(is_root and os.geteuid() == 0)
+    done = subprocess.run(
+        [*around, sys.executable, "-c", program], capture_output=True, text=True, check=False
+    )
+    assert sorted(done.stdout.split()) == [".env", "both", "empty", "kept", "ours", "theirs"], done
+    assert ".env: No such file" in done.stderr
+    assert {file.name: file.read_text() for file in tmp_path.iterdir()} == dict.fromkeys(
+        ("kept", "both"), "theirs"
+    )
+    assert not os.path.lexists("/labrys-elsewhere")
+
+
+def test_a_finding_is_that_of_the_users_files_and_nothing_stays(
+    remote: Remote, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    project = remote.home / "my shop"
+    project.mkdir()
+    monkeypatch.chdir(project)
+    for name in ("cards_model.py", "cards_service.py", "tiny.py", "tiny_system.py"):
+        shutil.copy(SERVICES / name, project)
+    write(remote.home, {"checks/cards.py": (SERVICES / "cards_model.py").read_text()})
+    git("init", "--quiet")
+    git("add", ".")
+    git("commit", "--quiet", "--message", "first")
+    words = ("hunt", "--system", "./cards_model.py", "--workload", "../checks/cards.py")
+    words += ("--no-swarm", "--time-limit", "2", "--rate", "30", "--seed", "1", "--seeds", "1")
+    correct = labrys(*words, "--cluster", remote.address)
+    assert correct.returncode == 0, correct
+
+    service = project / "cards_service.py"
+    service.write_text(service.read_text().replace("] - amount", "] - amount - 1"))
+    edited = labrys(*words, "--cluster", remote.address)
+    assert edited.returncode == 1, edited
+    assert "--system ./cards_model.py" in edited.stdout
+    tested = json.loads(Path("runs/latest/tested.json").read_text())
+    assert (tested["project"], tested["commit"]) == (str(project), git("rev-parse", "HEAD"))
+    assert tested["dirty_files"] == ["cards_service.py"]
+    assert_replays()
+    eventually(lambda: not _children(remote.worker), "the worker has ended the hunt's process")
+    assert not os.listdir(f"/proc/{remote.worker}/root{remote.home}")
+
+
+def test_a_maelstrom_node_keeps_its_neighbours_and_executable_bits(
+    remote: Remote, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    files = {
+        "run": '#!/bin/sh\ncd "${0%/*}" && exec ./node.py "$(cat data/how)"',
+        "node.py": f"#!{sys.executable}\nimport served",
+        "served.py": NODE.read_text(),
+        "data/how": "stale",
+        ".env": "",
+    }
+    write(remote.home / "node", files)
+    monkeypatch.chdir(remote.home / "node")
+    for name in ("run", "node.py"):
+        os.chmod(name, 0o755)
+    words = ("maelstrom", "hunt", "-w", "lin-kv", "--bin", "./run", "--seed", "4", "--seeds", "1")
+    done = labrys(*words, "--cluster", remote.address)
+    assert done.returncode == 1, done
+    assert_replays()
 
 
 @pytest.mark.nightly
-def test_a_hunt_on_a_cluster_compares_the_files(system, tmp_path):
-    system.write_text(SYSTEM.replace('.parent.parent / "settings"', '.cwd() / "settings"'))
-    with dask_cluster(tmp_path / "dask") as cluster, contextlib.chdir(tmp_path):
-        cluster.add_worker()
-        words = ("hunt", "--system", str(system), "--time-limit", "1", "--no-swarm", "--seeds", "1")
-        (tmp_path / "dask/settings").write_text("other")
-        other = labrys(*words, "--cluster", cluster.address)
-        (tmp_path / "dask/settings").write_text("sync")
-        same = labrys(*words, "--cluster", cluster.address)
-    assert (other.returncode, "gets other files on its nodes" in other.stderr) == (4, True)
-    assert same.returncode == 1, same.stderr
+def test_the_time_budget_ends_a_seed_with_the_users_files(remote: Remote) -> None:
+    system = str(shutil.copytree(SERVICES, remote.home / "services") / "cards.py")
+    words = ("--no-swarm", "--time-limit", "10h", "--time-budget", "15s")
+    runs = ("--runs-dir", str(remote.home / "runs"))
+    labrys("hunt", "--system", system, *words, *runs, "--cluster", remote.address)
+    eventually(lambda: not _children(remote.worker), "the worker has ended the seed")
+
+
+@pytest.mark.nightly
+def test_a_worker_that_lacks_a_file_runs_no_seed(
+    remote: Remote, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write(remote.home, FILES)
+    monkeypatch.chdir(remote.home / "mine")
+    done = labrys("hunt", "--system", "./mydb.py", "--cluster", remote.address)
+    assert done.returncode == 4, done
+    assert "the test is not the same on the worker" in done.stderr
+    assert f"No such file or directory: '{remote.home}/mine/.env'" in done.stderr

@@ -1,0 +1,82 @@
+"""A short run without faults. It shows which files a test uses, and whether a worker has them."""
+
+import os
+import sys
+from collections.abc import Iterator
+from typing import Final
+
+import msgspec
+
+from labrys.control.hunt._workers.own_errors import told_by_line
+from labrys.control.interruption import Interruption
+from labrys.control.report import text
+from labrys.control.run._diagnostics import tested
+from labrys.control.run.lifecycle import run_test
+from labrys.control.spec._project.tested import Tested, read_tested
+from labrys.control.spec.spec import Spec
+from labrys.control.systems import own_file
+from labrys.control.temporary import temporary_folder
+
+_SHORT_S: Final = 0.5
+
+
+class Rehearsal(msgspec.Struct, frozen=True):
+    """The result of that run."""
+
+    verdict: str
+    why: str
+    installed: str | None
+    """The checksum of what it put on the nodes."""
+    client: str | None
+    """The checksum of the files that a `client_command` names."""
+    tested: Tested | None
+    used: list[str]
+    """The paths that it is known to have read or executed."""
+
+    def difference(self, wanted: "Rehearsal") -> str | None:
+        """Say how this run on a worker differs from the run on the user's machine."""
+        if self.verdict != wanted.verdict:
+            return f"a short run is {self.verdict} there, but {wanted.verdict} here ({self.why})"
+        if self.installed != wanted.installed:
+            return "`install` puts other files on the nodes"
+        return None if self.client == wanted.client else "`client_command` names another program"
+
+
+def rehearse(spec: Spec) -> Rehearsal:
+    """Run the beginning of a resolved test in this process. Raises UsageError."""
+    short = msgspec.structs.replace(
+        spec, faults=[], fault_plan=[], fault_rounds=None, pivots=None, time_limit=_SHORT_S
+    )
+    with temporary_folder("hunt") as folder, told_by_line():
+        outcome = run_test(
+            short,
+            folder,
+            interruption=Interruption(),
+            say=lambda line: None,
+            keep=lambda verdict: True,
+            draw=False,
+        )
+        record, results = read_tested(outcome.run.path), outcome.results
+    recorded = []
+    if record is not None:
+        recorded = [os.path.join(record.project, name) for name in record.files | record.programs]
+    versions = results["versions"]
+    mapped = [name for name in versions if name.startswith("/")]
+    return Rehearsal(
+        verdict=results["verdict"],
+        why=text.reason(results),
+        installed=versions.get("files of the program"),
+        client=versions.get("files of the client"),
+        tested=record,
+        used=sorted({*recorded, *mapped, *_read_by_python()}),
+    )
+
+
+def _read_by_python() -> Iterator[str]:
+    for files in (*own_file._read.values(), *tested._read_before.values()):
+        yield from files
+    for name, module in [*sys.modules.items()]:
+        file = getattr(module, "__dict__", {}).get("__file__")
+        is_ours = name.partition(".")[0] in ("labrys", "__main__", "__mp_main__")
+        if isinstance(file, str) and not is_ours:
+            yield file
