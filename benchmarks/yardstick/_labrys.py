@@ -81,7 +81,7 @@ class Labrys(NamedTuple):
 
     def warm_up(self, store: str) -> None:
         """Let labrys and the store compile what they keep, so that no hunt pays for that."""
-        run = self.test(store, {"nodes": 3, "time_limit": 1, "rate": 20, "seed": 1})
+        run = self.test(store, {"time_limit": 1, "rate": 20, "seed": 1})
         if run.verdict == "error":
             sys.exit(f"{store} does not run with labrys {self.name}: {run.why}")
 

@@ -10,6 +10,7 @@ import pytest
 from benchmarks.yardstick._goals import GOALS
 from benchmarks.yardstick._hunts import Result
 from benchmarks.yardstick._labrys import Hunt, Labrys, Seed, Shrunk
+from benchmarks.yardstick._stores import bugs_of, stores
 
 ROOT = Path(__file__).parents[2]
 STORES = ROOT / "benchmarks" / "yardstick"
@@ -60,6 +61,18 @@ def test_the_median_finding_must_be_small_in_both_ways(middle, is_met):
     sizes = [(1, 2), middle, (18, 300)]
     found = [one for size in sizes for one in results("invalid", shrunk=Shrunk(*size, 5))]
     assert GOALS["shrinking"].is_met([*found, *results("valid")]) == is_met
+
+
+def test_there_are_as_many_bugs_as_the_goals_say():
+    held_out = [bug.is_held_out for store in stores() for bug in bugs_of(store)]
+    assert (held_out.count(False), held_out.count(True)) == (25, 10)
+
+
+def test_a_store_on_one_node_is_hunted_without_a_bug():
+    no_faults = ("--", "--no-swarm", "--faults", "none", "--time-limit", "1")
+    done = yardstick("correct", "--store", "lsm", "--seeds", "1", *no_faults)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert re.search(r"now +0 false alarms in 1 seeds; 0 unknown", done.stdout)
 
 
 def test_a_bug_that_does_not_exist_is_refused():

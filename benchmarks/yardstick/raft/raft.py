@@ -1,6 +1,7 @@
 """Raft: elections, replication, snapshots, and reads that a majority confirms."""
 
 import asyncio
+import contextlib
 import random
 import time
 from collections.abc import Callable
@@ -54,6 +55,8 @@ class Raft:
         self._followers: dict[str, Progress] = {}
         self._round = 0
         self._writes: dict[int, Answer] = {}
+        self._left_to_handler: set[tuple[int, int]] = set()
+        """Index and term of the writes that a handler was to apply, but which it gave up."""
         self._reads: list[tuple[int, str, Answer]] = []
         self._is_caught_up = False
         self._restore()
@@ -126,7 +129,10 @@ class Raft:
         if self._role == "candidate" and len(self._votes) >= self._majority:
             self._become("leader")
             first, now = self._storage.last_index + 1, time.monotonic()
+            earlier = self._followers if self._flaw == "match-not-reset" else {}
             self._followers = {peer: Progress(first, now) for peer in self._peers}
+            for name, follower in earlier.items():
+                self._followers[name].match = follower.match
             if self._flaw == "read-without-noop":
                 self._broadcast()
             else:
@@ -139,6 +145,8 @@ class Raft:
         if role != self._role:
             print(f"{role} in term {self._storage.term}", flush=True)
         if self._role == "leader":
+            if self._flaw == "origin-skips":
+                self._left_to_handler |= {(at, self._storage.term_at(at)) for at in self._writes}
             for answer in self._writes.values():
                 answer({"error": "deposed"})
             for _, _, answer in self._reads:
@@ -156,9 +164,21 @@ class Raft:
     # ---- the leader
 
     def _propose(self, command: Message | None) -> None:
-        self._append([Entry(self._storage.last_index + 1, self._storage.term, command)])
-        self._broadcast()
+        entry = Entry(self._storage.last_index + 1, self._storage.term, command)
+        if self._flaw == "index-reused" and command is not None:
+            self._send_while_writing(entry)
+        else:
+            self._append([entry])
+            self._broadcast()
         self._advance_commit()
+
+    def _send_while_writing(self, entry: Entry) -> None:
+        with contextlib.suppress(OSError), self._storage.appending(entry):
+            self._broadcast()
+        if self._storage.last_index < entry.index:
+            self._writes.pop(entry.index)({"error": "deposed"})
+            for follower in self._followers.values():
+                follower.next = min(follower.next, entry.index)
 
     def _broadcast(self) -> None:
         for peer in self._peers:
@@ -270,7 +290,7 @@ class Raft:
         for entry in self._storage.entries(self._commit + 1, max(0, index - self._commit)):
             self._commit = entry.index
             answer = self._writes.pop(entry.index, None)
-            if entry.command is not None:
+            if entry.command is not None and (entry.index, entry.term) not in self._left_to_handler:
                 remember = answer is not None or self._flaw != "retry-applied-twice"
                 result = self._machine.apply(entry.command, remember=remember)
                 if answer is not None:

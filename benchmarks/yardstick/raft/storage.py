@@ -4,8 +4,10 @@ The log file only grows, by one line for each entry. An entry with an index that
 replaces that entry and all behind it. Each start and each snapshot writes the file anew.
 """
 
+import contextlib
 import json
 import os
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -56,8 +58,24 @@ class Storage:
     def append(self, entries: list[Entry]) -> None:
         """Write entries in place of those from their first index on. `flush` makes them durable."""
         self._entries[entries[0].index - self.snapshot["index"] - 1 :] = entries
+        if self._log.closed:
+            self._write_log()
+            return
         self._log.write(_lines(entries))
         self._log.flush()
+
+    @contextlib.contextmanager
+    def appending(self, entry: Entry) -> Iterator[None]:
+        """Have a new entry in the log during this block, then write it; or take it back."""
+        self._entries.append(entry)
+        yield
+        try:
+            self.append([entry])
+            self.flush()
+        except OSError:
+            self._entries.pop()
+            self._log.close()  # Its end may be torn, so the next write begins a new file.
+            raise
 
     def flush(self) -> None:
         os.fsync(self._log.fileno())

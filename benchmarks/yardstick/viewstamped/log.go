@@ -87,6 +87,9 @@ func (r *replica) adoptLog(other Log) {
 	draft.flush()
 	must(draft.Close())
 	r.moveToCheckpoint(c, draft, other.Entries)
+	if flaw == "checkpoint-not-loaded" {
+		r.commit = max(r.commit, c.Op)
+	}
 	if c.Op > r.commit {
 		r.restore(c)
 	}

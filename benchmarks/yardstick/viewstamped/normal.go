@@ -53,6 +53,9 @@ func (r *replica) prepare(request Request, replied chan Reply) (reply Reply, isD
 // onPrimary handles Prepare, and Commit, which is the heartbeat.
 func (r *replica) onPrimary(m Message) {
 	r.heard = time.Now()
+	if flaw == "gap-accepted" && r.isNormal() && m.Kind == "Prepare" && m.Op > r.log.op() {
+		m.Op = r.log.op() + 1
+	}
 	if r.isNormal() && m.Kind == "Prepare" && m.Op == r.log.op()+1 {
 		r.appendEntry(Entry{m.Op, *m.Request})
 		if flaw == "ack-before-flush" {

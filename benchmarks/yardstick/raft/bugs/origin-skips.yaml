@@ -1,0 +1,25 @@
+# A leader leaves each write of its own clients to the handler of that request. If the handler gives
+# up and the write is committed nevertheless, this node alone never applies it.
+# Source: https://github.com/ArcadeData/arcadedb/issues/4790
+env: sim
+nodes: 3
+workload: append
+time_limit: 8
+concurrency: 3
+seed: 1
+op_timeout: 0.2
+regression: true
+fault_plan:
+# n1 leads from 1.5 s: its election timeout ends in a pause, while the others are down.
+- {at_s: 0, hold_s: 0.05, kind: kill, options: {targets: [all]}}
+- {at_s: 0.2, hold_s: 1, kind: kill, options: {targets: [[n2, n3]]}}
+- {at_s: 0.35, hold_s: 1.15, kind: pause, options: {targets: [[n1]]}}
+# n1 steps down with the write in its log, and is elected again.
+- {at_s: 1.7, hold_s: 1.3, kind: kill, options: {targets: [[n2, n3]]}}
+- {at_s: 3, hold_s: 2.5, kind: partition, plan: {shape: halves, grudge: {n2: [n1, n3], n1: [n2], n3: [n2]}}}
+# Another node takes over.
+- {at_s: 5.6, hold_s: 2.2, kind: kill, options: {targets: [[n1]]}}
+operations:
+- {at_s: 1.8, worker: 0, f: append, key: k0, value: 1}
+- {at_s: 5.2, worker: 0, f: append, key: k0, value: 2}
+- {at_s: 5.3, worker: 0, f: read, key: k0}
