@@ -13,6 +13,8 @@ BUDGET_S: Final = 60
 ENDLESS: Final = ("--time-budget", "24h")
 _FAULTS_MAX: Final = 3
 _OPERATIONS_MAX: Final = 10
+_CORRECT_SEEDS: Final = 500
+_ETCD_SEEDS: Final = 200
 
 
 class Goal(NamedTuple):
@@ -68,6 +70,13 @@ def _finding(count: int, of: int, how: str, per_minute: float = 0) -> Goal:
     return Goal(f"{count} of {of} {how}{rate}", found, is_met)
 
 
+def _no_alarm(seeds: int, of: str) -> Goal:
+    def is_met(results: Sequence[Result]) -> bool:
+        return is_clean(results) and sum(len(one.hunt.seeds) for one in results) >= seeds
+
+    return Goal(f"no false alarm in {seeds} seeds of {of}", false_alarms, is_met)
+
+
 _IN_BUDGET: Final = f"within {BUDGET_S} CPU s each"
 GOALS: Final = {
     "yardstick": _finding(23, 25, _IN_BUDGET, per_minute=4),
@@ -80,8 +89,8 @@ GOALS: Final = {
     "held-out": _finding(8, 10, _IN_BUDGET),
     "clients-alone": _finding(45, 63, f"of raftkv with --no-invariants, {_IN_BUDGET}"),
     "invariants": _finding(60, 63, "of raftkv within 60 seeds each"),
-    "correct": Goal("no false alarm in 500 seeds of the correct stores", false_alarms, is_clean),
-    "etcd-3.4": Goal("no false alarm in 200 seeds", false_alarms, is_clean),
+    "correct": _no_alarm(_CORRECT_SEEDS, "the correct stores"),
+    "etcd-3.4": _no_alarm(_ETCD_SEEDS, "etcd 3.4"),
 }
 
 
@@ -116,9 +125,9 @@ def _hunts(part: str, plan: Plan, *, shrinks: bool) -> Iterator[Result]:
         case "invariants":
             return hunt_bugs(plan, bugs_of(RAFTKV), ("--seeds", "60"), math.inf, shrinks=False)
         case "correct":
-            return hunt_correct(plan, stores(), 500)
+            return hunt_correct(plan, stores(), _CORRECT_SEEDS)
         case _:
-            return hunt_correct(plan, [ETCD], 200)
+            return hunt_correct(plan, [ETCD], _ETCD_SEEDS)
 
 
 def _print_goal(name: str, plan: Plan, results: Sequence[Result], *, is_finished: bool) -> None:

@@ -63,6 +63,13 @@ def test_the_median_finding_must_be_small_in_both_ways(middle, is_met):
     assert GOALS["shrinking"].is_met([*found, *results("valid")]) == is_met
 
 
+@pytest.mark.parametrize(
+    ("last", "is_met"), [(["valid"], True), ([], False), (["invalid"], False), (["error"], False)]
+)
+def test_no_false_alarm_counts_only_with_enough_seeds(last, is_met):
+    assert GOALS["etcd-3.4"].is_met(results(*["valid"] * 199, *last)) == is_met
+
+
 def test_there_are_as_many_bugs_as_the_goals_say():
     held_out = [bug.is_held_out for store in stores() for bug in bugs_of(store)]
     assert (held_out.count(False), held_out.count(True)) == (25, 10)
