@@ -38,6 +38,7 @@ _IN_SET_UP: Final = "the cluster had not been healthy yet"
 _AFTER_UNKNOWN_CALLS: Final = "crashed_after_unknown_calls"
 _LINE_CHARS_MAX: Final = 300
 _TOLD_PER_NODE_MAX: Final = 10
+_ERROR_LINES_MAX: Final = 20
 
 
 @reads_run
@@ -134,6 +135,32 @@ class LogPatterns:
         return None
 
 
+class _OfAllNodes:
+    """The errors of all lives, in their groups."""
+
+    def __init__(self) -> None:
+        self._errors = Survived()
+        self._nodes: dict[object, dict[str, None]] = {}
+
+    def add(self, node: str, errors: Survived) -> None:
+        """Count those of one life."""
+        for trace, count in errors.groups.values():
+            self._nodes.setdefault(self._errors.add(trace, count), {})[node] = None
+
+    def facts(self) -> list[dict[str, Any]]:
+        """Return the groups as JSON values, the largest first."""
+        groups = sorted(self._errors.groups.items(), key=lambda group: -group[1][1])
+        return [
+            {
+                "error": trace.error[:_LINE_CHARS_MAX],
+                "place": trace.place,
+                "count": count,
+                "nodes": [*self._nodes[key]],
+            }
+            for key, (trace, count) in groups
+        ]
+
+
 class _Tally:
     """What all lives together say."""
 
@@ -150,9 +177,8 @@ class _Tally:
         """By compose service that is not a node: how it failed."""
         self._cures: dict[str, str] = {}
         """By setting: the hint that names it."""
-        self._survived = Survived()
-        self._survivors: dict[object, dict[str, None]] = {}
-        """By group of errors: the nodes."""
+        self._survived = _OfAllNodes()
+        self._error_lines = _OfAllNodes()
 
     def add(self, node: str, life: Life, explained: str | None, *, on_bad_disk: bool) -> bool:
         """Count a life, and return whether it has a finding. `explained` excuses its end."""
@@ -160,8 +186,8 @@ class _Tally:
         if life.end is not None:
             end = {"node": node, "line": life.end_line, "how": life.end.how}
             self._ends.append({**end, "explained": explained})
-        for trace, count in life.survived.groups.values():
-            self._survivors.setdefault(self._survived.add(trace, count), {})[node] = None
+        self._survived.add(node, life.survived)
+        self._error_lines.add(node, life.error_lines)
         if life.mention is not None and life.end is None:
             self._mentions.setdefault(node, life.mention.text.strip()[:_LINE_CHARS_MAX])
         if life.is_unflushed:
@@ -207,18 +233,10 @@ class _Tally:
 
     def result(self) -> CheckResult:
         """Return the verdict."""
-        survived = [
-            {
-                "error": trace.error[:_LINE_CHARS_MAX],
-                "place": trace.place,
-                "count": count,
-                "nodes": [*self._survivors[key]],
-            }
-            for key, (trace, count) in sorted(
-                self._survived.groups.items(), key=lambda group: -group[1][1]
-            )
-        ]
+        survived = self._survived.facts()
         data = {"nodes": self._counts, "ends": self._ends, "survived": survived}
+        if error_lines := self._error_lines.facts():
+            data["error_lines"] = error_lines[:_ERROR_LINES_MAX]
         if self._on_bad_disks:
             data["crashed_on_bad_disks"] = [*self._on_bad_disks]
         if self._after_unknown_calls:

@@ -65,12 +65,13 @@ class Forked:
         keep: Callable[[Verdict], bool],
         *,
         to_the_end: bool = True,
+        _draw: bool = True,
     ) -> None:
         """Start it."""
         self._spec = spec
         self._runs_dir = runs_dir
         self._began_s = time.monotonic()
-        run = partial(_child, spec, runs_dir, keep, to_the_end)
+        run = partial(_child, spec, runs_dir, keep, to_the_end, _draw)
         self._process = _Child(run, when_orphaned=signal.SIGTERM)
         self.reader = self._process.pipe
         self._interruptions = 0
@@ -128,6 +129,7 @@ def _child(
     runs_dir: Path,
     keep: Callable[[Verdict], bool],
     to_the_end: bool,
+    draw: bool,
     pipe: _Pipe,
     interruption: Interruption,
 ) -> None:
@@ -140,7 +142,7 @@ def _child(
             from labrys.control.environments.netns import enter
 
             enter()  # from here on this is another process, inside
-        ended = _run(spec, runs_dir, keep, to_the_end, interruption)
+        ended = _run(spec, runs_dir, keep, to_the_end, draw, interruption)
     except Interrupted:
         why = "interrupted before the run began"
         ended = Ended(Verdict.UNKNOWN, why, why, interrupted=True)
@@ -158,6 +160,7 @@ def _run(
     runs_dir: Path,
     keep: Callable[[Verdict], bool],
     to_the_end: bool,
+    draw: bool,
     interruption: Interruption,
 ) -> Ended:
     outcome = run_test(
@@ -166,6 +169,7 @@ def _run(
         interruption=interruption,
         say=lambda line: None,
         keep=keep,
+        draw=draw,
         to_the_end=to_the_end,
     )
     results = outcome.results

@@ -60,6 +60,12 @@ _CRASHES: Final = (
 )
 _SIGNS: Final = re.compile("assert|panic|fatal|segmentation|sig|bug report|runtime|sanitizer|race")
 """Each crash and each mention contains one of these, which are much quicker to look for."""
+_ERROR_LINE: Final = re.compile(
+    r"\b(ERROR|FATAL|CRITICAL|SEVERE)\b|\[(error|ERR)\]|^(error: |E\d{4} )"
+    r'|level"?[=:] ?"?(error|fatal)\b'
+)
+"""The levels of the usual loggers. They stand near the beginning of a line."""
+_LEVEL_WITHIN_CHARS: Final = 120
 _OF_SDK: Final = '"antithesis_assert"'
 """Such a line says itself whether it holds, whatever its message is; see `properties`."""
 _LAST_LINES: Final = 50
@@ -67,6 +73,11 @@ _LAST_LINES: Final = 50
 _REPORTS_MAX: Final = 10
 _GROUPS_MAX: Final = 1000
 _NUMBERS: Final = re.compile(r"0x[0-9a-f]+|\d+")
+
+
+def group_of(error: str, place: str | None) -> tuple[str, str | None]:
+    """Return what errors of one group have in common: their type and place, or their words."""
+    return error.partition(":")[0] if place else _NUMBERS.sub("", error), place
 
 
 class Survived:
@@ -78,8 +89,7 @@ class Survived:
 
     def add(self, trace: Trace, count: int = 1) -> tuple[str, str | None]:
         """Count an error; return the key of its group."""
-        name = trace.error.partition(":")[0] if trace.place else _NUMBERS.sub("", trace.error)
-        key = (name, trace.place)
+        key = group_of(trace.error, trace.place)
         if key not in self.groups and len(self.groups) >= _GROUPS_MAX:
             key, trace = ("", None), Trace("other errors", None)
         first, before = self.groups.get(key, (trace, 0))
@@ -105,6 +115,10 @@ class Life:
         self.fatal: Entry | None = None
         """The trace that it ended over."""
         self.survived = Survived()
+        self.error_lines = Survived()
+        """The lines at the level of errors, but for those that a trace or its end follows."""
+        self.last_error_line: Entry | None = None
+        """The latest one, of which that is not known yet."""
         self.last_lines: deque[Entry] = deque(maxlen=_LAST_LINES)
         self.unknown_call_line: int | None = None
         """Where it first made a system call that the simulation does not have."""
@@ -154,6 +168,7 @@ class LogReader:
                     life.mention = entry
                 elif entry.trace is None and _GO_STACK.match(entry.text):
                     self._confirm_go_crash(life)
+                self._note_error_line(life, entry, is_report=is_report)
                 # Without a stack such a mention is not even an error that the process survived.
                 if entry.trace is not None and (entry is not life.mention or entry.trace.frame):
                     self._survive(life, last)
@@ -190,6 +205,14 @@ class LogReader:
         if entry is not None and entry.trace is not None and not self.is_harmless(entry):
             life.survived.add(entry.trace)
 
+    def _note_error_line(self, life: Life, entry: Entry, *, is_report: bool) -> None:
+        last = life.last_error_line
+        if entry.trace is not None and last is not None and last.line + 1 == entry.line:
+            life.last_error_line = None
+        elif entry.trace is None and _ERROR_LINE.search(entry.text, 0, _LEVEL_WITHIN_CHARS):
+            _survive_error_line(life)
+            life.last_error_line = None if is_report or self.is_harmless(entry) else entry
+
     def _closed(self, life: Life, last: Entry | None) -> Life:
         """Decide whether the process ended over its `last` trace."""
         end = life.end
@@ -200,4 +223,11 @@ class LogReader:
             life.fatal = last
         else:
             self._survive(life, last)
+        if end is None or life.last_error_line not in life.last_lines:
+            _survive_error_line(life)
         return life
+
+
+def _survive_error_line(life: Life) -> None:
+    if life.last_error_line is not None:
+        life.error_lines.add(Trace(life.last_error_line.text.strip(), None))

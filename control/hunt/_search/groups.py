@@ -34,8 +34,8 @@ class Group(msgspec.Struct, frozen=True):
             },
         }
 
-    def lines(self) -> Iterator[str]:
-        """Yield it for people."""
+    def lines(self, just_said: str = "") -> Iterator[str]:
+        """Yield it for people, without its sentence if that was `just_said`."""
         run, seeds = self.smallest, counted(len(self.seeds), "seed")
         yield (
             f"  {self.name}  {seeds}{', set aside' * self.is_set_aside}; "
@@ -44,7 +44,8 @@ class Group(msgspec.Struct, frozen=True):
         )
         if self.is_set_aside:
             return
-        yield f"    {run.failures[self.name]}"
+        if run.failures[self.name] not in just_said:
+            yield f"    {run.failures[self.name]}"
         if run.path is not None and not is_among(self.name, [ERROR]):
             which = ["--failure", self.name] if len(run.failures) > 1 else []
             yield f"    {shlex.join(['labrys', 'shrink', run.path, *which])}"
@@ -63,7 +64,9 @@ def groups_of(failed: Iterable[Hunted], set_aside: Sequence[str]) -> list[Group]
     return sorted(groups, key=lambda group: (group.is_set_aside, -len(group.seeds), group.name))
 
 
-def group_lines(groups: Sequence[Group], set_aside: Sequence[str]) -> Iterator[str]:
+def group_lines(
+    groups: Sequence[Group], set_aside: Sequence[str], just_said: str = ""
+) -> Iterator[str]:
     """Yield the groups for people, and how to hunt past them. Failures that only ever came
     together most likely have one cause, and are told as one."""
     if groups:
@@ -71,7 +74,7 @@ def group_lines(groups: Sequence[Group], set_aside: Sequence[str]) -> Iterator[s
     for is_set_aside in (False, True):
         by_name = {group.name: group for group in groups if group.is_set_aside == is_set_aside}
         for first, *others in always_together({name: its.seeds for name, its in by_name.items()}):
-            yield from by_name[first].lines()
+            yield from by_name[first].lines(just_said)
             if others:
                 yield f"    always with {', '.join(others)}"
     for name in set_aside:

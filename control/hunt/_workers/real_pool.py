@@ -34,7 +34,7 @@ def real_pool(
         while not stop.is_set():
             for seed in itertools.islice(to_do, jobs - len(under_way)):
                 spec = trial.spec_of(seed)
-                run = Forked(spec, runs_dir, _may_be_kept, to_the_end=trial._goes_on)
+                run = Forked(spec, runs_dir, lambda _: True, to_the_end=trial._goes_on, _draw=False)
                 under_way[run] = seed
             if not under_way:
                 return
@@ -51,10 +51,6 @@ def real_pool(
     finally:
         for _, ended in _ended(under_way, interruption):
             _remove(ended)
-
-
-def _may_be_kept(verdict: Verdict) -> bool:
-    return verdict is not Verdict.VALID
 
 
 def _hunted(trial: Trial, seed: int, ended: Ended) -> Hunted:

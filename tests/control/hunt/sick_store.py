@@ -63,7 +63,7 @@ class Sick(ProcessSystem):
         self.upload(node, {"store.py": PROGRAM.encode()})
 
     def command(self, node):
-        return [self.python(node), "store.py", self.data_dir(node), self.options["habit"]]
+        return [self.python(node), "-u", "store.py", self.data_dir(node), self.options["habit"]]
 
     def data_dir(self, node):
         return f"{self.home(node)}/data"
