@@ -60,7 +60,7 @@ def _hunted(trial: Trial, seed: int, ended: Ended) -> Hunted:
     results = None if run is None else run.read_results()
     if run is None or results is None:  # what a dead process left is for `labrys heal`
         return msgspec.structs.replace(trial.failed(seed, ended.why), path=ended.path)
-    hunted = trial._hunted(run, results)
+    hunted = trial._hunted(seed, run, results)
     if hunted.path is None:
         run.remove()
     return hunted

@@ -54,7 +54,9 @@ def test_a_hunt_with_a_program_and_a_script_that_never_end(tmp_path):
         if self.seed == 2:
             self.env.run(node, "sleep inf")
 """)
-    with Endless(tmp_path, "hunt", *OWN, "--jobs", "2", "--seed", "1") as hunt:
+    (tmp_path / "none.yaml").write_text("[]")  # with a list of operations there is no first run
+    words = ("--no-swarm", "--operations", "none.yaml", "--jobs", "2", "--seed", "1")
+    with Endless(tmp_path, "hunt", *OWN, *words) as hunt:
         eventually(lambda: len(family(hunt.process.pid)) >= 7, "both", alive=hunt.process)
         hunt.await_file("begun-1")
         hunt.await_file("begun-2")

@@ -70,7 +70,7 @@ def test_what_a_dead_seed_recorded_is_kept(hunt, tmp_path, monkeypatch, jobs, de
     parent = os.getpid()
 
     def dying(run, *args, **flags):
-        if run.spec.seed in deadly and os.getpid() != parent:
+        if run.spec.seed in deadly and not run.spec.fault_rounds and os.getpid() != parent:
             signal.raise_signal(signal.SIGKILL)
         return conclude(run, *args, **flags)
 
@@ -90,7 +90,7 @@ def test_a_seed_may_die_before_it_has_a_directory(hunt, monkeypatch):
     monkeypatch.setattr(lifecycle, "create_run", lambda *args, **flags: os._exit(0))
     code, out, _ = hunt("--seeds", "1", "--jobs", "2")
     assert code == 4
-    assert "seed 1  ERROR  the process of the run died: exit code 0" in out
+    assert "first run, without faults  ERROR  the process of the run died: exit code 0" in out
 
 
 @simulates

@@ -54,12 +54,25 @@ def test_a_hunt_for_a_night_ends_in_time(tmp_path: Path) -> None:
 
 
 def test_the_first_finding_ends_it_and_can_be_run_again(tmp_path: Path) -> None:
-    done = hunt(tmp_path, "--bug", "early-ack", "--seeds", "50", "--seed", "1")
+    done = hunt(
+        tmp_path,
+        "--bug",
+        "lose-tail",
+        "--faults",
+        "kill",
+        "--seeds",
+        "50",
+        "--seed",
+        "1",
+        "--fault-interval",
+        "0.5",
+    )
     assert done.returncode == 1, done.stdout + done.stderr
     (found,) = runs(tmp_path)
-    assert f"seed {found}  INVALID  raft: Broken Raft invariant (durability): " in done.stdout
-    again = f"--env sim --nodes 3 --bug early-ack --time-limit 3 --rate 50 --seed {found}"
-    assert f"labrys test {again}" in done.stdout
+    assert f"seed {found}  INVALID  raft: Broken Raft invariant (" in done.stdout
+    assert done.stdout.count("Broken Raft invariant") == 1, "the groups do not repeat it"
+    test = "--env sim --nodes 3 --bug lose-tail --faults kill --fault-interval 0.5 --time-limit 3"
+    assert f"labrys test {test} --rate 50 --seed {found}" in done.stdout
     results = json.loads((tmp_path / "latest/results.json").read_text())
     assert (results["verdict"], results["seed"]) == ("invalid", int(found))
     assert (tmp_path / "latest/report.html").exists()
@@ -79,7 +92,8 @@ def test_all_seeds_with_a_line_for_each(tmp_path: Path) -> None:
     assert [(line["seed"], line["verdict"]) for line in lines] == [
         (7, "invalid"), (8, "invalid"), (9, "invalid"),
     ]  # fmt: skip
-    assert runs(tmp_path) == ["7", "8", "9"]
+    kept = {each["path"] for each in (*lines, last["first_run"])}
+    assert ({*map(str, tmp_path.glob("*/*Z-*"))}, len(kept)) == (kept, 4)
     assert (last["hunt"], last["exit"], last["done"]) == ("invalid", 1, 3)
     assert last["verdicts"] == {"invalid": 3}
     labels = {probe.label for probe in Probe}
@@ -90,10 +104,10 @@ def test_all_seeds_with_a_line_for_each(tmp_path: Path) -> None:
 
 
 def test_a_bug_alone_is_a_swarm_whose_finding_tells_all_that_was_drawn(tmp_path: Path) -> None:
-    done = bare_hunt(tmp_path, "--bug", "early-ack", "--seeds", "50", "--seed", "1", "--rate", "50")
+    done = bare_hunt(tmp_path, "--bug", "lose-tail", "--seeds", "50", "--seed", "1", "--rate", "50")
     assert done.returncode == 1, done.stdout + done.stderr
     first = done.stdout.splitlines()[0]
-    assert first == "labrys: seed 1  all workloads  bug early-ack  50 seeds, swarm  sim"
+    assert first == "labrys: seed 1  all workloads  bug lose-tail  50 seeds, swarm  sim"
     (rerun,) = re.findall(r"re-run     (.*)", done.stdout)
     for drawn in ("--faults", "--fault-interval", "--faults-at-once", "--time-limit"):
         assert drawn in rerun
@@ -107,7 +121,8 @@ def test_what_a_spec_file_says_does_not_vary_unless_asked(tmp_path: Path) -> Non
     path = tmp_path / "spec.yaml"
     path.write_text("nodes: 3\nrate: 50\ntime_limit: 3\nbug: early-ack\n")
     for words, varies in (((), False), (("--swarm",), True)):
-        done = bare_hunt(tmp_path, str(path), "--seeds", "50", "--seed", "1", *words)
+        # The first run is the first finding.
+        done = bare_hunt(tmp_path, str(path), "--findings", "2", "--seed", "1", *words)
         assert done.returncode == 1, done.stdout + done.stderr
         spec = yaml.safe_load((tmp_path / "latest/test.yaml").read_text())
         assert (spec["nodes"], spec["time_limit"]) == (3, 3)

@@ -50,8 +50,8 @@ def test_the_workers_of_a_cluster_end_their_seeds_too(tmp_path):
         cluster.add_worker()
         hunt = ("hunt", *ENDLESS, "--cluster", cluster.address, "--runs-dir", str(tmp_path))
         assert labrys(*hunt, "--time-budget", "7s").returncode == 3
-        done = labrys(*hunt, "--time-limit", "3", "--seeds", "1", "--time-budget", "1m")
-    assert done.returncode == 0, f"the only worker is not free again: {done.stdout}"
+        done = labrys(*hunt, "--time-limit", "1", "--seeds", "1", "--time-budget", "1m")
+    assert "1 of 1 seeds" in done.stdout, "the only worker is free again"
 
 
 def test_a_terminal_shows_progress_during_the_first_seed(tmp_path):
