@@ -9,6 +9,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 from tests.mutation.model import FAILED, NOT_FOUND, Call, Model, Outcome, Response, State, is_same
+from tests.mutation.oracle import Exchange
 
 _INVENTED = 987_654_321
 _IN_PARTS = ("txn", "fetch", "marks")
@@ -23,7 +24,22 @@ class Moment(NamedTuple):
     after: State
     past: Sequence[State]
     """The earlier states, the oldest first."""
+    exchanges: Sequence[Exchange]
+    """The earlier calls."""
     rng: Random
+
+    @property
+    def is_marked(self) -> bool:
+        """Whether a marked client made the call."""
+        return bool(self.model.refusals)
+
+    def earlier_success(self) -> Response | None:
+        """Return another response to this kind of call, if possible on the same object."""
+        f, key, *_ = self.call
+        others = [one for one in self.exchanges if one.call[0] == f and one.response[0] == "ok"]
+        others = [one for one in others if one.response != self.response]
+        others = [one for one in others if one.call[1] == key] or others
+        return self.rng.choice(others).response if others else None
 
 
 Lie = Callable[[Moment], Outcome | None]
@@ -95,7 +111,7 @@ def stale(moment: Moment) -> Outcome | None:
 
 @_lie
 def empty(moment: Moment) -> Outcome | None:
-    if moment.call[0] in ("get", "txn", "dequeue"):
+    if moment.call[0] in ("get", "txn", "dequeue", "left", "take", "mail", "create", "sell"):
         return _edited(moment, lambda value: value if value in ((), 0) else None)
     return _edited(moment, lambda value: () if isinstance(value, tuple) else value)
 
@@ -117,9 +133,21 @@ def invented(moment: Moment) -> Outcome | None:
 @_lie
 def other_key(moment: Moment) -> Outcome | None:
     """A read returns the value of another key."""
+    if moment.is_marked and moment.model.only_reads(moment.call) and moment.exchanges:
+        other = moment.rng.choice(moment.exchanges).call[1]
+        code, found = moment.model.step(moment.before, (moment.call[0], other))[0]
+        return _edited(moment, lambda value: found) if code == "ok" else None
     if moment.call[0] not in ("get", "txn") or not moment.before:
         return None
     return _edited(moment, lambda value: moment.rng.choice([*moment.before.values()]))
+
+
+@_lie
+def repeated(moment: Moment) -> Outcome | None:
+    """A write gets an earlier response, such as an id or a job that was already given out."""
+    if not moment.is_marked or moment.model.only_reads(moment.call) or moment.response[0] != "ok":
+        return None
+    return (response, moment.after) if (response := moment.earlier_success()) else None
 
 
 @_lie
@@ -145,6 +173,8 @@ def reordered(moment: Moment) -> Outcome | None:
 
 
 def _miscounted(moment: Moment, error: int) -> Outcome | None:
+    if moment.is_marked:
+        return _edited_inside(moment, lambda value: value + error if type(value) is int else value)
     is_counted = moment.call[0] in ("add", "send", "marks")
     return _edited(moment, lambda number: max(number + error, 0)) if is_counted else None
 
@@ -194,7 +224,14 @@ def write_twice(moment: Moment) -> Outcome | None:
 
 @_lie
 def half_done(moment: Moment) -> Outcome | None:
-    """Only the first write of a transaction takes effect."""
+    """Only the first write of a transaction takes effect, or one field of an object stays."""
+    if moment.is_marked:
+        changed = [name for name, new in moment.after.items() if moment.before.get(name) != new]
+        if len(changed) < 2:
+            return None
+        skipped = moment.rng.choice(changed)
+        done = {name: moment.after[name] for name in changed if name != skipped}
+        return moment.response, {**moment.before, **done}
     if moment.call[0] != "txn" or moment.response[0] != "ok":
         return None
     writes = [micro for micro in moment.call[1] if micro[0] != "r"]
@@ -215,6 +252,8 @@ def failed_but_done(moment: Moment) -> Outcome | None:
 def untrue_refusal(moment: Moment) -> Outcome | None:
     """A cas that matches, or the booking of a free room, is refused."""
     f, subject, *_ = moment.call
+    if f in moment.model.refusals and moment.response[0] == "ok":
+        return (moment.model.refusals[f], None), moment.before
     if f == "cas" and moment.response[0] == "ok":
         return ("mismatch", moment.before[subject]), moment.before
     if f == "sql" and "RETURNING" in subject and moment.response[1]:
@@ -226,6 +265,7 @@ def untrue_refusal(moment: Moment) -> Outcome | None:
 def untrue_not_found(moment: Moment) -> Outcome | None:
     f, key, *_ = moment.call
     is_there = f in ("get", "cas", "delete") and key in moment.before
+    is_there |= moment.is_marked and key is not None and f != "issue"
     return (NOT_FOUND, moment.before) if is_there else None
 
 
@@ -251,6 +291,8 @@ def wrong_found(moment: Moment) -> Outcome | None:
 def untrue_success(moment: Moment) -> Outcome | None:
     """A cas that does not match, or the booking of a room that is taken, succeeds."""
     f, subject, *rest = moment.call
+    if moment.is_marked and moment.response[0] != "ok":
+        return (response, moment.after) if (response := moment.earlier_success()) else None
     if f == "cas" and moment.response[0] != "ok":
         return moment.model.step(moment.before, ("put", subject, rest[1]))
     if f == "sql" and "RETURNING" in subject and not moment.response[1]:

@@ -33,6 +33,8 @@ class Model(NamedTuple):
 
     step: Callable[[State, Call], Outcome]
     only_reads: Callable[[Call], bool]
+    refusals: Mapping[str, str] = {}
+    """Of a service behind a marked client: the code with which it may refuse each kind of call."""
 
 
 def frozen(value: Any) -> Any:

@@ -3,7 +3,7 @@
 It knows only the calls and the model, and uses nothing of labrys.
 """
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import NamedTuple
 
 from tests.mutation.model import (
@@ -13,6 +13,7 @@ from tests.mutation.model import (
     UNKNOWN,
     Call,
     Model,
+    Outcome,
     Response,
     State,
     is_same,
@@ -39,8 +40,15 @@ class Exchange(NamedTuple):
     op: During
 
 
-def is_possible(model: Model, exchanges: Sequence[Exchange]) -> bool | None:
-    """Whether some order of the calls explains all responses; None if the search is too long."""
+def is_possible(
+    model: Model,
+    exchanges: Sequence[Exchange],
+    ways: Callable[[State, Call], Iterable[Outcome]] | None = None,
+) -> bool | None:
+    """Whether some order of the calls explains all responses; None if the search is too long.
+
+    `ways` yields all correct outcomes of a call, if the model's step is only one of them.
+    """
     calls = [
         one
         for one in sorted(exchanges, key=lambda one: one.op.began)
@@ -66,21 +74,22 @@ def is_possible(model: Model, exchanges: Sequence[Exchange]) -> bool | None:
             return None
         left = [number for number in range(len(calls)) if not done >> number & 1]
         horizon = min(calls[number].op.ended for number in left if certain >> number & 1)
-        moves, guesses = [], []
+        moves, guesses, free = [], [], []
         for number in left:
             one = calls[number]
             if one.op.began >= horizon or needs[number] & ~done:
                 continue
-            response, after = model.step(state, one.call)
-            move = done | 1 << number, after
-            if one.response == UNKNOWN:
-                guesses += [move] if after != state else []
-            elif _fits(one, response):
-                if response[0] != "ok" or model.only_reads(one.call):
-                    moves, guesses = [move], []  # it changes nothing, so it may as well come now
-                    break
-                moves.append(move)
-        todo += [*guesses, *reversed(moves)]
+            for response, after in ways(state, one.call) if ways else [model.step(state, one.call)]:
+                move = done | 1 << number, after
+                if one.response == UNKNOWN:
+                    guesses += [move] if after != state else []
+                elif _fits(one, response):
+                    moves.append(move)
+                    if response[0] != "ok" or model.only_reads(one.call):
+                        free = [move]  # it changes nothing, so it may as well come now
+            if free:
+                break
+        todo += free or [*guesses, *reversed(moves)]
     return False
 
 

@@ -3,13 +3,17 @@
 A workload that is not listed here allows no lie.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from tests.mutation import marked
 from tests.mutation.model import BUILT_IN, Model
 from tests.mutation.oracle import Exchange
+from tests.mutation.services import SERVICE, fits_assertions, fits_model
 from tests.mutation.store import Connection, Store
 
+from labrys.control.systems._clients.marked import as_called
+from labrys.control.systems.process_system import Access
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
 
@@ -28,6 +32,8 @@ class Promise(NamedTuple):
     """Splits a call whose parts need not take effect at the same moment."""
     model: Model = BUILT_IN
     connection: Callable[[Store, Workload[Any], Mapping[str, str]], Any] = Connection
+    oracle: Callable[[Sequence[Exchange], str | None], bool | None] | None = None
+    """Decides whether the calls on a key keep a promise that is not just linearizability."""
 
 
 def _because(reason: str, *lies: str) -> dict[str, str]:
@@ -41,6 +47,17 @@ def _of(name: str, allows: Mapping[str, str], **more: Any) -> Promise:
 def _eventual(name: str, allows: Mapping[str, str], **more: Any) -> Promise:
     options = {"converge_s": 2} | ({} if name.startswith("maelstrom") else {"level": "eventual"})
     return _of(name, _BEHIND | allows, options=options, is_eventual=True, **more)
+
+
+def _marked(workload: Any, allows: Mapping[str, str]) -> Promise:
+    return Promise(
+        workload,
+        _because("Results are compared with ==, for which 1 is true.", "boolean") | allows,
+        options={"ops_per_key": 20},
+        model=SERVICE,
+        connection=lambda store, *_: as_called(workload.marked(store), Access(1.0)),
+        oracle=fits_model if workload.promise.model else fits_assertions,
+    )
 
 
 def _for_each_log(exchange: Exchange) -> list[Exchange]:
@@ -69,6 +86,10 @@ _NO_TYPES = _because(
     "untrue-wrong-type",
 )
 _AS_SET = _NO_TYPES | _because("Maelstrom reads the list as a set.", "duplicated", "write-twice")
+_NO_ID = _because(
+    "The client may have dropped the id, so the run is an error.", "empty:create", "empty:sell"
+)
+_CRASHES = _because("The invariant cannot add a text, so the run is unknown.", "garbled:audit")
 
 PROMISES = {name: Promise(workload) for name, workload in WORKLOADS.items()} | {
     "set": _of("set", _UNORDERED, renamed={"append": "insert"}),
@@ -116,4 +137,8 @@ PROMISES = {name: Promise(workload) for name, workload in WORKLOADS.items()} | {
         ),
         atomic_parts=_for_each_log,
     ),
+    "marked/cards": _marked(marked.CARDS, _CRASHES),
+    "marked/products": _marked(marked.PRODUCTS, _NO_ID),
+    "marked/pools": _marked(marked.POOLS, {}),
+    "marked/vouchers": _marked(marked.VOUCHERS, _NO_ID | _CRASHES),
 }

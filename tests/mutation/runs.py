@@ -18,13 +18,16 @@ from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.checker import Evidence, run_checker
 from labrys.checkers.history import FINAL, MAIN, PHASE, History
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.assertions import Assertions
 from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.control.clients.guarded import GuardedClient
 from labrys.control.clients.worker import ByClient
 from labrys.workloads import generator
 from labrys.workloads._eventual.converging import ConvergingReads
 from labrys.workloads._exposure.exposing import Exposing
 from labrys.workloads._exposure.unusual import TEXTS, Unusual
 from labrys.workloads._final.writes import Writes
+from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.client import Client
 from labrys.workloads.generator.context import context
 from labrys.workloads.workload import parse_options
@@ -70,7 +73,9 @@ class Run:
         """Return the worst result of the workload's checkers."""
         workload, history = self.promise.workload, History(self.ops)
         results = []
-        for checker in (workload.checker(self._options), *workload.also_checked(self._options)):
+        checkers = [workload.checker(self._options), *workload.also_checked(self._options)]
+        asserted = [Assertions(workload.promise)] if isinstance(workload, PromiseWorkload) else []
+        for checker in (*checkers, *asserted):
             results.append(run_checker(checker, history, Evidence()))
             if results[-1].verdict is Verdict.INVALID:
                 break
@@ -78,6 +83,8 @@ class Run:
 
     def is_possible(self, key: str | None) -> bool | None:
         """Ask the oracle about a key. In an eventual store, only each node's last read counts."""
+        if self.promise.oracle is not None:
+            return self.promise.oracle(self.store.exchanges, key)
         model = self.promise.model
         of_key = (one for one in self.store.exchanges if one.op.key == key)
         exchanges = [part for one in of_key for part in self.promise.atomic_parts(one)]
@@ -90,7 +97,11 @@ class Run:
     def _client(self) -> Client:
         promise = self.promise
         connection = promise.connection(self.store, promise.workload, promise.renamed)
-        return promise.workload.client_of(self._options, connection)
+        client = promise.workload.client_of(self._options, connection)
+        if not isinstance(promise.workload, PromiseWorkload):
+            return client
+        # It tells failed assertions and the user's own refusals from other errors.
+        return GuardedClient(lambda: client, lambda words: None, _may_refuse=lambda op: True)
 
     def _read(self, phase: str, reads: generator.Source) -> None:
         if isinstance(reads, ConvergingReads):

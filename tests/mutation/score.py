@@ -75,7 +75,8 @@ def _mutations(honest: Run, lie: str, seed: int) -> Iterator[tuple[int, Outcome]
         for number in numbers:
             call, response, _ = store.exchanges[number]
             before, after = store.states[number]
-            moment = Moment(promise.model, call, response, before, after, past[:number], rng)
+            earlier = past[:number], store.exchanges[:number]
+            moment = Moment(promise.model, call, response, before, after, *earlier, rng)
             if response not in (FAILED, UNKNOWN) and (outcome := LIES[lie](moment)):
                 yield number, outcome
 

@@ -60,6 +60,23 @@ def test_client_that_ignores_responses_leaves_survivors() -> None:
     assert not score.convicted.total()
 
 
+@pytest.mark.nightly
+@pytest.mark.parametrize(
+    ("name", "check"),
+    [
+        ("marked/products", "results._InAnyOrder.__eq__"),
+        ("marked/pools", "model._agrees"),
+        ("marked/vouchers", "kept._Kept._see_id"),
+    ],
+)
+def test_promise_checker_that_accepts_anything_leaves_survivors(
+    name: str, check: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(f"labrys.checkers._promises.{check}", lambda *arguments: True)
+    score = measure(PROMISES[name], [1], 1)
+    assert score.convicted.total() < score.kept.total()
+
+
 PUT, GET, CAS = ("put", "k", 1), ("get", "k"), ("cas", "k", 2, 3)
 
 
