@@ -78,7 +78,7 @@ def labrys_run(request: pytest.FixtureRequest) -> "Run":
     from labrys.control.testing.marked import run_marked
 
     try:
-        run = run_marked(_name(request.node), _given(request.node), _wishes(request.config))
+        run = run_marked(_name(request.node), _given(request.node), _wishes(request.node))
     except LabrysError as error:
         pytest.fail(f"labrys: error: {error}", pytrace=False)
     if run.verdict is Verdict.ERROR:
@@ -96,7 +96,7 @@ def cluster(request: pytest.FixtureRequest) -> "Iterator[Cluster]":
 
     node = request.node
     try:
-        made = make_cluster(_name(node), _given(node), _wishes(node.config), _command(node))
+        made = make_cluster(_name(node), _given(node), _wishes(node), _command(node))
         try:
             made.begin()
         except BaseException as error:
@@ -183,11 +183,13 @@ def _given(item: pytest.Item) -> dict[str, Any]:
     return given
 
 
-def _wishes(config: pytest.Config) -> "Wishes":
+def _wishes(item: pytest.Item) -> "Wishes":
     from labrys.control.testing.marked import Wishes
 
+    config, (file, line, _) = item.config, item.location
     return Wishes(
         runs_dir=config.invocation_params.dir / Path(config.getoption("--labrys-runs-dir")),
         env=config.getoption("--labrys-env"),
         seed=config.getoption("--labrys-seed"),
+        _place=file if line is None else f"{file}:{line + 1}",
     )

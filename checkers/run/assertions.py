@@ -4,6 +4,7 @@ The operation during which it fails ends with the error FAILED_ASSERT. The messa
 `FILE:LINE: WORDS`, so the history alone is enough to report the assertion again.
 """
 
+import re
 from collections import Counter, deque
 from typing import Final
 
@@ -43,6 +44,8 @@ _HINT: Final = (
     "an assertion has to hold during faults too; if it only checks the connection or a status "
     "code, raise IndefiniteError instead"
 )
+_OF_TRANSPORT: Final = re.compile(r"status_code|returncode|\.(status|ok)\b|connect")
+"""Matches an assertion that may be about a request, and not about the service's data."""
 
 
 def is_failed_assert(event: Op) -> bool:
@@ -157,7 +160,9 @@ class _FailedPromises(_Failures):
     def result(self) -> CheckResult:
         result = super().result()
         findings = (self._with_story(self._first[line], *of) for line, of in self._stories.items())
-        return msgspec.structs.replace(result, findings=tuple(findings))
+        words = (_line_and_words(wording.ended(failed))[1] for failed, _ in self._stories.values())
+        hint = result.hint if any(map(_OF_TRANSPORT.search, words)) else None
+        return msgspec.structs.replace(result, findings=tuple(findings), hint=hint)
 
     def _with_story(self, finding: Finding, failed: Operation, writes: list[Operation]) -> Finding:
         if not writes:

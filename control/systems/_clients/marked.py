@@ -7,9 +7,9 @@ be turned into JSON, and the traceback of a failed assertion be read.
 import inspect
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
-from labrys.checkers._promises.promise import NOT_YET, Kind, Method, shown
+from labrys.checkers._promises.promise import NOT_YET, Kind, Method, place_of, shown
 from labrys.checkers._promises.results import as_json
 from labrys.checkers.run.errors import _BAD_COMPLETION
 from labrys.control.systems._clients.raised import failed_assertion
@@ -20,6 +20,8 @@ from labrys.workloads.client import DefiniteError, IndefiniteError
 
 if TYPE_CHECKING:
     from labrys.control.systems._clients.event_loop import EventLoop
+
+_LIKE_OPEN: Final = ("connect", "setup", "set_up", "start", "__enter__", "__aenter__")
 
 
 def as_called(client: Any, access: Access) -> Any:
@@ -72,11 +74,28 @@ class _MarkedClient:
             if method.kind is Kind.EVENTUALLY and (assertion := failed_assertion(error)):
                 raise DefiniteError(NOT_YET, assertion) from None
             raise
+        except AttributeError as error:
+            if error.obj is None or error.obj is self.__client:
+                error.args = (f"{error}{self.__doubt_about_open()}",)
+            raise
         try:
             return as_json(result)
         except (TypeError, RecursionError) as error:
             problem = f"{method.where}: {method.name} returned {shown(result)}, but {error}"
             raise IndefiniteError(_BAD_COMPLETION, problem) from None
+
+    def __doubt_about_open(self) -> str:
+        """Return advice if the client seems to connect in a method that labrys does not call."""
+        kind = type(self.__client)
+        home_of_open = getattr(getattr(kind, "open", None), "__module__", "labrys.")
+        for name in _LIKE_OPEN if home_of_open.startswith("labrys.") else ():
+            function = getattr(kind, name, None)
+            if inspect.isfunction(function) and name not in marks_of(kind):
+                return (
+                    f"; labrys does not call `{name}` at {place_of(function)}, so rename it to "
+                    "`open` if it connects"
+                )
+        return ""
 
     def __finished(self, result: Any) -> Any:
         if not inspect.isawaitable(result):

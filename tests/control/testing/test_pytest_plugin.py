@@ -483,3 +483,19 @@ def test_the_example_runs_and_stands_on_the_page(pytester: pytest.Pytester) -> N
     page = (EXAMPLES.parent / "pytest.md").read_text()
     for name in ("seats.py", "test_seats.py"):
         assert (EXAMPLES / name).read_text() in page
+
+
+def test_a_model_in_the_mark_of_a_marked_client_is_refused_with_its_line(session: Session) -> None:
+    system = Path(__file__).parents[2] / "promises/services/cards.py"
+    outcome = session(f"""
+        import pytest
+
+        @pytest.mark.labrys(system="{system}", env="sim", model="register")
+        def test_cluster(cluster): ...
+
+        @pytest.mark.labrys(system="{system}", env="sim", model=dict)
+        def test_run(): ...
+    """)
+    outcome.assert_outcomes(errors=2)
+    for line in ("3: labrys mark: leave out model=; Cards has marked", "6: * Workload.of(CLIENT,"):
+        outcome.stdout.fnmatch_lines([f"labrys: error: test_*.py:{line}*"])

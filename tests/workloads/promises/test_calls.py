@@ -78,6 +78,37 @@ def test_failed_invariant_names_the_call_and_the_writes_before_it():
     assert any("spend(amount=60) returned None" in line for line in lines)
 
 
+def test_only_an_assertion_about_a_request_gets_the_hint_to_raise_instead():
+    class Asking(Cards):
+        def never_overdrawn(self, key):
+            status_code = 503
+            assert status_code == 200
+
+    overdrawn = Cards()
+    overdrawn.overdraft = 50
+    promised, asked = (
+        Run(CARDS, cards).main(60).results()["assertions"] for cards in (overdrawn, Asking())
+    )
+    assert (promised.verdict, promised.hint) == (Verdict.INVALID, None)
+    assert "raise IndefiniteError instead" in asked.hint
+
+
+def test_client_that_connects_in_another_method_than_open_is_told_so():
+    class Unconnected(Cards):
+        def __init__(self):
+            pass
+
+        def connect(self):
+            self.left = {}
+
+    class Connected(Unconnected):
+        open = Unconnected.connect
+
+    with pytest.raises(AttributeError, match=r"call `connect` at test_calls.py:\d+, so rename"):
+        invoke(CARDS, Unconnected(), "issue")
+    assert invoke(CARDS, Connected(), "issue") is None
+
+
 def test_object_that_is_gone_breaks_its_invariant():
     run = Run(CARDS, cards := Cards()).main(60)
     del cards.left["k0"]
