@@ -128,8 +128,8 @@ class _Kept:
         if made is None:
             self._mistake = self._mistake or (
                 f"{method.where}: {method.name} returned None; return the id of the new object, or "
-                "add the parameter `key` if the client chooses the id. If the service may have sent "
-                "no id, check that with `assert`"
+                "add the parameter `key` if the client chooses the id. If the service may have "
+                "sent no id, check that with `assert`"
             )
         elif (first := self._ids.setdefault(json_text(made), operation)) is not operation:
             sentence = (

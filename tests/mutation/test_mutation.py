@@ -73,7 +73,7 @@ def test_promise_checker_that_accepts_anything_leaves_survivors(
     name: str, check: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(f"labrys.checkers._promises.{check}", lambda *arguments: True)
-    score = measure(PROMISES[name], [1], 1)
+    score = measure(PROMISES[name], [1], 2)
     assert score.convicted.total() < score.kept.total()
 
 

@@ -81,8 +81,7 @@ def test_failed_invariant_names_the_call_and_the_writes_before_it():
 def test_only_an_assertion_about_a_request_gets_the_hint_to_raise_instead():
     class Asking(Cards):
         def never_overdrawn(self, key):
-            status_code = 503
-            assert status_code == 200
+            assert key is None, "could not connect"
 
     overdrawn = Cards()
     overdrawn.overdraft = 50
