@@ -3,10 +3,10 @@
 import os
 import sys
 from collections.abc import Iterator
-from typing import Final
 
 import msgspec
 
+from labrys.control.hunt._search.first_run import first_spec
 from labrys.control.hunt._workers.own_errors import told_by_line
 from labrys.control.interruption import Interruption
 from labrys.control.report import text
@@ -16,8 +16,6 @@ from labrys.control.spec._project.tested import Tested, read_tested
 from labrys.control.spec.spec import Spec
 from labrys.control.systems import own_file
 from labrys.control.temporary import temporary_folder
-
-_SHORT_S: Final = 0.5
 
 
 class Rehearsal(msgspec.Struct, frozen=True):
@@ -43,13 +41,11 @@ class Rehearsal(msgspec.Struct, frozen=True):
 
 
 def rehearse(spec: Spec) -> Rehearsal:
-    """Run the beginning of a resolved test in this process. Raises UsageError."""
-    short = msgspec.structs.replace(
-        spec, faults=[], fault_plan=[], fault_rounds=None, pivots=None, time_limit=_SHORT_S
-    )
+    """Make the first run of a hunt in this process. Raises UsageError."""
+    generated = msgspec.structs.replace(spec, operations=None, regression=False)
     with temporary_folder("hunt") as folder, told_by_line():
         outcome = run_test(
-            short,
+            first_spec(generated, spec.nodes),
             folder,
             interruption=Interruption(),
             say=lambda line: None,
