@@ -12,6 +12,7 @@ _EVENT_WORDS: Final = {
     "ack": "right after {node} acknowledged one {place}",
     "log": 'right after {node} logged "{place}"',
     "file": "with {node} {place}",
+    "maintenance": "with {node} {place}",
     "send": "right after {node} sent {place}",
     "unflushed": "after {node} sent {place} unflushed",
     "stall": "with a thread of {node} stalled: {place}",
@@ -53,7 +54,8 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     error: str | None = None
     at: dict[str, Any] = {}
     """On applied, if the fault waited for an event: `event` and `waited_s`; and if it came, `node`
-    and `place`, and for a request `after_s`."""
+    and `place`, and for a request `after_s`. For maintenance also the kinds of file operations
+    so far, in `routine` and `maintenance`."""
 
 
 def _event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:

@@ -70,6 +70,8 @@ class EventFault(AimedFault):
             plan.get("matching"),
             str(plan.get("draw")),
             plan.get("after_s"),
+            plan.get("within_writes"),
+            plan.get("prefer"),
         )
         began_s, self._waiting = self.system.monotonic_s(), watch
         try:
@@ -78,7 +80,7 @@ class EventFault(AimedFault):
             if seen is not None:
                 at |= {"node": seen.node, "place": seen.place[:_PLACE_CHARS_MAX]}
                 at |= {} if seen.after_s is None else {"after_s": seen.after_s}
-            yield at
+            yield at | watch.facts()
         finally:
             self._waiting = None
             watch.end()

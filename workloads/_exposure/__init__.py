@@ -1,1 +1,1 @@
-"""Makes the register workloads expose losses, and the flaws that only unusual operations show."""
+"""Makes workloads expose losses, and the flaws that only unusual operations or a load show."""

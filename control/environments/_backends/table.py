@@ -62,7 +62,7 @@ class Backend(msgspec.Struct, frozen=True, kw_only=True):
         return self.is_simulated or not self.has_network
 
 
-_SIMULATED_EVENTS: Final = ("send", "unflushed", "stall")
+_SIMULATED_EVENTS: Final = ("send", "unflushed", "stall", "maintenance")
 _REAL: Final = Backend(
     name="",
     env="",

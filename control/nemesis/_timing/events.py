@@ -20,11 +20,13 @@ from labrys.control.nemesis.package import deal
 KINDS: Final = ("kill", "power", "pause", "answers")
 """The faults that know events. The plans of others may use the same fields in their own way."""
 TIME, REQUEST, ACK, LOG, FILE = "time", "request", "ack", "log", "file"
-SEND, UNFLUSHED, STALL = "send", "unflushed", "stall"
-EVENTS: Final = (TIME, ACK, LOG, FILE, SEND, UNFLUSHED, STALL, REQUEST)
-OF_FILES: Final = (FILE, SEND, UNFLUSHED, STALL)
+SEND, UNFLUSHED, STALL, MAINTENANCE = "send", "unflushed", "stall", "maintenance"
+EVENTS: Final = (TIME, ACK, LOG, FILE, SEND, UNFLUSHED, STALL, REQUEST, MAINTENANCE)
+OF_FILES: Final = (FILE, SEND, UNFLUSHED, STALL, MAINTENANCE)
 """The events that need to know the data folder."""
-PLAN_FIELDS: Final = ("at", "within_s", "matching", "after_s", "draw", "optional")
+_OF_MAINTENANCE: Final = ("within_writes", "prefer")
+_OF_EVENT: Final = ("within_s", "matching", "after_s", *_OF_MAINTENANCE)
+PLAN_FIELDS: Final = ("at", *_OF_EVENT, "draw", "optional")
 
 _WITHIN_S: Final = 2.0
 _OPTIONAL_WITHIN_S: Final = 0.5
@@ -37,10 +39,11 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
 
     at: tuple[str, ...] | None = None
     """The events to draw from: `request`, `ack`, `log`, or `time` for none; for `kill` and `power`
-    also `file`, `send`, `unflushed` and `stall`. By default `time`, but a mix for an application
-    and for crashes of a simulated program other than raftkv."""
+    also `file`, `send`, `unflushed`, `stall` and `maintenance`. By default `time`, but a mix for an
+    application and for crashes of a simulated program other than raftkv."""
     within_s: float | None = None
-    """How long a fault waits for its event before it falls without it: 2 s; in the mix 0.5 s."""
+    """How long a fault waits for its event before it falls without it: 2 s; in the mix 0.5 s; for
+    `maintenance` 20 s."""
     matching: str | None = None
     """A regular expression: the fault falls at the first event whose place matches, such as a line
     of the log."""
@@ -49,6 +52,12 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     random part of the time that such requests take)."""
     optional: bool = False
     """Whether the run may be valid although an event of `at` never came."""
+    within_writes: int | None = None
+    """With `at: [maintenance]`: a fault waits for at most so many acknowledged writes, and the run
+    ends when they have brought no new place (default: at the time limit)."""
+    prefer: str | None = None
+    """With `at: [maintenance]`: a regular expression for the places that come first; the others
+    follow once maintenance has come round without such a place (default: in their order)."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for invalid values."""
@@ -68,10 +77,16 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             raise UsageError(f"after_s: has no effect without at: [{REQUEST}]")
         if self.after_s is not None and not 0 <= self.after_s <= WITHIN_MAX_S:
             raise UsageError(f"after_s: must be from 0 to {WITHIN_MAX_S}, not {self.after_s:g}")
-        try:
-            re.compile(self.matching or "")
-        except re.error as error:
-            raise UsageError(f"matching: not a regular expression: {error}") from error
+        for name in _OF_MAINTENANCE:
+            if getattr(self, name) is not None and MAINTENANCE not in (self.at or ()):
+                raise UsageError(f"{name}: has no effect without at: [{MAINTENANCE}]")
+        if self.within_writes is not None and self.within_writes < 1:
+            raise UsageError(f"within_writes: must be at least 1, not {self.within_writes}")
+        for name in ("matching", "prefer"):
+            try:
+                re.compile(getattr(self, name) or "")
+            except re.error as error:
+                raise UsageError(f"{name}: not a regular expression: {error}") from error
 
 
 def asked(options: Mapping[str, Any] | None) -> tuple[str, ...]:
@@ -91,7 +106,7 @@ def obstacle(event: str, backend: Backend) -> str | None:
 
 def options_in(plan: Mapping[str, Any]) -> dict[str, Any]:
     """Return the options that ask for the event of a plan."""
-    options = {name: plan[name] for name in ("within_s", "matching", "after_s") if name in plan}
+    options = {name: plan[name] for name in _OF_EVENT if name in plan}
     return options | ({"at": [plan["at"]]} if "at" in plan else {})
 
 
@@ -106,6 +121,9 @@ def draw(options: EventOptions, mix: Sequence[str], turn: int, seed: str) -> dic
     if event == REQUEST and options.after_s is not None:
         plan["after_s"] = options.after_s
     more = {"matching": options.matching, "optional": options.optional}
+    if event == MAINTENANCE:
+        plan["within_s"] = options.within_s or WITHIN_MAX_S
+        more |= {name: getattr(options, name) for name in _OF_MAINTENANCE}
     return plan | {name: value for name, value in more.items() if value}
 
 

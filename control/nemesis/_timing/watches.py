@@ -11,7 +11,7 @@ import threading
 from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from labrys.checkers.op import Op, OpType
 from labrys.control.disks.layer import Layer
@@ -42,6 +42,8 @@ class Wish(NamedTuple):
     matching: str | None
     seed: str
     after_s: float | None = None
+    within_writes: int | None = None
+    prefer: str | None = None
 
     def matches(self, place: str) -> bool:
         """Whether an event at this place may be the one."""
@@ -71,6 +73,10 @@ class Watch:
 
     def end(self) -> None:
         """Let go of the nodes, after the fault has fallen."""
+
+    def facts(self) -> dict[str, Any]:
+        """Return what else the ledger says about the last wait."""
+        return {}
 
     def acknowledged(self, op: Op) -> None:
         """Learn, during `wait`, that a write has succeeded. May be called from another thread."""

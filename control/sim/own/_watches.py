@@ -7,11 +7,21 @@ So a program that is stopped at an event has done nothing that comes after it.
 import random
 from collections import Counter, defaultdict
 from collections.abc import Mapping
-from typing import Final
+from typing import Any, Final
 
 from labrys.checkers.op import Op
 from labrys.control.disks.places import Places, Steps, without_numbers
-from labrys.control.nemesis._timing.events import ACK, FILE, LOG, OF_FILES, SEND, STALL, UNFLUSHED
+from labrys.control.nemesis._timing.events import (
+    ACK,
+    FILE,
+    LOG,
+    MAINTENANCE,
+    OF_FILES,
+    SEND,
+    STALL,
+    UNFLUSHED,
+)
+from labrys.control.nemesis._timing.maintenance_places import MaintenancePlaces
 from labrys.control.nemesis._timing.watches import Sighting, Watch, Wish, is_the_line
 from labrys.control.sim.base_machine import Hold
 from labrys.control.sim.kernel._programs.observer import Observer
@@ -42,6 +52,7 @@ def watches(
 ) -> dict[str, Watch]:
     """Return a watch for each event that can be seen."""
     kinds = {ACK: _Ack, LOG: _Log, FILE: _File, SEND: _Send, UNFLUSHED: _Unflushed, STALL: _Stall}
+    kinds[MAINTENANCE] = _Maintenance
     return {
         event: kind(world, machines)
         for event, kind in kinds.items()
@@ -114,6 +125,30 @@ class _File(_Watch):
         if not self._seen and self._places.chooses(place, self._waited_s, is_poor=steps.is_first):
             process.hold(Hold.EVENT)
             self._see(process.name, place)
+
+
+class _Maintenance(_Watch):
+    def __init__(self, world: World, machines: Mapping[str, OwnMachine]) -> None:
+        super().__init__(world, machines)
+        self._maintenance = MaintenancePlaces()
+
+    def wait(self, wish: Wish) -> Sighting | None:
+        self._maintenance.begin(wish.matching, wish.prefer)
+        self._writes_before = self._maintenance.writes
+        return super().wait(wish)
+
+    def acknowledged(self, op: Op) -> None:
+        self._maintenance.writes += 1
+        if self._maintenance.writes - self._writes_before == self._wish.within_writes:
+            self._world.set(self._news)
+
+    def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
+        if not self._seen and (place := self._maintenance.chosen(process.name, verb, name)):
+            process.hold(Hold.EVENT)
+            self._see(process.name, place)
+
+    def facts(self) -> dict[str, Any]:
+        return self._maintenance.facts()
 
 
 class _Send(_Watch):

@@ -1,4 +1,4 @@
-"""The five ways to decide when the faults and operations of the main phase happen."""
+"""The ways to decide when the faults and operations of the main phase happen."""
 
 from __future__ import annotations
 
@@ -10,11 +10,14 @@ from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
 from labrys.control.nemesis._timing import pivots
 from labrys.control.nemesis._timing.application import ApplicationRounds
+from labrys.control.nemesis._timing.events import MAINTENANCE
+from labrys.control.nemesis._timing.maintenance import MaintenanceRounds
 from labrys.control.nemesis._timing.progress import Progress
 from labrys.control.nemesis._timing.rounds import MixedRounds
 from labrys.control.nemesis.fault_plan import _check_names, check_plan
 from labrys.control.nemesis.nemesis import Faults, Nemesis, packages_for, parse_faults
 from labrys.workloads import generator
+from labrys.workloads._exposure.load import load_of
 from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.generator import Generator, operation_plan
 
@@ -153,6 +156,22 @@ class OneAtATime(FixedTimes):
         return _in_rounds(ApplicationRounds, scenario, nemesis, progress)
 
 
+class UnderLoad(OneAtATime):
+    """Clients write until the program comes to its maintenance, and each fault waits for that."""
+
+    @property
+    def length(self) -> str:
+        """See `FixedTimes`."""
+        return f"up to {super().length} under load"
+
+    def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
+        """See `FixedTimes`."""
+        load = load_of(
+            scenario.workload, scenario.options, self.spec.concurrency, scenario.accepted
+        )
+        return _in_rounds(MaintenanceRounds, scenario, nemesis, progress, generator.clients(load))
+
+
 Timing = FixedTimes | Listed | Rounds | PivotRounds | OneAtATime
 
 
@@ -171,11 +190,22 @@ def timing_of(spec: Spec) -> Timing:
     """Return the timing that the fields of a spec ask for."""
     if spec.fault_timing is not None:
         check_choice("timing", spec.fault_timing, (APPLICATION, CLUSTER), where="--fault-timing")
+    if is_under_load(spec):
+        return UnderLoad(spec)
     if spec.fault_timing == APPLICATION and spec.faults:
         return OneAtATime(spec)
     if spec.fault_rounds is not None and not repeats_lists(spec):
         return Rounds(spec) if spec.pivots is None else PivotRounds(spec)
     return Listed(spec) if spec.fault_plan else FixedTimes(spec)
+
+
+def is_under_load(spec: Spec) -> bool:
+    """Whether all faults wait for maintenance, and the spec asks for no other times."""
+    faults, defaults = spec.faults if isinstance(spec.faults, dict) else {}, type(spec)()
+    has_times = any(getattr(spec, field) != getattr(defaults, field) for field in CLUSTER_FIELDS)
+    events = [(options or {}).get("at") for options in faults.values()]
+    is_waiting = bool(events) and all(each == [MAINTENANCE] for each in events)
+    return is_waiting and not has_times and spec.fault_timing != CLUSTER
 
 
 def repeats_lists(spec: Spec) -> bool:
@@ -184,14 +214,15 @@ def repeats_lists(spec: Spec) -> bool:
 
 
 def _in_rounds(
-    script: type[MixedRounds | pivots.Pivots | ApplicationRounds],
+    script: type[MixedRounds | pivots.Pivots | ApplicationRounds | MaintenanceRounds],
     scenario: Scenario,
     nemesis: Nemesis,
     progress: Progress,
+    load: Generator | None = None,
 ) -> Generator:
-    spec, clients = scenario.spec, _workload_operations(scenario)
+    spec, clients = scenario.spec, load or _workload_operations(scenario)
     has_promise = bool(spec.progress_within or scenario.system.progress_within_s)
-    keeps_rate = has_promise or spec.fault_rounds is None
+    keeps_rate = has_promise or (spec.fault_rounds is None and load is None)
     return nemesis._in_rounds(
         script, spec.timetable, clients, progress, spec.rate, keeps_rate=keeps_rate
     )
