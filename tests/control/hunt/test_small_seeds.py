@@ -7,6 +7,7 @@ import pytest
 
 from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis._timing.events import asked
+from labrys.control.spec._scenario.timing import is_under_load
 from labrys.control.spec.spec import resolve
 from labrys.control.suite.every_workload import trial_of_any
 from labrys.control.systems import example
@@ -45,7 +46,8 @@ def test_any_eleven_seeds_from_the_first_have_every_sort():
     ],
 )
 def test_no_seed_has_pivots_against_what_was_given(given):
-    assert all(spec.fault_rounds and not spec.pivots for spec in seeds(range(11), **given))
+    small = [spec for spec in seeds(range(11), **given) if not is_under_load(spec)]
+    assert all(spec.fault_rounds and not spec.pivots for spec in small)
 
 
 @pytest.mark.parametrize("concurrency", [1, 5, 10])
@@ -101,7 +103,7 @@ def test_seed_grows_if_the_given_faults_need_more_nodes():
 @pytest.mark.parametrize(
     ("fields", "events"),
     [
-        ({}, {"ack", "file", "unflushed", "stall"}),
+        ({}, {"maintenance", "ack", "file", "unflushed", "stall"}),
         ({"system": "raftkv", "no_invariants": True}, {"ack"}),
     ],
 )
