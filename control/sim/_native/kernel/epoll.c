@@ -179,6 +179,9 @@ static long await_events(File *epoll, struct epoll_event *events, int most, long
     }
     u64 usual_mask = current->mask;
     mask_during_call(mask);
+    if (until_ns - now_ns >= MS) {
+        note_event_loop_waits();
+    }
     EpollWait wait = {epoll, current};
     if (await(has_events, &wait, until_ns) == -EINTR) {
         return -EINTR;

@@ -128,6 +128,7 @@ static long transfer_parts(Direction direction, File *file, const struct iovec *
     long outcome = move && transfer.size >= 0 ? move(file, &transfer) : -EINVAL;
     drop_parcel(transfer.parcel);
     if (outcome > 0) {
+        note_work();
         notice_file(file, direction == READING ? IN_ACCESS : IN_MODIFY);
     }
     if (own_parts) {

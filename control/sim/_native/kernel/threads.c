@@ -21,6 +21,12 @@
 /* A stall is the longest one, halved fewer times than this. */
 #define STALL_HALVINGS 6
 #define YIELD_DOUBLINGS_MAX 10
+/* The allowance of polls in vain; ../../own/guest/threads.py explains it. Short sleeps need none
+ * here, since several of them share a turn. */
+#define POLLS_AT_FIRST 10000
+#define POLLS_FOR_NEWS 20
+#define POLLS_AFTER_DOZE 8
+#define DOZE_NS (4 * MS) /* labrys wakes a node one more late */
 
 _Static_assert(offsetof(Thread, stack_top) == 144, "entry.S has this offset");
 
@@ -34,6 +40,7 @@ static PRIVATE u64 scheduler_sp;
 static int tid_count;
 static Thread *ended_thread; /* its stack is in use until the scheduler runs */
 static long stalled_until_ns;
+static long polls_left = POLLS_AT_FIRST;
 
 Thread *new_thread(Process *process, void (*start)(void)) {
     if (thread_count == THREADS_MAX) {
@@ -180,18 +187,42 @@ long suspend(Condition *condition, void *argument, long until_ns, bool is_interr
     return current->outcome;
 }
 
+void note_work(void) {
+    polls_left += POLLS_FOR_NEWS;
+}
+
+void note_event_loop_waits(void) {
+    polls_left = MAX(polls_left, POLLS_AT_FIRST);
+}
+
+/* A condition is asked only if there are news. */
+static bool is_any_news(void *argument) {
+    return true;
+}
+
+static void count_poll_in_vain(void) {
+    if (--polls_left < 0 && !deliverable_signals(current)) {
+        bool has_woken_early = suspend(is_any_news, NULL, now_ns + DOZE_NS, true) != -ETIMEDOUT;
+        polls_left = MAX(polls_left, has_woken_early ? POLLS_FOR_NEWS : POLLS_AFTER_DOZE);
+    }
+}
+
 long await(Condition *condition, void *argument, long until_ns) {
-    for (;;) {
+    for (bool has_waited = false;; has_waited = true) {
         if (condition && condition(argument)) {
             return 0;
         }
         if (until_ns <= now_ns) {
+            if (!has_waited) {
+                count_poll_in_vain();
+            }
             return -ETIMEDOUT;
         }
         if (deliverable_signals(current)) {
             return -EINTR;
         }
         current->yields = 0;
+        note_work();
         suspend(condition, argument, with_slack(until_ns), true);
     }
 }

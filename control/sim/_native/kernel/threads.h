@@ -128,6 +128,9 @@ void wake(Thread *thread, long outcome);
 long suspend(Condition *condition, void *argument, long until_ns, bool is_interruptible);
 /* Return 0 if the condition holds now, -ETIMEDOUT, or -EINTR if this thread has a signal. */
 long await(Condition *condition, void *argument, long until_ns);
+/* These let the node poll more often in vain before `await` makes it doze. */
+void note_work(void);
+void note_event_loop_waits(void);
 
 /* ---- futex.c ---- */
 

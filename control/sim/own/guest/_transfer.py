@@ -15,7 +15,7 @@ from labrys.control.sim.own.guest._addresses import EVERYWHERE, is_loopback, rou
 from labrys.control.sim.own.guest.clock import facts
 from labrys.control.sim.own.guest.endpoints import _ATOMIC_BYTES, Endpoint, fail
 from labrys.control.sim.own.guest.escapes import refuse
-from labrys.control.sim.own.guest.threads import Wait, pause
+from labrys.control.sim.own.guest.threads import Wait, pause, polled_in_vain
 
 _DATAGRAM_BYTES_MAX: Final = 65_507
 _AT_ONCE_BYTES: Final = 256 << 10
@@ -35,6 +35,7 @@ def wait(
     if is_ready():
         return
     if not timeout and not _blocks(end, timeout, flags):
+        polled_in_vain()
         fail(errno.EAGAIN)
     limit_s = timeout or _options.wait_s(end.options, option)
     until_ns = None if limit_s is None else facts.mono_ns + limit_s * 1e9

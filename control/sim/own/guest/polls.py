@@ -10,7 +10,7 @@ from typing import Any, Final, Self
 from labrys.control.sim.own.guest.clock import facts
 from labrys.control.sim.own.guest.endpoints import Endpoint, fail, files
 from labrys.control.sim.own.guest.escapes import refuse
-from labrys.control.sim.own.guest.threads import Wait, give_way, pause
+from labrys.control.sim.own.guest.threads import Wait, awaits_files, give_way, pause, polled_in_vain
 
 _ALWAYS: Final = real.EPOLLERR | real.EPOLLHUP
 _AT_ONCE_MAX: Final = 50
@@ -88,6 +88,8 @@ class Epoll:
         global _polls
         found = self._found(maxevents)
         if found or timeout == 0:
+            if not found:
+                polled_in_vain()
             _polls += 1
             if _polls > _AT_ONCE_MAX:
                 _polls = 0
@@ -96,7 +98,9 @@ class Epoll:
                 give_way()
             return found or self._found(maxevents)
         _polls = 0
-        return self._wait_for_some(None if timeout is None or timeout < 0 else timeout, maxevents)
+        timeout = None if timeout is None or timeout < 0 else timeout
+        awaits_files(timeout)
+        return self._wait_for_some(timeout, maxevents)
 
     def look_at(self, number: int) -> None:
         """Look whether a file has something to report."""

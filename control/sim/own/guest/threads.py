@@ -2,6 +2,12 @@
 
 asyncio keeps its running loop, and Python the hooks of asynchronous generators, in the operating
 system's thread, of which there is only one here: both are saved at every change of greenlet.
+
+A loop that polls, or sleeps for microseconds, would take many rounds for each simulated
+millisecond. So a process has an allowance of polls in vain, which input and real waits renew. When
+that is used up, a thread dozes instead: it loses its core for a moment, as it may on any machine,
+and gets it back as soon as anything happens. Waits of a millisecond or more stay exact, because a
+program may count them as ticks. The native kernel's `threads.c` has the same figures.
 """
 
 import sys
@@ -23,6 +29,17 @@ _ready: deque[greenlet.greenlet] = deque()
 _timers: list[tuple[int, int, "Wait"]] = []
 _planned = 0
 _idents = 1
+
+_POLLS_AT_FIRST: Final = 10_000
+"""It is so large because a computation that polls between its steps looks like such a loop."""
+_POLLS_FOR_NEWS: Final = 20
+_POLLS_AFTER_DOZE: Final = 8
+_POLLS_OF_SHORT_WAIT: Final = 5
+_SHORT_NS: Final = 900_000
+_DOZE_NS: Final = 5_000_000
+_polls_left = _POLLS_AT_FIRST
+_dozing: list[tuple[int, int, "Wait"]] = []
+"""The timers that these threads have asked for."""
 
 PID: Final = 100
 """Also the id that the kernel has for the main thread."""
@@ -61,10 +78,8 @@ class Wait:
 
 def pause(wait: Wait, timeout_s: float | None = None) -> bool:
     """Let other threads run until `wait` is over; return False if the time was over before."""
-    global _planned
     if timeout_s is not None:
-        _planned += 1
-        heappush(_timers, (facts.mono_ns + max(0, int(timeout_s * 1e9)), _planned, wait))
+        _plan(wait, max(0, int(timeout_s * 1e9)))
     me = wait._thread
     while not _ready:
         _take_events()
@@ -80,6 +95,22 @@ def give_way() -> None:
         wait = Wait()
         wait.end()
         pause(wait)
+
+
+def polled_in_vain() -> None:
+    """Count a call that has found nothing and does not wait; after too many the thread dozes."""
+    global _polls_left
+    _polls_left -= 1
+    if _polls_left < 0:
+        pause(Wait(), 0)
+        give_way()  # to the threads that have woken with it, and may have something for it
+
+
+def awaits_files(timeout_s: float | None) -> None:
+    """Renew the allowance of an event loop that really waits: it polls only when it has work."""
+    global _polls_left
+    if timeout_s is None or timeout_s * 1e9 >= _SHORT_NS:
+        _polls_left = max(_polls_left, _POLLS_AT_FIRST)
 
 
 def others_are_due() -> bool:
@@ -107,6 +138,20 @@ def run(main: Callable[[], None]) -> NoReturn:
         _let_run(_ready.popleft(), _hub)
 
 
+def _plan(wait: Wait, timeout_ns: int) -> None:
+    global _planned, _polls_left
+    _planned += 1
+    timer = (facts.mono_ns + timeout_ns, _planned, wait)
+    if timeout_ns >= _SHORT_NS:
+        _polls_left += _POLLS_FOR_NEWS
+    elif _polls_left >= 0:
+        _polls_left -= _POLLS_OF_SHORT_WAIT
+    else:
+        _dozing.append(timer)
+        timer = (facts.mono_ns + _DOZE_NS, _planned, wait)
+    heappush(_timers, timer)
+
+
 def _take_events() -> None:
     """Talk to labrys, since all threads wait."""
     while _timers and _timers[0][2].is_over:
@@ -123,7 +168,13 @@ def _hand_over() -> None:
 
 
 def _handle(events: list[tuple[Any, ...]]) -> None:
+    global _polls_left
+    while _dozing:
+        _polls_left = max(_polls_left, _POLLS_AFTER_DOZE)
+        heappush(_timers, _dozing.pop())
     for word, *args in events:
+        if word != "tick":
+            _polls_left += _POLLS_FOR_NEWS
         kernel.handlers[word](*args)
 
 
