@@ -28,11 +28,11 @@ class _Rhythm(NamedTuple):
 _OF_SERVER: Final = _Rhythm(2, 4)
 _OF_APPLICATION: Final = _Rhythm(8, 9)
 """Each kind of fault has had its seed before."""
-_OF_CLUSTER: Final = _Rhythm(29, 30)
+_OF_CLUSTER: Final = _Rhythm(29, 45)
+"""About a tenth of the CPU time."""
 _KINDS: Final = ("kill", "power")
 _PREFERRED: Final = ("after (create|truncate|rename|remove)", "after write", "after flush")
-"""Most bugs show right after old data was destroyed. The native kernel says `create` for an open
-that truncates."""
+"""Most bugs show when a new file is still empty, or right after old data was destroyed."""
 _WRITES: Final = (1500, 1500, 3000, 1500, 6000)
 """How many writes a fault waits for a new place."""
 _SIZES: Final = {"rate": 400.0, "concurrency": 8, "time_limit": 120.0}

@@ -31,8 +31,8 @@ def test_a_single_server_gets_them_early_and_their_faults_and_places_take_turns(
 
 def test_applications_get_them_later_and_clusters_seldom():
     assert [*under_load(20, system=JOURNAL, workload="cells")] == [8, 17]
-    assert [*under_load(60, system=MYDB)] == [29, 59]
-    assert [spec.workload for spec in seeds([29, 59])] == ["read-write"] * 2
+    assert [*under_load(80, system=MYDB)] == [29, 74]
+    assert [spec.workload for spec in seeds([29, 74])] == ["read-write"] * 2
 
 
 def test_with_roles_they_crash_those_with_data():
