@@ -15,6 +15,7 @@ _EVENT_WORDS: Final = {
     "maintenance": "with {node} {place}",
     "send": "right after {node} sent {place}",
     "unflushed": "after {node} sent {place} unflushed",
+    "step": "when {node} had {place}",
     "stall": "with a thread of {node} stalled: {place}",
 }
 _WAY_THERE: Final = {"file": re.compile(r", after .*"), "stall": re.compile(r"( at)?( 0x\w+)+")}
@@ -55,7 +56,7 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     at: dict[str, Any] = {}
     """On applied, if the fault waited for an event: `event` and `waited_s`; and if it came, `node`
     and `place`, and for a request `after_s`. For maintenance also the kinds of file operations
-    so far, in `routine` and `maintenance`."""
+    so far, in `routine` and `maintenance`. A fault at the end of a move has no `waited_s`."""
 
 
 def _event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:

@@ -194,7 +194,7 @@ class _Collected:
         if self._after is None:
             return None
         if DEAD in self._phases.began_ns:
-            return "its rounds were given up, as no write was answered even without a fault"
+            return "it was given up, as no write was answered by nodes that had to serve"
         for phase, what in ((MAIN, "main phase"), (HEAL, "heal"), (FINAL, "final reads")):
             if phase not in self._phases.began_ns:
                 return f"it ended before the {what}"

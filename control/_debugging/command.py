@@ -101,7 +101,7 @@ def look(run: RunDirectory, wish: Wish, say: Callable[[str], None]) -> Told:
     )
     if until_ns is not None and is_at_invariant:
         until_ns += MS_NS
-    is_short = spec.operations is not None  # as of a shrunk run
+    is_short = spec._is_listed  # as of a shrunk run
     span = _span(wish, moments, until_ns, is_short=is_short) if wish.diagram else None
     halt = _Halt(run, wish.debug, say)
     at_first_line = None if wish.debug is None else halt.at_first_line
@@ -141,7 +141,7 @@ def _drawn_from_record(run: RunDirectory, wish: Wish, say: Callable[[str], None]
     """Write the diagram of a run with real processes, from the messages that it has recorded."""
     spec, moments = run.spec(), Moments(run, _results(run))
     until_ns = None if wish.until is None else moments.named(wish.until, "--until")
-    span = _span(wish, moments, until_ns, is_short=spec.operations is not None)
+    span = _span(wish, moments, until_ns, is_short=spec._is_listed)
     trace, full_ns = read_trace(run.path, *span)
     notes = []
     if full_ns is not None and full_ns <= trace.until_ns:

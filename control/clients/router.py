@@ -34,6 +34,11 @@ _SMOOTHING: Final = 8
 _STATELESS: Final = OPERATIONS | {"attempt"}
 
 
+def _is_stateless(workload: Workload[Any]) -> bool:
+    """Whether it is known that the connections of a workload hold nothing between operations."""
+    return WORKLOADS.get(workload.name) is workload and workload.needs <= _STATELESS
+
+
 class _Service(msgspec.Struct):
     """How one node has treated reads, or writes."""
 
@@ -52,8 +57,7 @@ class Router:
         self._nodes = tuple(nodes)
         self._workload = workload
         self._rng = rng
-        is_ours = WORKLOADS.get(workload.name) is workload
-        self._is_stateless = is_ours and workload.needs <= _STATELESS
+        self._is_stateless = _is_stateless(workload)
         """Otherwise a connection may hold something, such as a lock or a watch, and its worker
         moves only after an operation that was not served."""
         self._services = {

@@ -304,7 +304,9 @@ def _defaults(workload: str, latency_ms: float | None, flags: Mapping[str, Any])
     }
     if flags["fault_plan"] is None:
         defaults["faults"] = "none"
-    if flags["fault_rounds"] is None:  # the first fault has to come within a short test, too
+    if flags["moves"] is not None:
+        del defaults["rate"]
+    elif flags["fault_rounds"] is None:  # the first fault has to come within a short test, too
         defaults["fault_interval"] = min(10.0, (flags["time_limit"] or 60.0) / 2)
     return defaults
 

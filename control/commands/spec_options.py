@@ -125,6 +125,14 @@ _OPTIONS: Final = (
         "crash the one node that both majorities share. Aimed at elections, logs or snapshots.",
     ),
     click.option(
+        "--moves",
+        type=int,
+        metavar="N",
+        help="With --env sim: play N moves, as most seeds of a hunt do. A move swaps the minority "
+        "that is kept away, and can end at a step of the protocol or with a crash at a file "
+        "operation. Clients ask only when an answer may have changed.",
+    ),
+    click.option(
         "--fault-plan",
         metavar="FILE|RUN",
         help="Inject faults at fixed times: those of an earlier run, or a YAML list with at_s, "
@@ -200,8 +208,8 @@ _OPTIONS: Final = (
         "--regression",
         is_flag=True,
         default=None,
-        help="With --operations of a run that failed: valid if all were sent and all faults "
-        "applied, however few there are. labrys shrink sets it.",
+        help="With the operations or moves of a run that failed: valid if all were sent and all "
+        "faults applied, however few there are. labrys shrink sets it.",
     ),
     click.option(
         "--native",

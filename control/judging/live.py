@@ -101,10 +101,17 @@ class Onlooker:
         if self._is_looking and self.violation is None and is_failed_assert(op):
             self._monitor = None
             self._convict(assertion_headline(op))
-        if self._monitor is None:
-            return
+        if self._monitor is not None:
+            self._judge(self._monitor.see, op)
+
+    def _look_now(self) -> None:
+        """Judge what is new, instead of waiting until there is enough of it."""
+        if isinstance(self._monitor, _InTurn):
+            self._judge(self._monitor._keys.judge)
+
+    def _judge(self, look: Callable[..., Finding | None], *events: Op) -> None:
         try:
-            finding = self._monitor.see(op)
+            finding = look(*events)
         except (Unfit, HistoryError):  # the check at the end tells what is wrong
             self._monitor = None
         except Exception as crash:  # a bug here must not end a run, which is judged at its end too

@@ -24,8 +24,10 @@ SECONDS_MAX: Final = 1e6
 _MOMENT_S: Final = 1e-6
 DRAWS: Final = 60
 """This many drawn plans contain every form that a plan of one kind can have."""
-_OPTIONAL: Final = frozenset({"role", "also", "towards", "others", "flush_set_up", "expire_s"})
-"""The fields that a plan has only for some words of its options."""
+_OPTIONAL: Final = frozenset(
+    {"role", "also", "towards", "others", "flush_set_up", "expire_s", "move"}
+)
+"""The fields that a plan has only for some words of its options, or as a part of a move."""
 
 
 class PlannedFault(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):

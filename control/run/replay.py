@@ -125,6 +125,7 @@ def as_recorded(run: RunDirectory, env: str) -> Spec:
     """Return the test with the recorded faults and operations of a run, for `env`."""
     recorded: dict[str, Any] = {
         "faults": [],
+        "moves": None,
         "fault_plan": faults_in(run),
         "operations": operations_in(run),
         "time_limit": time_limit_of(run),

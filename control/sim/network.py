@@ -5,14 +5,14 @@ What that does to a connection is up to the transport above it, such as `kernel.
 
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from math import log
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 from labrys.control.nemesis.network.grudge import Grudge
 from labrys.control.nemesis.network.net import Counters, Delay, Drop, Flap, Limit, Lose, Mute, Rule
-from labrys.control.sim.simulator import MS_NS, SECOND_NS, World
+from labrys.control.sim.simulator import MS_NS, SECOND_NS, Timer, World
 from labrys.control.sim.slow_link import Line
 
 BASE_NS: Final = (100_000, 500_000)
@@ -22,6 +22,16 @@ TAIL_NS: Final = 150_000
 
 Counts = dict[str, dict[str, int]]
 """Numbers of packets, by receiver and sender."""
+
+
+class _StepObserver(Protocol):
+    """Sees the steps of nodes that are objects inside labrys. Programs have an `Observer`."""
+
+    def has_written(self, node: str) -> None:
+        """A node has written to its disk."""
+
+    def has_told(self, node: str, target: str) -> None:
+        """A node has sent a message to a peer."""
 
 
 class BaseNetwork(ABC):
@@ -54,6 +64,9 @@ class BaseNetwork(ABC):
         self.held: dict[str, tuple[int, int]] = {}
         """By node: the number of delayed packets, and their total delay."""
         self._flappers: dict[str, Flapper] = {}
+        self._observer: _StepObserver | None = None
+        self._retries: dict[tuple[str, str], list[Timer]] = {}
+        """By sender and target: the retransmissions that may still be waiting."""
         self._rng = world.stream("network")
         self._base_ns = {
             (a, b): world.stream(f"network/{a}-{b}").randrange(*BASE_NS)
@@ -89,6 +102,21 @@ class BaseNetwork(ABC):
             return False
         _count(self.loss_counts, sender, target)
         return True
+
+    def _retry(self, sender: str, target: str, at_ns: int, call: Callable[[], object]) -> Timer:
+        """Plan a retransmission, which `_hurry` can bring forward."""
+        timer = self.world.timer(at_ns, call)
+        waiting = self._retries.get((sender, target), ())
+        self._retries[sender, target] = [*(each for each in waiting if each.call), timer]
+        return timer
+
+    def _hurry(self) -> None:
+        """Retransmit now wherever no partition is in the way, instead of in up to a second."""
+        for (sender, target), timers in self._retries.items():
+            if sender in self.grudge.get(target, ()) or target in self.grudge.get(sender, ()):
+                continue
+            for timer in timers:
+                self.world.call_at(self.world.now_ns + MS_NS, timer.fire)
 
     def prepare(self, kind: str) -> dict[str, str]:
         """See `Net`."""

@@ -9,16 +9,20 @@ from labrys.checkers.run.stats import Stats
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging._rules.facts import Facts, Results
+from labrys.control.nemesis._timing import moves
 from labrys.control.spec.spec import Spec
 
 
 def accept_regression(results: Results, facts: Facts) -> Results:
     """Ask no more of a regression test than its spec has planned."""
     is_regression = facts.spec.regression and not facts.is_scripted
-    return as_regression(results, facts.spec) if is_regression else results
+    if not is_regression:
+        return results
+    played = sum(moves.number_of(op) is not None for op in facts.history.ops)
+    return as_regression(results, facts.spec, played)
 
 
-def as_regression(results: Results, spec: Spec) -> Results:
+def as_regression(results: Results, spec: Spec, moves_played: int = 0) -> Results:
     """Accept few operations, and faults without an observed effect.
 
     A run has failed with no more than these, so the test can find what it was made for. But it must
@@ -30,21 +34,28 @@ def as_regression(results: Results, spec: Spec) -> Results:
     stats, coverage = results[Stats.name], results[FaultCoverage.name]
     outcomes = stats.data.get("main", {})
     planned = len(spec.operations or ())
-    is_sent = sum(outcomes.values()) >= planned
+    is_sent, done = sum(outcomes.values()) >= planned, counted(planned, "operation")
+    faults = Counter(fault.kind for fault in spec.fault_plan)
+    if isinstance(spec.moves, list):
+        planned, done = sum(outcomes.values()), counted(len(spec.moves), "move")
+        is_sent = bool(outcomes.get("ok")) and moves_played == len(spec.moves)
+        faults = Counter({kind for move in spec.moves for kind in move.away})
     if stats.verdict is Verdict.UNKNOWN and is_sent:
         counts = ", ".join(f"{count} {outcome}" for outcome, count in outcomes.items())
-        accepted[Stats.name] = f"sent {counted(planned, 'operation')}, as planned: {counts}"
+        accepted[Stats.name] = (
+            f"{'sent' if spec.moves is None else 'played'} {done}, as planned: {counts}"
+        )
     main, found = next(iter(results.items()))
     after = results[Availability.name].data
     is_read_again = "recovery_s" in after and not after["never_read_again"]
     if planned and is_sent and is_read_again and found.is_vacuous:
-        accepted[main] = f"nothing is wrong after {counted(planned, 'operation')}, as planned"
+        accepted[main] = f"nothing is wrong after {done}, as planned"
     kinds = coverage.data.get("kinds", {})
-    faults = Counter(fault.kind for fault in spec.fault_plan)
     if coverage.verdict is Verdict.UNKNOWN and all(
         kinds[kind]["applied"] >= count for kind, count in faults.items()
     ):
-        accepted[FaultCoverage.name] = f"applied {counted(faults.total(), 'fault')}, as planned"
+        applied = sum(each["applied"] for each in kinds.values())
+        accepted[FaultCoverage.name] = f"applied {counted(applied, 'fault')}, as planned"
     if not planned and not stats.data.get("phases") and not spec.no_invariants:
         for name in (main, Availability.name):
             if results[name].verdict is Verdict.UNKNOWN:

@@ -11,6 +11,7 @@ from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import PHASE, History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.text import counted
+from labrys.control.nemesis._timing import moves
 from labrys.control.report._diagram.folding import Folding
 from labrys.control.report._diagram.payloads import WHOLE_BYTES_MAX, Describe, Payloads, cut, whole
 from labrys.control.report.data.faults import fault_lives
@@ -188,6 +189,8 @@ def _operations(history: History, trace: Trace, focus: Focus) -> Iterator[Row]:
             yield row
         elif op.f == PHASE:
             yield Row(op.time, "phase", f"{op.value} phase")
+        elif (number := moves.number_of(op)) is not None:
+            yield Row(op.time, "phase", f"move {number}")
 
 
 def _asked(op: Op) -> str:

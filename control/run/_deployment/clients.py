@@ -39,14 +39,18 @@ class Clients:
         self._report = report
 
     def at(
-        self, node: str, margin_s: float | None = None, of: Callable[[Any], Client] | None = None
+        self,
+        node: str,
+        margin_s: float | None = None,
+        of: Callable[[Any], Client] | None = None,
+        timeout_s: float | None = None,
     ) -> Client:
         """Return a new client of the workload, or one that `of` makes from the connection.
 
         Where earlier tests may have left data, its keys begin with the name of the run.
         """
         scenario = self._scenario
-        access = scenario.access(margin_s)
+        access = scenario.access(margin_s, timeout_s)
 
         def make() -> Client:
             system = self._system()

@@ -124,7 +124,7 @@ class FinalReads:
 
     def _reads(self) -> Source:
         options, recorded = self._scenario.options, self._recorded().ops
-        return self._workload.final_generator(options, self._spec.concurrency, recorded)
+        return self._workload.final_generator(options, self._scenario.final_readers, recorded)
 
     def _ask_nodes_without_client(self, nodes: Sequence[str]) -> None:
         """Read there, too, until one answers: it may be the leader, and no other serves."""
@@ -144,7 +144,7 @@ class FinalReads:
         last = {node: one.invoke for node, one in after.silent().items() if is_read(one.invoke)}
         if not last or (seconds := left_s()) <= 0:
             return after
-        if self._spec.follow_leader and self._spec.operations is not None and after.answering:
+        if self._spec.follow_leader and self._spec._is_listed and after.answering:
             seconds = min(seconds, _FOLLOWERS_S)
         asked = [last[node] for node in nodes if node in last]
         reads = generator.any_of(*map(_until_answered, range(len(asked)), asked))

@@ -6,6 +6,7 @@ A guest names its sockets by odd numbers, here called links; those that it accep
 from collections import Counter
 from dataclasses import dataclass
 from errno import EADDRINUSE, ECONNREFUSED, ETIMEDOUT
+from functools import partial
 from typing import Any, Final, Protocol
 
 from labrys.control.sim.kernel._bound import Bound, is_loopback
@@ -232,8 +233,9 @@ class Sockets:
     def _connect_later(self, link: int, host: str, port: int, from_port: int, tries: int) -> None:
         """Handle a first packet that gets no answer."""
         if tries < SYN_TRIES_MAX:
-            due_ns = self._world.now_ns + SECOND_NS
-            self._world.call_at(due_ns, self.connect, link, host, port, from_port, tries + 1)
+            again = partial(self.connect, link, host, port, from_port, tries + 1)
+            target = self._network.nodes.get(host, host)
+            self._network._retry(self.name, target, self._world.now_ns + SECOND_NS, again)
         else:
             self.add_event("connected", link, ETIMEDOUT)
 

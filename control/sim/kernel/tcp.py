@@ -238,7 +238,7 @@ class Direction:
 
     def _try_later(self) -> None:
         world, wait_ns = self._network.world, self._wait_ns(self._tries, self._lost_ns)
-        self._timer = world.timer(world.now_ns + wait_ns, self._resend)
+        self._timer = self._network._retry(*self._ends, world.now_ns + wait_ns, self._resend)
 
     def _wait_ns(self, tries: int, since_ns: int) -> int:
         first_ns, most_ns = RESEND_NS

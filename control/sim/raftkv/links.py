@@ -50,6 +50,8 @@ class Links:
                 tracer.lost(self._process.name, peer, encode_message(message), "no connection")
             return False
         link.send(message)
+        if (observer := self._network._observer) is not None:
+            observer.has_told(self._process.name, peer)
         return True
 
     def update(self, addresses: Mapping[NodeId, Address]) -> None:

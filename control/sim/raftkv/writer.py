@@ -71,6 +71,8 @@ class Writer:
             # If the disk ignores flushes, the node is not to blame.
             unflushed = 0 if machine.disk.lies else machine.disk.unflushed_bytes(LOG_PREFIX)
             machine.watch.store(self._process.name, batches, unflushed)
+            if batches and machine.network._observer is not None:
+                machine.network._observer.has_written(machine.name)
         for each in self._under_way:
             if not isinstance(each, tuple):
                 each()

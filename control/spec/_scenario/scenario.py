@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from labrys.checkers.run._facts.after_heal import Declared
+from labrys.control.clients.router import _is_stateless
 from labrys.control.environments._backends.table import Backend, backend_for
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
@@ -124,11 +125,20 @@ class Scenario:
             return self.spec.node_names
         return by_role(self.spec.node_names)[next(iter(classes_of(self.system)))]
 
-    def access(self, margin_s: float | None = None) -> Access:
+    @cached_property
+    def final_readers(self) -> int:
+        """How many workers do the final reads. Most workers of moves are only there for bursts."""
+        is_spare = self.spec.moves is not None and _is_stateless(self.workload)
+        workers = self.spec.concurrency
+        return min(workers, len(self.client_nodes)) if is_spare else workers
+
+    def access(self, margin_s: float | None = None, timeout_s: float | None = None) -> Access:
         """Return the settings for one new client, which is given up `margin_s` after its limit."""
         consistency = self.workload.consistency(self.options)
         has_session = self.workload.sessions(self.options)
-        return Access(self.spec.op_timeout, consistency, has_session, _margin_s=margin_s)
+        return Access(
+            timeout_s or self.spec.op_timeout, consistency, has_session, _margin_s=margin_s
+        )
 
     def system_on(self, env: Environment) -> ProcessSystem:
         """Construct the system on the nodes of an environment."""

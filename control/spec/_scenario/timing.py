@@ -3,19 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from random import Random
 from typing import TYPE_CHECKING, Final
 
 from labrys.checkers.text import counted
 from labrys.control.choices import check_choice
+from labrys.control.environments._backends.table import backend_for, backend_of
 from labrys.control.errors import UsageError
-from labrys.control.nemesis._timing import pivots
+from labrys.control.nemesis._timing import moves, pivots
 from labrys.control.nemesis._timing.application import ApplicationRounds
+from labrys.control.nemesis._timing.drawn_moves import drawn_moves
 from labrys.control.nemesis._timing.events import MAINTENANCE
 from labrys.control.nemesis._timing.maintenance import MaintenanceRounds
 from labrys.control.nemesis._timing.progress import Progress
 from labrys.control.nemesis._timing.rounds import MixedRounds
 from labrys.control.nemesis.fault_plan import _check_names, check_plan
 from labrys.control.nemesis.nemesis import Faults, Nemesis, packages_for, parse_faults
+from labrys.control.node_names import by_role
+from labrys.control.systems.base import KeepsData
+from labrys.control.systems.file_names import short_name
+from labrys.control.systems.registry import find_system
 from labrys.workloads import generator
 from labrys.workloads._exposure.load import load_of
 from labrys.workloads._promises.workload import PromiseWorkload
@@ -29,6 +36,10 @@ APPLICATION, CLUSTER = "application", "cluster"
 """The values of `fault_timing`."""
 CLUSTER_FIELDS: Final = ("fault_interval", "fault_quiet", "faults_at_once", "pivots", "operations")
 """The fields that `application` has no use for."""
+NOT_WITH_MOVES: Final = (
+    *(*CLUSTER_FIELDS, "fault_timing", "fault_rounds", "fault_plan", "rate"),
+    *("progress_within", "availability"),
+)
 
 
 class FixedTimes:
@@ -60,7 +71,7 @@ class FixedTimes:
             play = own.playing if isinstance(own, PromiseWorkload) else operation_plan.play
             clients = generator.clients(play(spec.operations, spec.concurrency))
         else:  # In this order, the workload's generator is called only when an operation is due.
-            clients = generator.stagger(1 / spec.rate, _workload_operations(scenario))
+            clients = generator.stagger(1 / spec.rate, workload_operations(scenario))
         return generator.any_of(clients, generator.nemesis(self._faults(nemesis)))
 
     def _faults(self, nemesis: Nemesis) -> Generator:
@@ -156,6 +167,80 @@ class OneAtATime(FixedTimes):
         return _in_rounds(ApplicationRounds, scenario, nemesis, progress)
 
 
+class Moves(FixedTimes):
+    """Faults fall at steps of the protocol, and clients ask only when an answer may have changed.
+
+    It has no generator: `labrys.control.sim._moves` plays the moves.
+    """
+
+    @property
+    def length(self) -> str:
+        """See `FixedTimes`."""
+        return f"{counted(len(self.moves), 'move')} within {super().length}"
+
+    @property
+    def members(self) -> tuple[str, ...]:
+        """The nodes on which moves act: of several roles, the one that has the most nodes."""
+        return max(reversed(by_role(self.spec.node_names).values()), key=len)
+
+    @property
+    def moves(self) -> list[moves.Move]:
+        """The list of the spec, or the moves that its seed draws."""
+        spec = self.spec
+        if not isinstance(spec.moves, int):
+            return spec.moves or []
+        rng = Random(f"{spec.seed}/moves")
+        return drawn_moves(
+            spec.moves,
+            spec.fault_kinds,
+            rng,
+            has_minority=self._has_minority,
+            has_files=self._has_files,
+        )
+
+    def check_flags(self) -> None:
+        """See `FixedTimes`."""
+        spec, defaults = self.spec, type(self.spec)()
+        if not backend_of(spec.env).is_simulated:
+            raise UsageError(
+                "--moves: only in the simulation, which sees the steps of the nodes; add "
+                "--env sim, or use --fault-rounds with --pivots"
+            )
+        for field in NOT_WITH_MOVES:
+            if getattr(spec, field) != getattr(defaults, field):
+                raise UsageError(
+                    f"--moves, --{field.replace('_', '-')}: use only one of them; moves decide "
+                    "when faults and operations happen"
+                )
+
+    def check_faults(self, faults: Faults) -> None:
+        """See `FixedTimes`."""
+        spec = self.spec
+        for kind, options in faults.items() if isinstance(faults, Mapping) else ():
+            if decided := [name for name in options or () if name in moves.DECIDED.get(kind, ())]:
+                raise UsageError(
+                    f"faults: {kind}: {decided[0]}: leave it out; --moves decides that"
+                )
+        parse_faults(faults, spec.node_names, packages_for(spec.system))
+        moves.check(spec.moves or 0, [*faults], has_minority=self._has_minority)
+        listed = spec.moves if isinstance(spec.moves, list) else ()
+        if any(move.until_file or move.slow_files for move in listed) and not self._has_files:
+            raise UsageError(
+                f"moves: until_file, slow_files: not for {short_name(spec.system)}, since they "
+                "need a simulated program with a data_dir; leave them out"
+            )
+
+    @property
+    def _has_files(self) -> bool:
+        system = find_system(self.spec.system)
+        backend = backend_for(self.spec.env, self.spec.system, system)
+        return backend.runs_programs and issubclass(system, KeepsData)
+
+    @property
+    def _has_minority(self) -> bool:
+        return len(self.members) >= pivots.NODES_MIN
+
+
 class UnderLoad(OneAtATime):
     """Clients write until the program comes to its maintenance, and each fault waits for that."""
 
@@ -172,7 +257,7 @@ class UnderLoad(OneAtATime):
         return _in_rounds(MaintenanceRounds, scenario, nemesis, progress, generator.clients(load))
 
 
-Timing = FixedTimes | Listed | Rounds | PivotRounds | OneAtATime
+Timing = FixedTimes | Listed | Rounds | PivotRounds | OneAtATime | Moves
 
 
 def default_timing(spec: Spec, given: Collection[str]) -> str:
@@ -190,6 +275,8 @@ def timing_of(spec: Spec) -> Timing:
     """Return the timing that the fields of a spec ask for."""
     if spec.fault_timing is not None:
         check_choice("timing", spec.fault_timing, (APPLICATION, CLUSTER), where="--fault-timing")
+    if spec.moves is not None:
+        return Moves(spec)
     if is_under_load(spec):
         return UnderLoad(spec)
     if spec.fault_timing == APPLICATION and spec.faults:
@@ -220,7 +307,7 @@ def _in_rounds(
     progress: Progress,
     load: Generator | None = None,
 ) -> Generator:
-    spec, clients = scenario.spec, load or _workload_operations(scenario)
+    spec, clients = scenario.spec, load or workload_operations(scenario)
     has_promise = bool(spec.progress_within or scenario.system.progress_within_s)
     keeps_rate = has_promise or (spec.fault_rounds is None and load is None)
     return nemesis._in_rounds(
@@ -228,7 +315,8 @@ def _in_rounds(
     )
 
 
-def _workload_operations(scenario: Scenario) -> Generator:
+def workload_operations(scenario: Scenario) -> Generator:
+    """Return the operations of the clients, without a rate and without an end."""
     if (exposing := scenario.exposing) is not None:
         return generator.clients(exposing.sending(scenario.accepted))
     return generator.clients(

@@ -43,7 +43,7 @@ def test_a_cluster_that_takes_no_write_is_given_up_and_is_not_valid_if_it_recove
     outcome = run(tmp_path, "slower", **KILLS | {"fault_rounds": 50})
     checkers = outcome.results["checkers"]
     assert outcome.results["verdict"] == Verdict.UNKNOWN
-    assert "its rounds were given up" in checkers["evidence"]["summary"]
+    assert "it was given up" in checkers["evidence"]["summary"]
     assert checkers["coverage"]["data"]["kinds"]["kill"]["applied"] == 1
     assert exit_codes(outcome, "check", "replay") == [3, 3]
 

@@ -12,11 +12,16 @@ class Observer:
     wants_files = True
     """Whether the guest waits before each operation on its data, which costs a turn. Without that
     there is no `will_operate`, and a program that is held may have changed files since."""
+    operation_ns = 0
+    """How long each of those operations then takes."""
     wants_calls = False
     """Whether the guest reports the places at which a thread could be stalled."""
 
     def has_sent(self, process: "GuestProcess", target: str, unflushed: list[str]) -> None:
         """It has sent to another machine; see `Unflushed.sent`."""
+
+    def has_written(self, node: str, name: str) -> None:
+        """It has written to a file of its data."""
 
     def has_logged(self, process: "GuestProcess", line: str) -> None:
         """It has written a line to its log."""

@@ -399,12 +399,18 @@ class GuestProcess(ABC):
 
     def _on_wrote(self, inode: int, path: bytes) -> None:
         self._machine.unflushed.wrote(inode, _name(path))
+        if self._observer is not None:
+            self._observer.has_written(self.name, _name(path))
         if self._traced is not None:
             self._traced.wrote(inode, _name(path))
 
     def _on_operation(self, thread: int, verb: str, path: bytes) -> None:
         if self._observer is not None:
             self._observer.will_operate(self, verb, _name(path))
+            if taken_ns := self._observer.operation_ns:
+                due_ns = self._world.now_ns + taken_ns
+                self._world.call_at(due_ns, self.add_event, "operated", thread, 0)
+                return
         self.add_event("operated", thread, 0)
 
     def _on_sync(self) -> None:

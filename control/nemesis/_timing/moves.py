@@ -1,0 +1,180 @@
+"""Moves: a main phase that is described by roles and events instead of nodes and times.
+
+Replication hides bugs, because what one node forgets, another still has. So a move keeps a minority
+away, and the next move swaps it for another one. The old and the new majority share one node, the
+pivot, and whatever the pivot loses, the clients lose.
+
+    n1 n2 | n3      they take a write; n2 is killed, and starts again when n1 has gone
+    n2 n3 | n1      only n2 can tell n3 of that write
+
+A move usually ends when the majority has taken its writes. It can end earlier, at a step of the
+protocol or with a crash at a file operation, and the next one begins at that very moment. A step is
+a message to a peer that follows a write to disk, such as a vote.
+
+Since a move names no node and no time, it keeps its meaning when others are removed. This module
+has the format; `drawn_moves` draws lists, and `labrys.control.sim._moves` plays them.
+"""
+
+from collections.abc import Collection, Sequence
+from typing import Any, Final
+
+import msgspec
+
+from labrys.checkers.op import NEMESIS, Op
+from labrys.control.choices import check_choice
+from labrys.control.disks import volume
+from labrys.control.errors import UsageError
+from labrys.control.nemesis._timing import events
+from labrys.workloads.generator import mark
+
+PARTITION, PAUSE, KILL, POWER = "partition", "pause", "kill", "power"
+AWAY: Final = (PARTITION, PAUSE, KILL)
+"""The kinds of faults that can keep a minority away."""
+KINDS: Final = (*AWAY, POWER)
+"""The kinds that moves place themselves. Any other kind comes in through `Move.also`."""
+CRASHES: Final = (KILL, *volume.UNSYNCED)
+FOLLOWER, LEADER, NEWCOMER, RECOVERED = "follower", "leader", "newcomer", "recovered"
+PIVOT, OTHER = "pivot", "other"
+ANY_PLACE, RARE_PLACE, UNFLUSHED = "any", "rare", "unflushed"
+_OF_ALL: Final = ("targets", "interval_s", "hold_s", "weight", *events.PLAN_FIELDS)
+DECIDED: Final = {
+    PARTITION: (*_OF_ALL, "shapes"),
+    PAUSE: _OF_ALL,
+    KILL: _OF_ALL,
+    POWER: (*_OF_ALL, "unsynced"),
+}
+"""By kind of fault: the options that moves have no use for."""
+STEP: Final = "step"
+"""In the ledger: the event of a fault that follows a move which has ended at a step."""
+MOVES_MAX: Final = 10_000
+COUNT_MAX: Final = 100_000
+
+
+class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """One move. Its parts happen in the order of the fields, and the defaults are the plainest."""
+
+    pivot: str = FOLLOWER
+    """The node that stays in the majority: a `follower`, the `leader`, the `newcomer` of the last
+    move, or the node that last `recovered` from a crash at a file operation. If the last move has
+    ended with such a crash, it is always that node, and there is no `restart`."""
+    restart: str | None = None
+    """Crash the pivot and start it again: `kill`, or a power failure that will `lose`, `tear` or
+    `always-tear` unflushed writes."""
+    away: tuple[str, ...] = ()
+    """The faults that keep the minority away: `partition`, `pause` or `kill`. Without any, all
+    nodes are together."""
+    swap: bool = True
+    """Whether the minority changes."""
+    also: str | None = None
+    """Another kind of fault, which lasts for this move and is aimed at the pivot if possible."""
+    burst: int = 0
+    """How many writes go to a leader that has just been cut off."""
+    read_first: bool = False
+    """Whether the majority has to answer a read before it gets a write."""
+    writes: int = 1
+    """How many writes the majority has to acknowledge."""
+    read_last: bool = False
+    """Whether the clients then read, also at the nodes that are cut off."""
+    until_sent: int | None = None
+    """End early when the step with this number is sent in an exchange. The next move loses it."""
+    until_heard: int | None = None
+    """End early when the node that began an exchange has heard so many steps from each peer that it
+    needs. The next move loses its next message."""
+    until_file: str | None = None
+    """End early with a crash at a file operation: at a place as the ledger names it, at `any` place
+    that has had few crashes, at such a place that is `rare`, or after a message that was sent while
+    writes were `unflushed`."""
+    on: str | None = None
+    """The node at which that place counts: the `pivot`, or an `other` one (default: all)."""
+    crash: str | None = None
+    """How that node crashes, as in `restart` (default: the way that does most harm there)."""
+    slow_files: bool = False
+    """Whether each file operation takes a moment, so that other threads can overtake it. Otherwise
+    only flushes take time."""
+    hasty: bool = False
+    """Whether most operations time out after a few dozen latencies instead of `op_timeout`."""
+    draw: int = 0
+    """The seed of its remaining choices."""
+
+    @property
+    def given(self) -> dict[str, Any]:
+        """The fields that do not have their default, as JSON values."""
+        fields, plain = msgspec.to_builtins(self), msgspec.to_builtins(Move())
+        given = {name: value for name, value in fields.items() if value != plain[name]}
+        return given | ({"away": [*self.away]} if self.away else {})
+
+    @property
+    def sees_files(self) -> bool:
+        """Whether the nodes have to report each file operation, which costs CPU time."""
+        return self.slow_files or self.until_file not in (None, UNFLUSHED)
+
+    @property
+    def kinds(self) -> set[str]:
+        """The kinds of faults that it certainly needs."""
+        crashes = {kind_of(how) for how in (self.restart, self.crash) if how}
+        return {*self.away, *crashes, *filter(None, [self.also])}
+
+
+def mark_of(number: int, move: Move) -> Op:
+    """Return the op with which the history notes that a move begins."""
+    return mark("log", {"move": number, **move.given})
+
+
+def number_of(op: Op) -> int | None:
+    """Return the number of the move that an op marks; None for any other op."""
+    is_mark = op.process == NEMESIS and op.f == "log" and isinstance(op.value, dict)
+    return op.value.get("move") if is_mark else None
+
+
+def kind_of(crash: str) -> str:
+    """Return the kind of fault for a value of `restart` or `crash`."""
+    return KILL if crash == KILL else POWER
+
+
+def kinds_of(moves: Sequence[Move]) -> list[str]:
+    """Return the kinds of faults that a list needs, if its spec names none."""
+    kinds = set().union(*(move.kinds for move in moves))
+    if POWER not in kinds and any(move.until_file and not move.crash for move in moves):
+        kinds.add(KILL)
+    return sorted(kinds)
+
+
+def check(moves: int | Sequence[Move], kinds: Collection[str], *, has_minority: bool) -> None:
+    """Raise UsageError for invalid moves, naming each by its place in the list."""
+    if not 1 <= (moves if isinstance(moves, int) else len(moves)) <= MOVES_MAX:
+        raise UsageError(f"--moves: must be from 1 to {MOVES_MAX:,} moves")
+    if isinstance(moves, int):
+        if not has_minority and (idle := [kind for kind in (PARTITION, PAUSE) if kind in kinds]):
+            raise UsageError(
+                f"--moves: {idle[0]} keeps a minority away, which needs 3 nodes or more; "
+                "leave it out of --faults"
+            )
+        return
+    for number, move in enumerate(moves, start=1):
+        try:
+            _check_move(move, kinds, has_minority=has_minority)
+        except UsageError as error:
+            raise UsageError(f"moves: move {number}: {error}") from error
+
+
+def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> None:
+    check_choice("pivot", move.pivot, (FOLLOWER, LEADER, NEWCOMER, RECOVERED))
+    for how in filter(None, (move.restart, move.crash)):
+        check_choice("crash", how, CRASHES)
+    for kind in move.away:
+        check_choice("fault", kind, AWAY, where="away")
+    if move.on is not None:
+        check_choice("node", move.on, (PIVOT, OTHER), where="on")
+    for name, least in {"burst": 0, "writes": 1, "until_sent": 1, "until_heard": 1}.items():
+        if (count := getattr(move, name)) is not None and not least <= count <= COUNT_MAX:
+            raise UsageError(f"{name}: must be from {least} to {COUNT_MAX:,}, not {count}")
+    if move.away and not has_minority:
+        raise UsageError("away: a minority needs 3 nodes or more; leave it out")
+    if move.also in KINDS:
+        raise UsageError(f"also: {move.also} belongs to away, restart or crash")
+    if (move.on or move.crash) and not move.until_file:
+        raise UsageError("on and crash have no effect without until_file; use restart")
+    if move.until_file and {KILL, POWER}.isdisjoint(kinds):
+        raise UsageError("until_file: needs kill or power in --faults")
+    if missing := sorted(move.kinds - {*kinds}):
+        raise UsageError(f"needs {missing[0]}; add it to --faults, or leave --faults out")

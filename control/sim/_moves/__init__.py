@@ -1,0 +1,1 @@
+"""Plays moves in the simulation; `labrys.control.nemesis._timing.moves` explains the idea."""

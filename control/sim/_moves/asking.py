@@ -1,0 +1,194 @@
+"""Decides when the clients of a move ask which node.
+
+They ask when the nodes have taken a step and fallen silent, since that is when an answer may have
+changed. All waiting times are multiples of the measured latency of a write, or of the time that
+the cluster needed to start or to serve again.
+"""
+
+import math
+import random
+import statistics
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from labrys.control.nemesis._timing.moves import Move
+from labrys.control.sim._moves.load import Load
+from labrys.control.sim._moves.watcher import EXCHANGE_LATENCIES, Watcher
+from labrys.control.sim.simulator import SECOND_NS, Signal, World
+
+_QUIET_LATENCIES: Final = 1.5
+"""After a silence of so many latencies the nodes have finished a step, and are worth asking."""
+PATIENCE: Final = 3
+"""How long a write is awaited, in multiples of a time without service."""
+_START_MIN_NS: Final = SECOND_NS // 10
+_IN_FLIGHT_MAX: Final = 8
+"""How many writes of a move are in flight at once."""
+_REFUSALS_SPARE: Final = 4
+"""A move also ends after so many more refusals than it wants writes, as on an empty account."""
+
+
+class News:
+    """Lets the main phase wait until something has happened."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._signal = Signal()
+
+    def wake(self) -> None:
+        """End the wait."""
+        self._world.set(self._signal)
+
+    def wait(self, until_ns: float = math.inf) -> None:
+        """Let the simulation run until `wake`, or until this time."""
+        self._signal = Signal()
+        self._world.wait(self._signal, until_ns - self._world.now_ns)
+
+
+class Asking:
+    """The questions of one run."""
+
+    def __init__(
+        self,
+        world: World,
+        load: Load,
+        watcher: Watcher,
+        news: News,
+        *,
+        start_ns: int,
+        long_wait_ns: int,
+        followers_refuse: bool,
+        is_over: Callable[[], bool],
+    ) -> None:
+        """`start_ns` is how long the cluster took to start. It may fail over much more slowly, so
+        `long_wait_ns` is the least time for that."""
+        self._long_wait_ns = long_wait_ns
+        self._world, self._load, self._watcher, self._news = world, load, watcher, news
+        self._followers_refuse, self._is_over = followers_refuse, is_over
+        self._start_ns = max(start_ns, _START_MIN_NS)
+        self._outages_ns = [self._start_ns]
+        """The times without service, of the moves that had to wait for a step or a poll."""
+
+    @property
+    def outage_ns(self) -> int:
+        """How long the cluster is usually without service after a move has begun."""
+        return max(self._start_ns, statistics.median_low(self._outages_ns))
+
+    @property
+    def long_wait_ns(self) -> int:
+        """How long a write is awaited from nodes that have to serve."""
+        return max(self._long_wait_ns, PATIENCE * max(self._outages_ns))
+
+    def warm_up(self, nodes: Sequence[str]) -> bool:
+        """Measure the latency, and show how healthy nodes refuse; see `AfterHeal`."""
+        load = self._load
+        is_well = self.until_written(Move(), nodes, first=nodes, patience_ns=self.long_wait_ns)
+        for is_write in () if self._followers_refuse else (True, False):
+            for node in nodes:
+                if node != load.writer:
+                    load.send(node, is_write=is_write)
+            self._wait_for(lambda: load.is_idle, self._start_ns)
+        return is_well
+
+    def burst(self, move: Move, leader: str) -> None:
+        """Give a leader that is cut off writes that it cannot replicate, unless it refuses them."""
+        load = self._load
+        load.send(leader, is_write=True, is_hasty=move.hasty)
+        self._wait_for(lambda: not load.open[leader], 2 * load.latency_ns)
+        if move.burst > 1 and (load.open[leader] or load.server == leader):
+            for _ in range(move.burst - 1):
+                load.send(leader, is_write=True, is_hasty=True)
+            self._wait_for(lambda: False, move.burst * load.latency_ns // 2)
+        load.begin_move()  # what that node has answered is no service of the majority
+
+    def until_written(
+        self, move: Move, nodes: Sequence[str], *, first: Sequence[str], patience_ns: int
+    ) -> bool:
+        """Ask `nodes` until the move has its writes or ends early; False: they do not answer.
+
+        The nodes of `first` are asked at once, one after the other.
+        """
+        load, world = self._load, self._world
+        self._turns, self._is_hasty = [*first], move.hasty
+        self._asked_ns = began_ns = served_ns = world.now_ns
+        self._sent_ns = answers = 0
+        while self._watcher.stop is None and not self._is_over():
+            if answers < load.answers:
+                if not answers and self._asked_ns > began_ns:
+                    self._outages_ns.append(world.now_ns - began_ns)
+                answers, served_ns = load.answers, world.now_ns
+            is_write = bool(load.reads) or not move.read_first
+            is_refused = load.refused_writes >= move.writes + _REFUSALS_SPARE
+            if is_write and (load.writes >= move.writes or is_refused):
+                break
+            if world.now_ns - served_ns >= patience_ns:
+                return False
+            if load.server in nodes:
+                due_ns = self._write_to(str(load.server), move)
+            else:
+                due_ns = self._look_for_server(move, nodes, is_write=is_write)
+            self._news.wait(min(due_ns, served_ns + patience_ns))
+        return True
+
+    def read_last(self, nodes: Sequence[str], cut_off: Sequence[str]) -> None:
+        """Read at the node that has served, at another one, and at those that are cut off."""
+        load = self._load
+        asked = [node for node in nodes if node == load.server]
+        # Clients may still be repeating writes of earlier moves, which this node can now take.
+        self._wait_for(lambda: not any(map(load.is_busy, asked)), self.outage_ns)
+        if not self._followers_refuse:
+            asked += [node for node in nodes if node != load.server][:1]
+        for node in (*asked, *cut_off):
+            load.send(node, is_write=False, is_hasty=True)
+        self._wait_for(lambda: not any(load.open[node] for node in asked), self._start_ns)
+
+    def _write_to(self, server: str, move: Move) -> float:
+        """Keep the writes of a move in flight; return when to look again at the latest."""
+        load = self._load
+        wanted = min(move.writes - load.writes, _IN_FLIGHT_MAX if load.writes else 1)
+        for _ in range(wanted - load.open[server]):
+            load.send(server, is_write=True, is_hasty=move.hasty)
+        self._asked_ns = self._world.now_ns
+        # If nothing is in flight, the workload has nothing to send yet.
+        return math.inf if load.open[server] else self._world.now_ns + self._exchange_ns
+
+    def _look_for_server(self, move: Move, nodes: Sequence[str], *, is_write: bool) -> float:
+        """Ask one node after the other if it is time for that; return when to look again."""
+        load, stepped_ns, now_ns = self._load, self._watcher.stepped_ns, self._world.now_ns
+        # A step that nobody has followed changes nothing, unless it is an answer to the leader.
+        is_news = self._watcher.sent > 1 or self._watcher.addressee == load.writer
+        has_stepped = is_news and stepped_ns > self._asked_ns
+        due_ns = self._asked_ns + self._poll_ns
+        if has_stepped:
+            due_ns = stepped_ns + round(_QUIET_LATENCIES * load.latency_ns)
+        if now_ns >= due_ns:
+            self._turns, self._asked_ns = self._in_order(move, nodes), now_ns
+            self._is_hasty = move.hasty and has_stepped  # a poll finds even a slow server
+            due_ns = now_ns + self._poll_ns
+        if (node := next((each for each in self._turns if not load.open[each]), None)) is None:
+            return due_ns
+        if now_ns >= self._sent_ns + self._exchange_ns or not any(map(load.open.get, nodes)):
+            if not load.send(node, is_write=is_write, is_hasty=self._is_hasty):
+                return now_ns + self._exchange_ns if load.is_idle else due_ns
+            self._turns.remove(node)
+            self._sent_ns = now_ns
+        return min(due_ns, self._sent_ns + self._exchange_ns)
+
+    def _in_order(self, move: Move, nodes: Sequence[str]) -> list[str]:
+        """Return the nodes to ask, the likeliest leader first unless any node may serve."""
+        if self._followers_refuse:
+            return sorted(nodes, key=lambda node: node != self._watcher.addressee)
+        return random.Random(f"{move.draw}/order").sample(nodes, len(nodes))
+
+    @property
+    def _exchange_ns(self) -> int:
+        return EXCHANGE_LATENCIES * self._load.latency_ns
+
+    @property
+    def _poll_ns(self) -> int:
+        """After how long the nodes are asked anyway. If steps can be seen, that is a safety net."""
+        return self.outage_ns * (3 if self._watcher.stepped_ns else 1) // 2
+
+    def _wait_for(self, has_come: Callable[[], bool], patience_ns: int) -> None:
+        until_ns = self._world.now_ns + patience_ns
+        while not has_come() and self._watcher.stop is None and self._world.now_ns < until_ns:
+            self._news.wait(until_ns)

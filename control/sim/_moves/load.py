@@ -1,0 +1,245 @@
+"""The clients of moves. They have no rate, and send an operation only when they are told to.
+
+The operations still come from the workload's generator, so every workload works. When a write is
+wanted and the generator offers a read, it is told that the read has failed, and is asked again.
+"""
+
+import statistics
+from collections import Counter, deque
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, Final, NamedTuple
+
+from msgspec.structs import replace
+
+from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.errors import _is_answer
+from labrys.control.clients.interpreter import _completed, _past_deadline
+from labrys.control.clients.worker import ByClient
+from labrys.control.sim.base_machine import BaseMachine
+from labrys.control.sim.simulator import MS_NS, SECOND_NS, World
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec._scenario.timing import workload_operations
+from labrys.workloads import generator
+from labrys.workloads.client import Client, UnavailableError
+from labrys.workloads.generator import MARKS, Pending
+from labrys.workloads.generator.context import CLIENTS_MASK, Context, mask_of
+
+_HASTY_LATENCIES: Final = 50
+"""A hasty operation times out after so many latencies. Otherwise clients retry for seconds."""
+_PATIENT_EVERY: Final = 3
+"""One in so many workers of a node has the usual timeout, and the others are hasty."""
+_LATENCY_MIN_NS: Final = MS_NS
+_LATENCIES_KEPT: Final = 9
+_OFFERS_MAX: Final = 8
+"""How many operations of the wrong sort are turned down before one is sent anyway."""
+
+
+class Wiring(NamedTuple):
+    """How the clients are connected to their run."""
+
+    client: Callable[..., Client]
+    """Returns a new client for a node, with the keyword `timeout_s`."""
+    margin_s: float
+    """How much later than `op_timeout` an operation is given up."""
+    record: Callable[[Op], Op]
+    context: Context
+
+
+class _Connection(ByClient):
+    """Keeps its client after a refusal, since most questions go to nodes that do not lead."""
+
+    def _needs_new_client(self, error: Exception) -> bool:
+        is_refusal = isinstance(error, UnavailableError) and self._client is not None
+        return not is_refusal and super()._needs_new_client(error)
+
+
+class _Flight(NamedTuple):
+    op: Op
+    move: int
+    is_write: bool
+    """Whether a write was wanted. A workload may have none."""
+    is_alone: bool
+
+
+class Load:
+    """Sends single operations, and counts the outcomes of those that began in the current move."""
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        world: World,
+        machines: Mapping[str, BaseMachine[Any]],
+        wiring: Wiring,
+        wake: Callable[[], None],
+    ) -> None:
+        """`wake` is called whenever an operation has ended."""
+        self._spec, self._world, self._machines = scenario.spec, world, machines
+        self._wiring, self._wake = wiring, wake
+        self._nodes = scenario.client_nodes
+        self._is_read = scenario.workload.has_no_effect
+        self._generator = workload_operations(scenario)
+        self._connections: dict[int, tuple[_Connection, int]] = {}
+        """By worker: its connection, and the life of the node's process that it was made for."""
+        self._moved: dict[int, str] = {}
+        self._flights: dict[int, _Flight] = {}
+        self._latencies_ns: deque[int] = deque(maxlen=_LATENCIES_KEPT)
+        self._move = 0
+        self.context = wiring.context
+        self.is_exhausted = False
+        """Whether the workload has no more operations."""
+        self.latency_ns = _LATENCY_MIN_NS
+        """How long a write usually takes."""
+        self.writer: str | None = None
+        """The node that acknowledged the last write."""
+        self.begin_move()
+
+    def begin_move(self) -> None:
+        """Count anew."""
+        self._move += 1
+        self.open: Counter[str] = Counter()
+        """By node: the operations in flight."""
+        self.server: str | None = None
+        """The node that answered last, unless it has failed since."""
+        self.reads = self.writes = self.refused_writes = 0
+        """How many were answered. A write can be refused because of the data, as a cas can."""
+
+    @property
+    def answers(self) -> int:
+        """How many operations of this move were answered."""
+        return self.reads + self.writes + self.refused_writes
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether no operation of any move is in flight."""
+        return not self._flights
+
+    def is_busy(self, node: str) -> bool:
+        """Whether an operation of any move is in flight at a node."""
+        return any(flight.op.node == node for flight in self._flights.values())
+
+    def send(self, node: str, *, is_write: bool, is_hasty: bool = False) -> bool:
+        """Begin an operation at a node; return False if no worker or no operation is available."""
+        count = self._spec.concurrency
+        own = range(self._nodes.index(node), count, len(self._nodes)) or range(count)
+        free = [worker for worker in own if worker not in self._flights]
+        if not free:
+            return False
+        worker = next((each for each in free if self._is_hasty(each) == is_hasty), free[0])
+        self._move_to(worker, node)
+        op = self._offered(mask_of([worker]), is_write=is_write)
+        if op is None and self.is_idle:  # the workload may be waiting for another worker
+            op = self._offered(CLIENTS_MASK, is_write=None)
+        if op is not None:
+            self._begin(op, is_write=is_write)
+        return op is not None
+
+    def close(self) -> None:
+        """Close all clients, and let the workers return to their usual nodes."""
+        for worker in [*self._moved]:
+            self._move_to(worker, self._nodes[worker % len(self._nodes)])
+        self._world.all_of([connection.close for connection, _ in self._connections.values()])
+
+    def _node_of(self, worker: int) -> str:
+        return self._moved.get(worker) or self._nodes[worker % len(self._nodes)]
+
+    def _move_to(self, worker: int, node: str) -> None:
+        """With fewer workers than nodes, one may have to move. It continues as a new process."""
+        if node != self._node_of(worker):
+            self._moved[worker] = node
+            self.context = self.context.retired(int(self.context.process_of(mask_of([worker]))))
+            if worker in self._connections:
+                self._world.spawn(self._connections.pop(worker)[0].close)
+
+    def _is_hasty(self, worker: int) -> bool:
+        return worker // len(self._nodes) % _PATIENT_EVERY > 0
+
+    def _offered(self, workers: int, *, is_write: bool | None) -> Op | None:
+        """Return the workload's next operation for one of these workers, of this sort if it can."""
+        for left in reversed(range(_OFFERS_MAX)):
+            context = self.context
+            step = self._generator.op(
+                replace(context, time=self._world.now_ns, free=context.free & workers)
+            )
+            if step is None:
+                self.is_exhausted = True
+                return None
+            op, self._generator = step
+            if type(op) is Pending:
+                return None
+            if op.f in MARKS:
+                self._tell_begin(self._wiring.record(op))
+            elif not left or is_write != self._is_read(op):
+                return op
+            else:
+                self._tell_begin(op)
+                self._tell_end(replace(op, type=OpType.FAIL, error="not-sent"))
+        return None
+
+    def _tell_begin(self, op: Op) -> None:
+        self._generator, self.context = generator.begin(self._generator, self.context, op)
+
+    def _tell_end(self, completion: Op) -> None:
+        self._generator, self.context = generator.end(self._generator, self.context, completion)
+
+    def _begin(self, op: Op, *, is_write: bool) -> None:
+        worker = int(self.context.thread_of(op.process))
+        node = self._node_of(worker)
+        op = self._wiring.record(replace(op, node=node))
+        self._tell_begin(op)
+        flight = self._flights[worker] = _Flight(op, self._move, is_write, not self.open[node])
+        self.open[node] += 1
+        limit_s = self._spec.op_timeout + self._wiring.margin_s
+        self._world.call_at(op.time + round(limit_s * SECOND_NS), self._expire, worker, flight)
+        self._world.spawn(partial(self._carry_out, worker, node, flight))
+
+    def _carry_out(self, worker: int, node: str, flight: _Flight) -> None:
+        connection, life = self._connections.get(worker) or (self._connection(worker, node), 0)
+        self._connections[worker] = connection, self._machines[node]._lives
+        if life != self._machines[node]._lives:  # the operation would only find that out
+            connection.close()
+        completion, _ = connection(flight.op)
+        if self._flights.get(worker) is flight:
+            self._end(worker, completion)
+        else:
+            connection.close()
+
+    def _connection(self, worker: int, node: str) -> _Connection:
+        def make() -> Client:
+            timeout_s = self._spec.op_timeout
+            if self._is_hasty(worker) and self._latencies_ns:
+                timeout_s = min(timeout_s, _HASTY_LATENCIES * self.latency_ns / SECOND_NS)
+            return self._wiring.client(node, timeout_s=timeout_s)
+
+        return _Connection(make, self._is_read, sleep=lambda seconds: None)
+
+    def _expire(self, worker: int, flight: _Flight) -> None:
+        if self._flights.get(worker) is flight:
+            connection, _ = self._connections.pop(worker)
+            self._end(worker, _past_deadline(flight.op, self._world.now_ns, connection))
+
+    def _end(self, worker: int, outcome: Op) -> None:
+        flight = self._flights.pop(worker)
+        completion = self._wiring.record(_completed(flight.op, outcome, self._world.now_ns))
+        self._tell_end(completion)
+        if flight.move == self._move:
+            self._count(flight, completion)
+        self._wake()
+
+    def _count(self, flight: _Flight, completion: Op) -> None:
+        node = str(flight.op.node)
+        self.open[node] -= 1
+        if not _is_answer(completion):
+            self.server = None if self.server == node else self.server
+            return
+        self.server = node
+        if not flight.is_write:
+            self.reads += 1
+        elif completion.type is not OpType.OK:
+            self.refused_writes += 1
+        else:
+            self.writes += 1
+            self.writer = node
+            if flight.is_alone:
+                self._latencies_ns.append(completion.time - flight.op.time)
+                self.latency_ns = max(statistics.median_low(self._latencies_ns), _LATENCY_MIN_NS)

@@ -1,0 +1,178 @@
+"""Watches what the nodes write and send during a move, and stops them where the move ends.
+
+It knows no protocol. A step is a message to a peer that follows a write to disk. Steps that follow
+each other closely are one exchange, and the node that began it is its caller: in Raft a candidate
+or a leader. Stopping the caller after one step of each peer leaves a leader of which no
+other node has heard.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final, NamedTuple, cast
+
+from labrys.checkers.text import counted
+from labrys.control.nemesis._timing import events
+from labrys.control.nemesis._timing.moves import (
+    OTHER,
+    PIVOT,
+    STEP,
+    UNFLUSHED,
+    Move,
+)
+from labrys.control.sim._moves.crash_places import CrashPlaces
+from labrys.control.sim.base_machine import BaseMachine, Hold
+from labrys.control.sim.kernel._programs.observer import Observer
+from labrys.control.sim.kernel._programs.process import GuestProcess
+from labrys.control.sim.kernel.tcp import CLIENTS
+from labrys.control.sim.own.machine import OwnMachine
+from labrys.control.sim.simulator import World
+
+EXCHANGE_LATENCIES: Final = 6
+"""After a silence of so many latencies, the next step begins an exchange of its own."""
+
+
+class Stop(NamedTuple):
+    """Where a move has ended early."""
+
+    event: str
+    node: str
+    place: str
+    role: str
+
+
+class Watcher(Observer):
+    """Sees the nodes of the majority."""
+
+    def __init__(
+        self, world: World, machines: Mapping[str, BaseMachine[Any]], wake: Callable[[], None]
+    ) -> None:
+        """`wake` is called at each step, and when the move has ended."""
+        self._world, self._machines, self._wake = world, machines, wake
+        self._told: dict[str, tuple[GuestProcess, bool]] = {}
+        """By node: its process, and whether that reports its file operations."""
+        self._places = CrashPlaces()
+        self.stepped_ns = 0
+        """When the last step was sent."""
+        self.addressee: str | None = None
+        """The node to which it went. Once the nodes are silent, that is most likely the leader."""
+        self._reset(Move(), (), 0)
+
+    def begin(self, move: Move, majority: Sequence[str], latency_ns: int) -> None:
+        """Let all nodes continue, and look for the end of a move. The pivot is the first node."""
+        self._reset(move, majority, latency_ns)
+        self._places.begin(move)
+        self.adopt()
+
+    def adopt(self) -> None:
+        """Observe all processes, also those that have started meanwhile, and let them continue."""
+        for node, machine in self._machines.items():
+            process = machine.process
+            if isinstance(process, GuestProcess):
+                self._observe(node, process)
+            if process is not None:
+                process.release(Hold.EVENT)
+
+    def end(self) -> None:
+        """Let all nodes continue unobserved."""
+        self.begin(Move(), (), 0)
+        for machine in self._machines.values():
+            if isinstance(machine.process, GuestProcess):
+                machine.process.observe(None)
+
+    def hold(self) -> None:
+        """Stop all nodes until the next `begin`."""
+        for machine in self._machines.values():
+            if machine.process is not None:
+                machine.process.hold(Hold.EVENT)
+
+    def disarm(self) -> None:
+        """Let the current move no longer end early."""
+        self._move = Move()
+
+    def _reset(self, move: Move, majority: Sequence[str], latency_ns: int) -> None:
+        self._move, self._majority, self._latency_ns = move, majority, latency_ns
+        self._changed: set[str] = set()
+        """The nodes that have changed files since their last message to a peer."""
+        self._caller: str | None = None
+        self.sent = self._heard = 0
+        """How many steps the exchange has, and how many of them were not the caller's."""
+        self.wants_files = move.sees_files
+        self.operation_ns = latency_ns // 2 if move.slow_files else 0
+        self.stop: Stop | None = None
+
+    def _observe(self, node: str, process: GuestProcess) -> None:
+        """Each change of what a process reports costs it a turn, so make only those needed."""
+        if process._stalled_flushes is not None:
+            process.observe(None)
+            self._told.pop(node)
+        if self._told.get(node) != (process, self.wants_files):
+            self._told[node] = process, self.wants_files
+            process.observe(self)
+
+    # ---- what the nodes do ----
+
+    def has_written(self, node: str, name: str = "") -> None:
+        """See `Observer`."""
+        self._places.has_written(name)
+        self._changed.add(node)
+
+    def has_sent(self, process: GuestProcess, target: str, unflushed: list[str]) -> None:
+        """See `Observer`."""
+        node = process.name
+        if unflushed and self._move.until_file == UNFLUSHED and self._counts(node):
+            self._move = ending = Move()
+            process.stall_flushes()  # meanwhile the others act on what it has sent
+            place = f"to {'a client' if target == CLIENTS else 'a peer'}, with {unflushed[0]}"
+            stop = Stop(events.UNFLUSHED, node, place, self._role(node))
+            self._world.call_at(self._world.now_ns + self._latency_ns, self._late, stop, ending)
+        self.has_told(node, target)
+
+    def has_told(self, node: str, target: str) -> None:
+        """See `_StepObserver`."""
+        if self.stop is not None or node not in self._majority or target not in self._majority:
+            return
+        now_ns = self._world.now_ns
+        is_recent = now_ns - self.stepped_ns <= EXCHANGE_LATENCIES * self._latency_ns
+        if node in self._changed:
+            self._changed.remove(node)
+            if self._caller is None or not is_recent:
+                self._caller, self.sent, self._heard = node, 0, 0
+            self.sent += 1
+            self._heard += node != self._caller
+            self.stepped_ns, self.addressee, is_recent = now_ns, target, True
+            self._wake()
+            if self.sent == self._move.until_sent:
+                self._end(Stop(STEP, node, f"sent step {self.sent}", self._role(node)))
+        steps = self._move.until_heard
+        if steps is not None and node == self._caller and is_recent:
+            needed = len(self._machines) // 2
+            if self._heard >= steps * needed:
+                self._end(
+                    Stop(STEP, node, f"heard {counted(self._heard, 'step')}", self._role(node))
+                )
+
+    def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
+        """See `Observer`."""
+        node = process.name
+        role = self._role(node) if self._move.until_file and self._counts(node) else None
+        machine = self._machines[node]
+        can_tear = bool(role) and verb == "flush" and cast(OwnMachine, machine)._can_tear(name)
+        if place := self._places.chosen(process, role, verb, name, can_tear=can_tear):
+            self._end(Stop(events.FILE, node, place, str(role)))
+
+    def _role(self, node: str) -> str:
+        return PIVOT if node == self._majority[0] else OTHER
+
+    def _counts(self, node: str) -> bool:
+        """Whether the move can end with a crash of this node."""
+        is_open = self.stop is None and node in self._majority
+        return is_open and self._move.on in (None, self._role(node))
+
+    def _late(self, stop: Stop, ending: Move) -> None:
+        if ending is self._move:  # otherwise the move is over already
+            self._end(stop)
+
+    def _end(self, stop: Stop) -> None:
+        if self.stop is None:
+            self.stop = stop
+            self.hold()
+            self._wake()

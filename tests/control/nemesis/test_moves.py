@@ -1,0 +1,94 @@
+"""The format of moves, and the lists that seeds draw."""
+
+import random
+
+import msgspec
+import pytest
+import yaml
+
+from labrys.control.errors import UsageError
+from labrys.control.nemesis._timing import moves
+from labrys.control.nemesis._timing.drawn_moves import drawn_moves
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import rerun_command, resolve, to_yaml
+
+BASE = {"env": "sim", "nodes": 3, "seed": 1}
+
+
+@pytest.mark.parametrize("has_minority", [True, False])
+@pytest.mark.parametrize(
+    "kinds",
+    [
+        ["partition", "pause", "kill", "power"],
+        ["partition", "power", "clock"],
+        ["pause"],
+        ["kill"],
+        ["power"],
+        [],
+    ],
+    ids="+".join,
+)
+def test_drawn_moves_are_valid_and_use_each_kind_that_they_can(kinds, has_minority):
+    drawn = drawn_moves(100, kinds, random.Random(1), has_minority=has_minority, has_files=True)
+    moves.check(drawn, kinds, has_minority=has_minority)
+    usable = {kind for kind in kinds if has_minority or kind not in ("partition", "pause")}
+    assert set().union(*(move.kinds for move in drawn)) == usable
+
+
+def test_the_seed_decides_which_moves_are_drawn():
+    def of(seed):
+        spec = resolve({**BASE, "moves": 9, "faults": ["partition", "kill"], "seed": seed})
+        return Scenario.of(spec).timing.moves
+
+    assert len(of(1)) == 9
+    assert of(1) == of(1) != of(2)
+
+
+def test_a_list_names_its_own_faults_and_survives_its_file():
+    listed = [{"away": ["partition"], "until_heard": 1}, {}, {"restart": "lose", "pivot": "leader"}]
+    spec = resolve({**BASE, "moves": listed})
+    assert spec.faults == ["partition", "power"]
+    assert yaml.safe_load(to_yaml(spec))["moves"] == listed
+    assert resolve(yaml.safe_load(to_yaml(spec))) == spec
+    assert rerun_command(spec, "run/test.yaml") == "labrys test run/test.yaml"
+
+
+def test_a_number_of_moves_fits_into_a_command_and_other_specs_do_not_mention_them():
+    assert "--moves 7" in rerun_command(resolve({**BASE, "moves": 7}))
+    assert "moves" not in to_yaml(resolve(BASE))
+
+
+@pytest.mark.parametrize(
+    ("fields", "words"),
+    [
+        ({"moves": 5, "env": "netns"}, "only in the simulation"),
+        ({"moves": 0}, "must be from 1 to"),
+        ({"moves": []}, "must be from 1 to"),
+        ({"moves": 10**9}, "must be from 1 to"),
+        ({"moves": 5, "rate": 10}, "--moves, --rate: use only one"),
+        ({"moves": 5, "fault_rounds": 3}, "--moves, --fault-rounds: use only one"),
+        ({"moves": 5, "progress_within": 3}, "--moves, --progress-within: use only one"),
+        ({"moves": 5, "faults": {"kill": {"targets": ["all"]}}}, "--moves decides that"),
+        ({"moves": 5, "nodes": 1, "faults": ["pause"]}, "needs 3 nodes or more"),
+        ({"moves": 5, "regression": True}, "a list of --moves"),
+        ({"moves": [{}, {"pivot": "boss"}]}, "move 2: .*pivot 'boss'"),
+        ({"moves": [{"restart": "crash"}]}, "move 1: .*crash 'crash'"),
+        ({"moves": [{"away": ["power"]}]}, "move 1: away: .*fault 'power'"),
+        ({"moves": [{"writes": 0}]}, "move 1: writes: must be from 1"),
+        ({"moves": [{"also": "kill"}]}, "belongs to away, restart or crash"),
+        ({"moves": [{"crash": "kill"}]}, "no effect without until_file"),
+        ({"moves": [{"away": ["pause"]}], "faults": ["kill"]}, "move 1: needs pause"),
+        ({"moves": [{"until_file": "any"}]}, "slow_files: not for raftkv"),
+        ({"moves": [{"untill_sent": 1}]}, "untill_sent"),
+    ],
+)
+def test_mistakes_are_refused(fields, words):
+    with pytest.raises(UsageError, match=words):
+        resolve(BASE | fields)
+
+
+def test_the_history_marks_each_move_with_its_fields():
+    move = moves.Move(away=("kill",), writes=3)
+    mark = msgspec.json.decode(msgspec.json.encode(moves.mark_of(4, move).value))
+    assert mark == {"move": 4, "away": ["kill"], "writes": 3}
+    assert moves.number_of(moves.mark_of(4, move)) == 4
