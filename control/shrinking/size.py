@@ -47,7 +47,7 @@ def size_of_run(run: RunDirectory, sighting: Sighting) -> Size:
         and (phase != FINAL or each.is_ok)
     ]
     spec = run.spec()
-    if spec.fault_rounds is not None:  # its time limit is far away
+    if spec.fault_rounds is not None or spec.moves is not None:  # its time limit is far away
         spec = msgspec.structs.replace(spec, time_limit=time_limit_of(run))
     return _size(spec, faults_in(run), operations, sighting.key)
 

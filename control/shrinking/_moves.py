@@ -1,0 +1,213 @@
+"""The search for the fewest and plainest moves that still fail.
+
+A move keeps its meaning when others are removed, so no times have to be adjusted. What is left to
+chance is mostly who wins an election. A short list is cheap to run, so it is worth several seeds
+before a long one is tried.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from labrys.control.nemesis._timing.moves import PARTITION, Move, kinds_of
+from labrys.control.shrinking import smaller
+from labrys.control.shrinking.ddmin import ddmin
+from labrys.control.shrinking.failure import Sighting
+from labrys.control.shrinking.trials import Found, Trials
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import Spec
+from labrys.control.store.plans import PlayedMove, moves_in
+from labrys.control.store.run_directory import RunDirectory
+
+_WINDOWS: Final = ((2, 1), (3, 1), (4, 1), (2, 3), (3, 3), (6, 2), (4, 4), (9, 2), (14, 1), (22, 1))
+"""How many moves before the failure are tried alone, and with how many seeds."""
+_AFTER_WRITE: Final = 2
+"""How many moves after a write are likely to be needed to lose it."""
+_GROWTH: Final = 3
+_PLAIN: Final = Move()
+_SMALL_CLUSTER: Final = 3
+
+_Changes = Iterator[dict[str, Any]]
+
+
+class MoveSearch:
+    """Makes a failing list of moves smaller. `best` is always the smallest so far."""
+
+    def __init__(
+        self, found: Found, trials: Trials, failed: RunDirectory, *, tries_max: int
+    ) -> None:
+        """`failed` always leads to the run of the last test that failed."""
+        self.best = found
+        self._trials = trials
+        self._failed = failed
+        self._tries_max = tries_max
+        self._tries = 1
+
+    @classmethod
+    def begin(
+        cls,
+        run: RunDirectory,
+        sighting: Sighting,
+        trials: Trials,
+        failed: RunDirectory,
+        *,
+        tries_max: int,
+    ) -> "MoveSearch | None":
+        """Return the search from a first list that fails like the run. Raises Over."""
+        spec, played = run.spec(), moves_in(run)
+        whole = replace(spec, moves=[each.move for each in played])
+        # The whole list comes early, so that there is a result when the time is up.
+        found = _first(trials, spec, _windows(played, sighting, _WINDOWS[:3]))
+        found = found or trials.search(whole, tries_max)
+        return None if found is None else cls(found, trials, failed, tries_max=tries_max)
+
+    def run(self) -> None:
+        """Remove what can be removed, until no step finds anything with `tries_max` seeds.
+
+        Raises Over when the time is up.
+        """
+        windows = _windows(moves_in(self._failed), self.best.sighting, _WINDOWS)
+        self.best = _first(self._trials, self.best.spec, windows) or self.best
+        while True:
+            before = self.best
+            self._guess()
+            self._drop_moves()
+            self._simplify(_with_fewer_faults)
+            self._simplify(_with_fewer_operations)
+            self._drop_workers()
+            # What only makes the test easier to read waits until more seeds have been tried.
+            if self._tries == self._tries_max:
+                self._simplify(_with_fewer_words, tries=1)
+                self._drop_options()
+                if self.best is before:
+                    return
+            self._tries = min(self._tries_max, self._tries * _GROWTH)
+
+    @property
+    def _moves(self) -> list[Move]:
+        assert isinstance(self.best.spec.moves, list)
+        return self.best.spec.moves
+
+    def _attempt(self, spec: Spec, tries: int | None = None) -> bool:
+        """Whether another test fails, too: then it becomes the best."""
+        found = spec != self.best.spec and self._trials.search(spec, tries or self._tries)
+        self.best = found or self.best
+        return bool(found)
+
+    def _attempt_moves(self, moves: Sequence[Move]) -> bool:
+        return self._attempt(_with_moves(self.best.spec, moves))
+
+    def _guess(self) -> None:
+        """Remove at once what a failure rarely needs."""
+        moves = [each.effective for each in moves_in(self._failed)]
+        plain = [replace(move, away=move.away[:1], also=None) for move in moves]
+        # The read that shows the failure is in the last move, or among the final reads.
+        quiet = [replace(move, read_first=False, read_last=False) for move in plain[:-1]]
+        any(map(self._attempt_moves, ([*quiet, *plain[-1:]], plain, moves)))
+        spec = self.best.spec
+        if spec.nodes > _SMALL_CLUSTER and not spec.roles:
+            self._attempt(replace(spec, nodes=_SMALL_CLUSTER))
+
+    def _drop_moves(self) -> None:
+        ddmin(self._moves, lambda moves: bool(moves) and self._attempt_moves(moves))
+
+    def _simplify(self, plainer: Callable[[Move], _Changes], tries: int | None = None) -> None:
+        """Try each change that `plainer` offers for a move."""
+        for place in range(len(self._moves)):
+            tried: list[dict[str, Any]] = []
+            while changes := [each for each in plainer(self._moves[place]) if each not in tried]:
+                tried.append(changes[0])
+                moves = [*self._moves]
+                moves[place] = replace(moves[place], **changes[0])
+                self._attempt(_with_moves(self.best.spec, moves), tries)
+
+    def _drop_workers(self) -> None:
+        """Each worker adds a final read. A burst needs as many at every node as it has writes."""
+        spec = self.best.spec
+        nodes = len(Scenario.of(spec).client_nodes)
+        longest = max(move.burst for move in self._moves)
+        for count in (1, 2, nodes, nodes * max(longest, 1), nodes * (longest + 1)):
+            if count >= spec.concurrency or self._attempt(_with_workers(spec, count), 1):
+                return
+
+    def _drop_options(self) -> None:
+        while any(self._attempt(each, 1) for each in smaller.plainer(self.best.spec)):
+            pass
+
+
+def _first(trials: Trials, spec: Spec, lists: Iterator[tuple[Sequence[Move], int]]) -> Found | None:
+    """Return the test with the first list that fails with one of its number of seeds."""
+    found = (trials.search(_with_moves(spec, moves), tries) for moves, tries in lists)
+    return next(filter(None, found), None)
+
+
+def _windows(
+    played: Sequence[PlayedMove], sighting: Sighting, sizes: Sequence[tuple[int, int]]
+) -> Iterator[tuple[Sequence[Move], int]]:
+    """Yield the moves that lead up to the failure, each list with a number of seeds.
+
+    If only the final reads have shown it, it probably happened soon after its last operation.
+    """
+    moves = [each.effective for each in played]
+    end = len(moves)
+    if sighting.evidence:
+        shown_s = max(each.at_s for each in sighting.evidence)
+        end = min(end, sum(each.at_s <= shown_s for each in played) + _AFTER_WRITE)
+    for size, tries in sizes:
+        if size < len(moves):
+            yield moves[max(0, end - size) : end], tries
+
+
+def _with_moves(spec: Spec, moves: Sequence[Move]) -> Spec:
+    """Return the test with these moves, and only the kinds of faults that they need."""
+    given = spec.faults if isinstance(spec.faults, dict) else {}
+    faults = {kind: given.get(kind) or {} for kind in kinds_of(moves)}
+    return replace(spec, moves=[*moves], faults=faults if any(faults.values()) else [*faults])
+
+
+def _with_workers(spec: Spec, concurrency: int) -> Spec:
+    options = dict(spec.workload_options)
+    if "threads_per_key" in options:
+        options["threads_per_key"] = concurrency
+    return replace(spec, concurrency=concurrency, workload_options=options)
+
+
+def _with_fewer_faults(move: Move) -> _Changes:
+    if move.restart:
+        yield {"restart": None}
+    if move.also:
+        yield {"also": None}
+    if len(move.away) > 1:
+        yield {"away": move.away[:1]}
+        yield {"away": move.away[1:]}
+    if move.away:
+        yield {"away": (), "burst": 0}
+    if move.until_file:
+        yield {"until_file": None, "on": None, "crash": None}
+    if move.away and move.away != (PARTITION,):
+        yield {"away": (PARTITION,)}
+
+
+def _with_fewer_operations(move: Move) -> _Changes:
+    for field in ("burst", "writes"):
+        count, least = getattr(move, field), getattr(_PLAIN, field)
+        for fewer in (least, least + 1, count // 2):
+            if least <= fewer < count:
+                yield {field: fewer}
+    yield from ({field: False} for field in ("read_last", "read_first") if getattr(move, field))
+
+
+def _with_fewer_words(move: Move) -> _Changes:
+    for field in (
+        "until_sent",
+        "until_heard",
+        "pivot",
+        "swap",
+        "on",
+        "slow_files",
+        "hasty",
+        "draw",
+    ):
+        if getattr(move, field) != (plain := getattr(_PLAIN, field)):
+            yield {field: plain}
