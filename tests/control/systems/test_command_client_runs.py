@@ -12,8 +12,7 @@ import pytest
 from tests.whole_runs import WholeRun, labrys
 
 from labrys.control.commands.new import write
-from labrys.control.errors import MachineError
-from labrys.control.hunt._workers.own_files import Worker, own_files
+from labrys.control.hunt._workers.rehearsal import rehearse
 from labrys.control.sim._native import requirements as _requirements
 from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
@@ -107,12 +106,11 @@ def test_a_worker_of_a_hunt_with_another_program_is_refused(tmp_path):
     command = "def client_command(self, node): return ['sh', 'client.sh']\n    def _client("
     (tmp_path / "mydb.py").write_text(text.replace("def client(", command))
     (tmp_path / "client.sh").write_text("")
-    own = own_files(resolve({"env": "sim", "nodes": 1, "system": str(tmp_path / "mydb.py")}))
-    own.checksums.clear()  # the modules of the tests are among them
-    Worker().assert_same("first", own)
+    spec = resolve({"env": "sim", "nodes": 1, "system": str(tmp_path / "mydb.py")})
+    first = rehearse(spec)
+    assert rehearse(spec).difference(first) is None
     (tmp_path / "client.sh").write_text("\n")
-    with pytest.raises(MachineError, match="has another program for the `client_command`"):
-        Worker().assert_same("second", own)
+    assert rehearse(spec).difference(first) == "`client_command` names another program"
 
 
 @pytest.mark.nightly

@@ -196,7 +196,7 @@ void note_event_loop_waits(void) {
 }
 
 /* A condition is asked only if there are news. */
-static bool is_any_news(void *argument) {
+static bool is_any_news(UNUSED void *argument) {
     return true;
 }
 
