@@ -18,7 +18,7 @@ FIRST_RUN: Final = -1
 """What stands for it among the seeds that a pool runs. No seed is negative."""
 _RATE: Final = 20.0
 _TIME_LIMIT_S: Final = 600.0
-_OF_FAULTS: Final = ("fault", "pivots")
+_OF_FAULTS: Final = ("fault", "pivots", "moves")
 """How the names of the fields begin that say which faults there are, and when."""
 _OF_LONG_RUNS: Final = frozenset(
     {"availability", "max-messages-per-op", "stable_median_ms", "stable_max_ms"}
@@ -33,6 +33,7 @@ def first_spec(spec: Spec, nodes: int) -> Spec:
     for name in ("system_options", "workload_options"):
         fields[name] = _without_limits(fields[name])
     sizes = {"nodes": min(spec.nodes, nodes), "rate": min(spec.rate, _RATE)}
+    fields["regression"] &= spec.moves is None
     return resolve(fields | sizes | {"faults": [], "fault_rounds": 1, "time_limit": _TIME_LIMIT_S})
 
 

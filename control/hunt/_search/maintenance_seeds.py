@@ -36,7 +36,10 @@ _PREFERRED: Final = ("after (create|truncate|rename|remove)", "after write", "af
 _WRITES: Final = (1500, 1500, 3000, 1500, 6000)
 """How many writes a fault waits for a new place."""
 _SIZES: Final = {"rate": 400.0, "concurrency": 8, "time_limit": 120.0}
-_OF_TIMES: Final = (*CLUSTER_FIELDS, "fault_timing", "fault_rounds", "fault_plan", "time_limit")
+_OF_TIMES: Final = (
+    *(*CLUSTER_FIELDS, "fault_timing", "fault_rounds", "fault_plan"),
+    *("moves", "time_limit"),
+)
 """Who sets one of these, or the rate, wants another rhythm."""
 
 

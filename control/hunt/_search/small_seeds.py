@@ -18,6 +18,8 @@ from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, stream
 
 NODES: Final = 3
+OTHER_EVERY: Final = 4
+"""In a hunt with moves, one in so many seeds has a steady load instead."""
 _ONLY_SMALL: Final = 22
 """So many seeds at the beginning of a hunt are all small."""
 _LARGER_MAX: Final = 0.25
@@ -116,10 +118,17 @@ def is_small(spec: Spec, seed: int) -> bool:
     return suit(spec) and stream(seed, "swarm/small").random() >= _LARGER_MAX * min(1.0, growth)
 
 
-def sort_of(spec: Spec, seed: int) -> Sort:
-    """Return the sort of a small seed in that hunt, if the user has left all choices open."""
+def sort_of(spec: Spec, seed: int, *, has_moves: bool = False) -> Sort:
+    """Return the sort of a small seed in that hunt, if the user has left all choices open.
+
+    Where other seeds play moves, those replace the pivots, except for the snapshots under a steady
+    load, in which clients repeat their requests.
+    """
     sorts = [(sort,) for sort in _SORTS if spec.pivots in (None, sort.pivots)]
     place = place_of(spec, seed)
+    if has_moves:
+        sorts = [(sort,) for sort in _SORTS if sort.pivots in (None, _SNAPSHOTS.pivots)]
+        return deal(sorts, place // OTHER_EVERY, f"{spec.seed}/swarm/sort")._replace(is_late=True)
     return deal(sorts, place, f"{spec.seed}/swarm/sort")._replace(is_late=place >= _ONLY_SMALL)
 
 

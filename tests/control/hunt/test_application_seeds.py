@@ -22,7 +22,8 @@ def test_the_usual_faults_come_first_whatever_the_first_seed():
 
 def test_no_seed_needs_a_disk_or_a_peer_or_changes_the_options_of_a_promise():
     drawn = seeds(range(200, 240), system=CARDS)
-    assert {each.fault_timing for each in drawn} == {"application", "cluster"}
+    assert {each.fault_timing for each in drawn if not each.moves} >= {"application"}
+    assert any(each.moves for each in drawn)
     for spec in drawn:
         assert not {"power", "disk", "partition"} & {*spec.fault_kinds}
         assert spec.workload_options == {}
@@ -45,7 +46,8 @@ def test_disk_errors_are_followed_by_kills_early_if_both_are_possible():
 
 def test_a_replicated_role_is_also_hunted_as_a_cluster():
     drawn = seeds(range(4), system=WALLET, roles={"redis": 3})
-    assert [each.fault_timing for each in drawn] == ["application", "cluster"] * 2
+    assert [each.fault_timing for each in drawn] == ["application", None, "application", "cluster"]
+    assert drawn[1].moves
 
 
 def test_what_the_user_sets_stays():

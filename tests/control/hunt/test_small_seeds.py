@@ -1,10 +1,11 @@
-"""A hunt of a program without invariants begins with small seeds."""
+"""A hunt without moves begins with small seeds, if the program has no invariants."""
 
 from functools import partial
 from pathlib import Path
 
 import pytest
 
+from labrys.control.hunt._search import move_seeds
 from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis._timing.events import asked
 from labrys.control.spec._scenario.timing import is_under_load
@@ -13,6 +14,12 @@ from labrys.control.suite.every_workload import trial_of_any
 from labrys.control.systems import example
 
 MYDB = str(Path(example.__file__).with_name("mydb.py"))
+
+
+@pytest.fixture(autouse=True)
+def without_moves(monkeypatch):
+    """As on real nodes, which these tests cannot count on."""
+    monkeypatch.setattr(move_seeds, "suit", lambda spec, asked_for: False)
 
 
 def seeds(numbers, **fields):

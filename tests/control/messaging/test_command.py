@@ -190,4 +190,5 @@ def test_a_hunt_keeps_the_promises_of_maelstrom_unless_asked():
 def test_a_hunt_gives_gossip_time(workload, has_rounds):
     fields = {"system": "maelstrom", "system_options": {"bin": NODE}, "env": "sim", "seed": 0}
     fields["workload"] = f"maelstrom-{workload}"
-    assert (vary(resolve(fields), 0, fields).fault_rounds is not None) is has_rounds
+    drawn = [vary(resolve(fields), seed, fields) for seed in range(4)]
+    assert {bool(spec.fault_rounds or spec.moves) for spec in drawn} == {has_rounds}

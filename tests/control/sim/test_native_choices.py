@@ -15,6 +15,7 @@ from labrys.control.judging._rules.simulation import add_notes, excuse_unknown_c
 from labrys.control.run.versions import changes
 from labrys.control.sim._native import requirements
 from labrys.control.sim._native.guest import schedule_of
+from labrys.control.spec._scenario.timing import is_under_load
 from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
 from labrys.control.store._files.digests import DIGESTS, Life, Mark, first_difference, read_digests
 from labrys.control.systems import example
@@ -64,7 +65,9 @@ def test_the_swarm_gives_a_database_a_light_load_and_no_options_of_others(system
     spec = resolve({**ETCD, "system": system})
     drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(200, 220)]
     assert all(one.faults and not one.system_options for one in drawn)
-    assert max(one.rate for one in drawn if not one.pivots) <= 60  # those end after few writes
+    # Pivots end after few writes, moves have no rate, and maintenance needs a heavy load.
+    steady = [one for one in drawn if not (one.pivots or one.moves or is_under_load(one))]
+    assert max(one.rate for one in steady) <= 60
 
 
 def test_the_swarm_gives_a_python_program_its_full_load():
