@@ -96,3 +96,13 @@ def test_the_stack_of_a_later_process_is_not_taken():
     log = ["Segmentation fault", "labrys: starts the process", *SANITIZER.splitlines()]
     assert own_line(report_in(log, 1)) is None
     assert own_line(report_in(log, 3)) is not None
+
+
+def test_a_module_of_the_simulation_is_not_the_program():
+    report = [
+        "Traceback (most recent call last):",
+        '  File "/labrys/n1/store.py", line 7, in load',
+        '  File "/src/labrys/control/sim/own/guest/_descriptors.py", line 175, in __call__',
+        "FileNotFoundError: no such file",
+    ]
+    assert "store.py:7" in str(own_line(report))

@@ -11,7 +11,10 @@ GO_FILE: Final = re.compile(r"\s+(\S+\.(?:go|s)):(\d+)")
 _PYTHON: Final = re.compile(r'File "(.+)", line (\d+)(?:,? in (\S+))?')
 _PYTHON_LIBRARY: Final = re.compile(r"/(site|dist)-packages/|/bin/[^/.]+$")
 """The latter are the scripts that pip makes to start a package."""
-_PYTHON_ITSELF: Final = re.compile(r"(/lib(64)?/|^)(python|pypy)\d[\d.t]*/|^<frozen ")
+_PYTHON_ITSELF: Final = re.compile(
+    r"(/lib(64)?/|^)(python|pypy)\d[\d.t]*/|^<frozen |/control/sim/own/guest/"
+)
+"""The last are the modules that stand in for the standard library in the simulation."""
 
 _GO_PANIC: Final = "runtime/panic.go"
 _GO_STANDARD: Final = (
