@@ -49,8 +49,7 @@ class Db(ProcessSystem):
 _CHECKED_FILE = """\
 import pathlib
 data = pathlib.Path("data")
-if not data.exists():
-    data.mkdir()
+if not (data / "log").exists():
     (data / "log").write_bytes(b"x" * 100)
 if (data / "log").read_bytes().strip(b"x"):
     sys.exit("the log is damaged")
