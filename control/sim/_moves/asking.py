@@ -118,7 +118,8 @@ class Asking:
                 answers, served_ns = load.answers, world.now_ns
             is_write = bool(load.reads) or not move.read_first
             is_refused = load.refused_writes >= move.writes + _REFUSALS_SPARE
-            if is_write and (load.writes >= move.writes or is_refused):
+            is_done = is_write and (load.writes >= move.writes or is_refused)
+            if is_done and not self._watcher.is_ending:
                 break
             if world.now_ns - served_ns >= patience_ns:
                 return False

@@ -2,8 +2,8 @@
 
 It knows no protocol. A step is a message to a peer that follows a write to disk. Steps that follow
 each other closely are one exchange, and the node that began it is its caller: in Raft a candidate
-or a leader. Stopping the caller after one step of each peer leaves a leader of which no
-other node has heard.
+or a leader. Stopping the caller after one step of each peer leaves a leader of which no other node
+has heard.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -11,13 +11,7 @@ from typing import Any, Final, NamedTuple, cast
 
 from labrys.checkers.text import counted
 from labrys.control.nemesis._timing import events
-from labrys.control.nemesis._timing.moves import (
-    OTHER,
-    PIVOT,
-    STEP,
-    UNFLUSHED,
-    Move,
-)
+from labrys.control.nemesis._timing.moves import OTHER, PIVOT, STEP, UNFLUSHED, Move
 from labrys.control.sim._moves.crash_places import CrashPlaces
 from labrys.control.sim.base_machine import BaseMachine, Hold
 from labrys.control.sim.kernel._programs.observer import Observer
@@ -98,6 +92,8 @@ class Watcher(Observer):
         self.wants_files = move.sees_files
         self.operation_ns = latency_ns // 2 if move.slow_files else 0
         self.stop: Stop | None = None
+        self.is_ending = False
+        """Whether a stop is about to come, which the move has to wait for."""
 
     def _observe(self, node: str, process: GuestProcess) -> None:
         """Each change of what a process reports costs it a turn, so make only those needed."""
@@ -120,6 +116,7 @@ class Watcher(Observer):
         node = process.name
         if unflushed and self._move.until_file == UNFLUSHED and self._counts(node):
             self._move = ending = Move()
+            self.is_ending = True
             process.stall_flushes()  # meanwhile the others act on what it has sent
             place = f"to {'a client' if target == CLIENTS else 'a peer'}, with {unflushed[0]}"
             stop = Stop(events.UNFLUSHED, node, place, self._role(node))

@@ -20,6 +20,7 @@ from labrys.control.systems.registry import find_system, workloads_for
 ROOT = Path(__file__).parents[4]
 RAFT = str(ROOT / "benchmarks/yardstick/raft/system.py")
 JOURNAL = str(ROOT / "tests/control/sim/maintenance/journal_system.py")
+NOTES = str(ROOT / "tests/control/sim/events/notes_system.py")
 HANGING = str(Path(__file__).with_name("hanging.py"))
 ALL_FOUR = ["partition", "pause", "kill", "power"]
 CUT = {"away": ["partition"]}
@@ -115,6 +116,13 @@ def test_a_single_server_with_a_promise_is_crashed_at_its_files(mode, verdict, t
     fields = {"system": JOURNAL, "system_options": options, "workload": "cells", "nodes": 1}
     outcome = played(spec_of(48, faults=["kill"], **fields), tmp_path)
     assert outcome.results["verdict"] == verdict
+
+
+@pytest.mark.parametrize(("mode", "verdict"), [("flush-last", "invalid"), ("right", "valid")])
+def test_a_crash_follows_an_answer_that_came_before_its_flush(mode, verdict, tmp_path):
+    fields = {"system": NOTES, "system_options": {"mode": mode}, "workload": "read-write"}
+    spec = spec_of([{"until_file": "unflushed", "crash": "lose"}], nodes=1, concurrency=1, **fields)
+    assert played(spec, tmp_path).results["verdict"] == verdict
 
 
 def test_a_regression_test_that_could_not_play_all_moves_is_unknown(tmp_path):
