@@ -6,7 +6,7 @@ before a long one is tried.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -20,8 +20,24 @@ from labrys.control.spec.spec import Spec
 from labrys.control.store.plans import PlayedMove, moves_in
 from labrys.control.store.run_directory import RunDirectory
 
-_WINDOWS: Final = ((2, 1), (3, 1), (4, 1), (2, 3), (3, 3), (6, 2), (4, 4), (9, 2), (14, 1), (22, 1))
-"""How many moves before the failure are tried alone, and with how many seeds."""
+
+class _Window(NamedTuple):
+    """Some moves shortly before the failure, which are tried alone."""
+
+    size: int
+    tries: int
+    """With how many seeds."""
+    back: int = 0
+    """How many moves lie between these and the failure. A loss may show only later."""
+
+
+_FIRST: Final = (_Window(2, 1), _Window(3, 1), _Window(4, 1), _Window(2, 2), _Window(3, 2))
+_LATER: Final = (
+    *(_Window(3, 1, back) for back in range(1, 5)),
+    *(_Window(4, 3), _Window(6, 2)),
+    *(_Window(4, 1, back) for back in range(2, 12, 2)),
+    *(_Window(9, 2), _Window(14, 1), _Window(22, 1)),
+)
 _AFTER_WRITE: Final = 2
 """How many moves after a write are likely to be needed to lose it."""
 _GROWTH: Final = 3
@@ -58,7 +74,7 @@ class MoveSearch:
         spec, played = run.spec(), moves_in(run)
         whole = replace(spec, moves=[each.move for each in played])
         # The whole list comes early, so that there is a result when the time is up.
-        found = _first(trials, spec, _windows(played, sighting, _WINDOWS[:3]))
+        found = _first(trials, spec, _windows(played, sighting, _FIRST))
         found = found or trials.search(whole, tries_max)
         return None if found is None else cls(found, trials, failed, tries_max=tries_max)
 
@@ -67,8 +83,9 @@ class MoveSearch:
 
         Raises Over when the time is up.
         """
-        windows = _windows(moves_in(self._failed), self.best.sighting, _WINDOWS)
-        self.best = _first(self._trials, self.best.spec, windows) or self.best
+        if len(self._moves) > max(window.size for window in _FIRST):
+            windows = _windows(moves_in(self._failed), self.best.sighting, _LATER)
+            self.best = _first(self._trials, self.best.spec, windows) or self.best
         while True:
             before = self.best
             self._guess()
@@ -143,20 +160,20 @@ def _first(trials: Trials, spec: Spec, lists: Iterator[tuple[Sequence[Move], int
 
 
 def _windows(
-    played: Sequence[PlayedMove], sighting: Sighting, sizes: Sequence[tuple[int, int]]
+    played: Sequence[PlayedMove], sighting: Sighting, windows: Sequence[_Window]
 ) -> Iterator[tuple[Sequence[Move], int]]:
     """Yield the moves that lead up to the failure, each list with a number of seeds.
 
     If only the final reads have shown it, it probably happened soon after its last operation.
     """
     moves = [each.effective for each in played]
-    end = len(moves)
-    if sighting.evidence:
+    end = sum(each.at_s < sighting.ended_s for each in played)
+    if sighting.evidence and len(sighting.evidence) < len(sighting.ops):
         shown_s = max(each.at_s for each in sighting.evidence)
         end = min(end, sum(each.at_s <= shown_s for each in played) + _AFTER_WRITE)
-    for size, tries in sizes:
-        if size < len(moves):
-            yield moves[max(0, end - size) : end], tries
+    for size, tries, back in windows:
+        if size < len(moves) and back < end:
+            yield moves[max(0, end - back - size) : end - back], tries
 
 
 def _with_moves(spec: Spec, moves: Sequence[Move]) -> Spec:
