@@ -201,7 +201,7 @@ def _with_fewer_faults(move: Move) -> _Changes:
     if move.away:
         yield {"away": (), "burst": 0}
     if move.until_file:
-        yield {"until_file": None, "on": None, "crash": None}
+        yield {"until_file": None, "file_of": None, "crash": None}
     if move.away and move.away != (PARTITION,):
         yield {"away": (PARTITION,)}
 
@@ -221,7 +221,7 @@ def _with_fewer_words(move: Move) -> _Changes:
         "until_heard",
         "pivot",
         "swap",
-        "on",
+        "file_of",
         "slow_files",
         "hasty",
         "draw",

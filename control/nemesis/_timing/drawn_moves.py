@@ -144,7 +144,7 @@ class _Drawing:
 
     def _snapshots(self) -> Iterator[Move]:
         """A node misses so many writes that it needs a snapshot, and one of the nodes crashes."""
-        in_transfer: dict[str, Any] = {"until_file": RARE_PLACE, "on": OTHER}
+        in_transfer: dict[str, Any] = {"until_file": RARE_PLACE, "file_of": OTHER}
         in_snapshot: dict[str, Any] = {"until_file": RARE_PLACE, "slow_files": self._chance(0.6)}
         if not self._aims_at_files:
             in_transfer, in_snapshot = _sent(self._pick(1, 2)), _sent(_BULK[0] // 2)

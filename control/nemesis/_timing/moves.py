@@ -84,7 +84,7 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     """End early with a crash at a file operation: at a place as the ledger names it, at `any` place
     that has had few crashes, at such a place that is `rare`, or after a message that was sent while
     writes were `unflushed`."""
-    on: str | None = None
+    file_of: str | None = None
     """The node at which that place counts: the `pivot`, or an `other` one (default: all)."""
     crash: str | None = None
     """How that node crashes, as in `restart` (default: the way that does most harm there)."""
@@ -163,8 +163,8 @@ def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> No
         check_choice("crash", how, CRASHES)
     for kind in move.away:
         check_choice("fault", kind, AWAY, where="away")
-    if move.on is not None:
-        check_choice("node", move.on, (PIVOT, OTHER), where="on")
+    if move.file_of is not None:
+        check_choice("node", move.file_of, (PIVOT, OTHER), where="file_of")
     for name, least in {"burst": 0, "writes": 1, "until_sent": 1, "until_heard": 1}.items():
         if (count := getattr(move, name)) is not None and not least <= count <= COUNT_MAX:
             raise UsageError(f"{name}: must be from {least} to {COUNT_MAX:,}, not {count}")
@@ -172,8 +172,8 @@ def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> No
         raise UsageError("away: a minority needs 3 nodes or more; leave it out")
     if move.also in KINDS:
         raise UsageError(f"also: {move.also} belongs to away, restart or crash")
-    if (move.on or move.crash) and not move.until_file:
-        raise UsageError("on and crash have no effect without until_file; use restart")
+    if (move.file_of or move.crash) and not move.until_file:
+        raise UsageError("file_of and crash have no effect without until_file; use restart")
     if move.until_file and {KILL, POWER}.isdisjoint(kinds):
         raise UsageError("until_file: needs kill or power in --faults")
     if missing := sorted(move.kinds - {*kinds}):

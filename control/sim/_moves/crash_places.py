@@ -51,7 +51,7 @@ class CrashPlaces:
         self._passed: set[tuple[str, str]] = set()
         self._at_rare_work: set[object] = set()
         """The processes that have written to a rare file."""
-        self._rare_left = self._rng.randint(1, _RARE_PLACES * (1 if move.on else 2))
+        self._rare_left = self._rng.randint(1, _RARE_PLACES * (1 if move.file_of else 2))
 
     def has_written(self, name: str) -> None:
         """Note a write. These are reported in every move."""

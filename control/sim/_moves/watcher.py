@@ -162,7 +162,7 @@ class Watcher(Observer):
     def _counts(self, node: str) -> bool:
         """Whether the move can end with a crash of this node."""
         is_open = self.stop is None and node in self._majority
-        return is_open and self._move.on in (None, self._role(node))
+        return is_open and self._move.file_of in (None, self._role(node))
 
     def _late(self, stop: Stop, ending: Move) -> None:
         if ending is self._move:  # otherwise the move is over already

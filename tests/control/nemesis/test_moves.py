@@ -10,7 +10,7 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis._timing import moves
 from labrys.control.nemesis._timing.drawn_moves import drawn_moves
 from labrys.control.spec._scenario.scenario import Scenario
-from labrys.control.spec.spec import rerun_command, resolve, to_yaml
+from labrys.control.spec.spec import read_spec, rerun_command, resolve, to_yaml
 
 BASE = {"env": "sim", "nodes": 3, "seed": 1}
 
@@ -51,6 +51,11 @@ def test_a_list_names_its_own_faults_and_survives_its_file():
     assert yaml.safe_load(to_yaml(spec))["moves"] == listed
     assert resolve(yaml.safe_load(to_yaml(spec))) == spec
     assert rerun_command(spec, "run/test.yaml") == "labrys test run/test.yaml"
+
+
+def test_a_file_may_spell_the_booleans_of_a_move_as_words(tmp_path):
+    (tmp_path / "spec.yaml").write_text("moves:\n- {read_last: yes, swap: off}\n")
+    assert read_spec(tmp_path / "spec.yaml") == {"moves": [{"read_last": True, "swap": False}]}
 
 
 def test_a_number_of_moves_fits_into_a_command_and_other_specs_do_not_mention_them():
