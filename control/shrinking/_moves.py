@@ -28,18 +28,21 @@ class _Window(NamedTuple):
     tries: int
     """With how many seeds."""
     back: int = 0
-    """How many moves lie between these and the failure. A loss may show only later."""
+    """How many moves lie between these and the failure. The damage of a node shows only once it
+    leads, so plain moves take their place."""
 
 
 _FIRST: Final = (_Window(2, 1), _Window(3, 1), _Window(4, 1), _Window(2, 2), _Window(3, 2))
 _LATER: Final = (
-    *(_Window(3, 1, back) for back in range(1, 5)),
-    *(_Window(4, 3), _Window(6, 2)),
-    *(_Window(4, 1, back) for back in range(2, 12, 2)),
+    *(_Window(3, 1, back) for back in range(1, 8)),
+    *(_Window(4, 2), _Window(6, 1)),
+    *(_Window(4, 1, back) for back in range(8, 20, 2)),
     *(_Window(9, 2), _Window(14, 1), _Window(22, 1)),
 )
 _AFTER_WRITE: Final = 2
 """How many moves after a write are likely to be needed to lose it."""
+_FEW_MOVES: Final = 6
+"""Of so few it is quicker to remove one after the other."""
 _GROWTH: Final = 3
 _PLAIN: Final = Move()
 _SMALL_CLUSTER: Final = 3
@@ -83,7 +86,7 @@ class MoveSearch:
 
         Raises Over when the time is up.
         """
-        if len(self._moves) > max(window.size for window in _FIRST):
+        if len(self._moves) > _FEW_MOVES:
             windows = _windows(moves_in(self._failed), self.best.sighting, _LATER)
             self.best = _first(self._trials, self.best.spec, windows) or self.best
         while True:
@@ -171,9 +174,10 @@ def _windows(
     if sighting.evidence and len(sighting.evidence) < len(sighting.ops):
         shown_s = max(each.at_s for each in sighting.evidence)
         end = min(end, sum(each.at_s <= shown_s for each in played) + _AFTER_WRITE)
+    swap = Move(away=moves[-1].away[:1], read_last=True, hasty=True) if moves else _PLAIN
     for size, tries, back in windows:
         if size < len(moves) and back < end:
-            yield moves[max(0, end - back - size) : end - back], tries
+            yield [*moves[max(0, end - back - size) : end - back], *[swap] * min(back, 2)], tries
 
 
 def _with_moves(spec: Spec, moves: Sequence[Move]) -> Spec:
