@@ -2,7 +2,8 @@
 
 They are the default for a simulated cluster, because they find most bugs for their CPU time. But
 their clients ask little and give up early, so every fourth seed is one with a steady load. That is
-for what moves cannot see, such as retries, leases and stalled threads.
+for what moves cannot see, such as retries, leases and stalled threads. If the steps of the nodes
+cannot be seen, moves lose their advantage, and it is the other way round.
 """
 
 import random
@@ -11,10 +12,12 @@ from typing import Any, Final
 
 from labrys.control.clients.router import _is_stateless
 from labrys.control.hunt._search import small_seeds
+from labrys.control.hunt._search.small_seeds import OTHER_EVERY
 from labrys.control.nemesis._timing import moves
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import NOT_WITH_MOVES
 from labrys.control.spec.spec import Spec
+from labrys.control.systems.base import KeepsData
 
 _APPEND_WEIGHTS: Final = (300, 40)
 """How much more often than others `append` is the workload, in the early seeds and later. A lost
@@ -51,9 +54,17 @@ def suit(spec: Spec, asked_for: Collection[str]) -> bool:
     return can_move and not has_options and not scenario.system.progress_within_s
 
 
+def sees_steps(spec: Spec) -> bool:
+    """Whether moves can see what the nodes write and send. Otherwise they have to poll."""
+    scenario = Scenario.of(spec)
+    has_data = issubclass(scenario.system, KeepsData) or not scenario.backend.runs_programs
+    return has_data and scenario.backend.has_network
+
+
 def is_turn(spec: Spec, seed: int) -> bool:
     """Whether a seed is one of these, in a hunt that has them."""
-    return small_seeds.place_of(spec, seed) % small_seeds.OTHER_EVERY < small_seeds.OTHER_EVERY - 1
+    is_last = small_seeds.place_of(spec, seed) % OTHER_EVERY == OTHER_EVERY - 1
+    return is_last != sees_steps(spec)
 
 
 def workloads(spec: Spec, seed: int) -> Mapping[str, int]:

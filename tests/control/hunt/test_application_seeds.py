@@ -23,7 +23,7 @@ def test_the_usual_faults_come_first_whatever_the_first_seed():
 def test_no_seed_needs_a_disk_or_a_peer_or_changes_the_options_of_a_promise():
     drawn = seeds(range(200, 240), system=CARDS)
     assert {each.fault_timing for each in drawn if not each.moves} >= {"application"}
-    assert any(each.moves for each in drawn)
+    assert any(each.moves for each in seeds(range(203, 300, 4), system=CARDS))
     for spec in drawn:
         assert not {"power", "disk", "partition"} & {*spec.fault_kinds}
         assert spec.workload_options == {}

@@ -3,12 +3,22 @@
 import pytest
 from tests.control.hunt.test_small_seeds import seeds
 
+from labrys.control.hunt.swarm import vary
+from labrys.control.spec.spec import resolve
+
 
 def test_three_seeds_in_four_play_moves_and_the_others_have_a_steady_load():
     drawn = seeds(range(12))
     assert [spec.moves is not None for spec in drawn] == [True, True, True, False] * 3
     assert [spec.nodes for spec in drawn[:3]] == [3, 3, 5]
     assert all(spec.fault_rounds and spec.pivots in (None, "snapshots") for spec in drawn[3::4])
+
+
+def test_nodes_whose_steps_cannot_be_seen_mostly_keep_their_rounds():
+    fields = {"system": "maelstrom", "system_options": {"bin": "/bin/cat"}}
+    fields |= {"env": "sim", "workload": "maelstrom-lin-kv", "seed": 0}
+    drawn = [vary(resolve(fields), seed, fields) for seed in range(8)]
+    assert [spec.moves is not None for spec in drawn] == [False, False, False, True] * 2
 
 
 def test_later_seeds_add_another_kind_of_fault():
