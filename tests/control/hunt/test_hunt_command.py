@@ -47,10 +47,17 @@ def test_valid_seeds_leave_nothing_behind(tmp_path: Path) -> None:
 
 def test_a_hunt_for_a_night_ends_in_time(tmp_path: Path) -> None:
     done = hunt(tmp_path, "--time-budget", "2s", "--jobs", "1", "--json")
-    assert done.returncode == 0, done.stdout + done.stderr
     *lines, last = [json.loads(line) for line in done.stdout.splitlines()]
     assert last["seeds"] is None, "as many as there is time for"
-    assert 1 <= last["done"] == len(lines) < 100
+    assert last["done"] == len(lines) < 100
+    # The budget also ends a running seed, which on a busy machine may be the first.
+    assert done.returncode == (0 if lines else 3), done.stdout + done.stderr
+
+
+def test_a_time_budget_that_is_not_used_up_leaves_the_hunt_valid(tmp_path: Path) -> None:
+    done = hunt(tmp_path, "--time-budget", "1h", "--seeds", "1", "--jobs", "1", "--json")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert json.loads(done.stdout.splitlines()[-1])["done"] == 1
 
 
 def test_the_first_finding_ends_it_and_can_be_run_again(tmp_path: Path) -> None:
