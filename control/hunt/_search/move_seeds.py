@@ -47,9 +47,7 @@ def suit(spec: Spec, asked_for: Collection[str]) -> bool:
         return False
     if not {*NOT_WITH_MOVES, "time_limit"}.isdisjoint(asked_for):
         return False
-    has_options = isinstance(spec.faults, dict) and any(
-        name in moves.DECIDED.get(kind, ()) for kind in spec.faults for name in spec.faults[kind]
-    )
+    has_options = moves.decided_option(spec.faults) is not None
     can_move = "faults" not in asked_for or not {*moves.KINDS}.isdisjoint(spec.fault_kinds)
     return can_move and not has_options and not scenario.system.progress_within_s
 

@@ -15,7 +15,7 @@ Since a move names no node and no time, it keeps its meaning when others are rem
 has the format; `drawn_moves` draws lists, and `labrys.control.sim._moves` plays them.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -35,9 +35,9 @@ KINDS: Final = (*AWAY, POWER)
 CRASHES: Final = (KILL, *volume.UNSYNCED)
 FOLLOWER, LEADER, NEWCOMER, RECOVERED = "follower", "leader", "newcomer", "recovered"
 PIVOT, OTHER = "pivot", "other"
-ANY_PLACE, RARE_PLACE, UNFLUSHED = "any", "rare", "unflushed"
+ANY_PLACE, RARE_PLACE, UNFLUSHED = "any", "rare", events.UNFLUSHED
 _OF_ALL: Final = ("targets", "interval_s", "hold_s", "weight", *events.PLAN_FIELDS)
-DECIDED: Final = {
+_DECIDED: Final = {
     PARTITION: (*_OF_ALL, "shapes"),
     PAUSE: _OF_ALL,
     KILL: _OF_ALL,
@@ -137,6 +137,15 @@ def kinds_of(moves: Sequence[Move]) -> list[str]:
     if POWER not in kinds and any(move.until_file and not move.crash for move in moves):
         kinds.add(KILL)
     return sorted(kinds)
+
+
+def decided_option(faults: Collection[str]) -> str | None:
+    """Return the first option of these faults that moves decide themselves, as `kill: targets`."""
+    for kind, options in faults.items() if isinstance(faults, Mapping) else ():
+        for name in options or ():
+            if name in _DECIDED.get(kind, ()):
+                return f"{kind}: {name}"
+    return None
 
 
 def check(moves: int | Sequence[Move], kinds: Collection[str], *, has_minority: bool) -> None:

@@ -106,13 +106,12 @@ class Rounds(FixedTimes):
 
     def check_flags(self) -> None:
         """See `FixedTimes`."""
-        defaults = type(self.spec)()
-        for field in ("fault_interval", "fault_quiet", "fault_plan", "operations"):
-            if getattr(self.spec, field) != getattr(defaults, field):
-                raise UsageError(
-                    f"--fault-rounds, --{field.replace('_', '-')}: use only one of them; in rounds "
-                    "the times follow the cluster"
-                )
+        fields = ("fault_interval", "fault_quiet", "fault_plan", "operations")
+        if flag := _changed_flag(self.spec, fields):
+            raise UsageError(
+                f"--fault-rounds, {flag}: use only one of them; in rounds the times follow the "
+                "cluster"
+            )
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
         """See `FixedTimes`."""
@@ -150,13 +149,11 @@ class OneAtATime(FixedTimes):
 
     def check_flags(self) -> None:
         """See `FixedTimes`."""
-        defaults = type(self.spec)()
-        for field in CLUSTER_FIELDS:
-            if getattr(self.spec, field) != getattr(defaults, field):
-                raise UsageError(
-                    f"--{field.replace('_', '-')}: not with the timing {APPLICATION}, which draws "
-                    f"its own times; leave it out, or use --fault-timing {CLUSTER}"
-                )
+        if flag := _changed_flag(self.spec, CLUSTER_FIELDS):
+            raise UsageError(
+                f"{flag}: not with the timing {APPLICATION}, which draws its own times; leave it "
+                f"out, or use --fault-timing {CLUSTER}"
+            )
 
     def check_faults(self, faults: Faults) -> None:
         """See `FixedTimes`."""
@@ -200,27 +197,22 @@ class Moves(FixedTimes):
 
     def check_flags(self) -> None:
         """See `FixedTimes`."""
-        spec, defaults = self.spec, type(self.spec)()
-        if not backend_of(spec.env).is_simulated:
+        if not backend_of(self.spec.env).is_simulated:
             raise UsageError(
                 "--moves: only in the simulation, which sees the steps of the nodes; add "
                 "--env sim, or use --fault-rounds with --pivots"
             )
-        for field in NOT_WITH_MOVES:
-            if getattr(spec, field) != getattr(defaults, field):
-                raise UsageError(
-                    f"--moves, --{field.replace('_', '-')}: use only one of them; moves decide "
-                    "when faults and operations happen"
-                )
+        if flag := _changed_flag(self.spec, NOT_WITH_MOVES):
+            raise UsageError(
+                f"--moves, {flag}: use only one of them; moves decide when faults and operations "
+                "happen"
+            )
 
     def check_faults(self, faults: Faults) -> None:
         """See `FixedTimes`."""
         spec = self.spec
-        for kind, options in faults.items() if isinstance(faults, Mapping) else ():
-            if decided := [name for name in options or () if name in moves.DECIDED.get(kind, ())]:
-                raise UsageError(
-                    f"faults: {kind}: {decided[0]}: leave it out; --moves decides that"
-                )
+        if option := moves.decided_option(faults):
+            raise UsageError(f"faults: {option}: leave it out; --moves decides that")
         parse_faults(faults, spec.node_names, packages_for(spec.system))
         moves.check(spec.moves or 0, [*faults], has_minority=self._has_minority)
         listed = spec.moves if isinstance(spec.moves, list) else ()
@@ -288,8 +280,8 @@ def timing_of(spec: Spec) -> Timing:
 
 def is_under_load(spec: Spec) -> bool:
     """Whether all faults wait for maintenance, and the spec asks for no other times."""
-    faults, defaults = spec.faults if isinstance(spec.faults, dict) else {}, type(spec)()
-    has_times = any(getattr(spec, field) != getattr(defaults, field) for field in CLUSTER_FIELDS)
+    faults = spec.faults if isinstance(spec.faults, dict) else {}
+    has_times = _changed_flag(spec, CLUSTER_FIELDS) is not None
     events = [(options or {}).get("at") for options in faults.values()]
     is_waiting = bool(events) and all(each == [MAINTENANCE] for each in events)
     return is_waiting and not has_times and spec.fault_timing != CLUSTER
@@ -298,6 +290,15 @@ def is_under_load(spec: Spec) -> bool:
 def repeats_lists(spec: Spec) -> bool:
     """Whether the spec repeats a recorded run, whose lists replace the rounds that it had."""
     return spec.operations is not None and not spec.faults
+
+
+def _changed_flag(spec: Spec, fields: Collection[str]) -> str | None:
+    """Return the flag for the first of these fields that does not have its default value."""
+    defaults = type(spec)()
+    for field in fields:
+        if getattr(spec, field) != getattr(defaults, field):
+            return f"--{field.replace('_', '-')}"
+    return None
 
 
 def _in_rounds(
