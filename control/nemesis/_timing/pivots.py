@@ -110,6 +110,17 @@ def check(faults: Mapping[str, Mapping[str, Any] | None], nodes: int) -> None:
                 raise UsageError(f"faults: {kind}: {option}: leave it out; --pivots decides that")
 
 
+def is_for_any_node(plan: Mapping[str, Any]) -> bool:
+    """Whether the fault of a plan may be aimed at the pivot instead of the nodes that it drew."""
+    return plan.get("targets") in ("one", "minority", "leader")
+
+
+def aimed_at(plan: Mapping[str, Any], nodes: Sequence[str]) -> dict[str, Any]:
+    """Return the plan with these nodes as its targets."""
+    plan = {name: value for name, value in plan.items() if name != "fallback"}
+    return plan | {"targets": "named", "nodes": [*nodes]}
+
+
 class Pivots:
     """Rounds that move the majority."""
 
@@ -184,7 +195,7 @@ class Pivots:
     def _weaken(self, package: FaultPackage) -> Steps:
         """Apply a fault of another kind. If it is for any one node, that is the next pivot."""
         plan = self._plan(package)
-        if plan.get("targets") in ("one", "minority", "leader"):
+        if is_for_any_node(plan):
             self._weakened = self._rng.choice(self._majority)
             plan = self._at(plan, [self._weakened])
         yield from self._pace.strike(package, plan)
@@ -264,8 +275,7 @@ class Pivots:
 
     def _at(self, plan: Mapping[str, Any], nodes: Sequence[str]) -> dict[str, Any]:
         """Return the plan with these targets."""
-        plan = {name: value for name, value in plan.items() if name != "fallback"}
-        return plan | {"targets": "named", "nodes": [n for n in self._nodes if n in nodes]}
+        return aimed_at(plan, [node for node in self._nodes if node in nodes])
 
     def _plan(self, package: FaultPackage) -> dict[str, Any]:
         self._turns[package.kind] += 1

@@ -17,7 +17,7 @@ from labrys.control.clients.worker import ByNemesis
 from labrys.control.disks import volume
 from labrys.control.disks.places import CAN_TEAR
 from labrys.control.environments.base import Environment
-from labrys.control.nemesis._timing import events, moves
+from labrys.control.nemesis._timing import events, moves, pivots
 from labrys.control.nemesis._timing.moves import KILL, PARTITION, PAUSE, POWER, STEP, Move
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.nemesis.network import grudge
@@ -243,9 +243,8 @@ class Player:
     def _weaken(self, kind: str, pivot: str, draw: int) -> None:
         """Apply a fault of another kind. If it is for any one node, that is the pivot."""
         plan = events.without_event(self._packages[kind].plan(draw, kind))
-        if plan.get("targets") in ("one", "minority", "leader"):
-            plan.pop("fallback", None)
-            plan |= {"targets": "named", "nodes": [pivot]}
+        if pivots.is_for_any_node(plan):
+            plan = pivots.aimed_at(plan, [pivot])
         self._in_force[kind] = []
         self._ask_nemesis(self._packages[kind].start_f, plan)
 
