@@ -124,11 +124,11 @@ def sort_of(spec: Spec, seed: int, *, has_moves: bool = False) -> Sort:
     Where other seeds play moves, those replace the pivots, except for the snapshots under a steady
     load, in which clients repeat their requests.
     """
-    sorts = [(sort,) for sort in _SORTS if spec.pivots in (None, sort.pivots)]
     place = place_of(spec, seed)
     if has_moves:
         sorts = [(sort,) for sort in _SORTS if sort.pivots in (None, _SNAPSHOTS.pivots)]
         return deal(sorts, place // OTHER_EVERY, f"{spec.seed}/swarm/sort")._replace(is_late=True)
+    sorts = [(sort,) for sort in _SORTS if spec.pivots in (None, sort.pivots)]
     return deal(sorts, place, f"{spec.seed}/swarm/sort")._replace(is_late=place >= _ONLY_SMALL)
 
 
