@@ -96,7 +96,7 @@ GOALS: Final = {
 
 def goals(names: Sequence[str], plan: Plan) -> int:
     """Measure these goals, and print them even after Ctrl-C; return 1 unless all are met."""
-    # The findings that are shrunk are those of the yardstick, so the two goals share their hunts.
+    # Shrinking works on the findings of the yardstick, so the two goals share their hunts.
     parts = {name: "yardstick" if name == "shrinking" else name for name in names}
     results: dict[str, list[Result]] = {part: [] for part in parts.values()}
     finished = set()

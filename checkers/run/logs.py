@@ -143,7 +143,7 @@ class _OfAllNodes:
         self._nodes: dict[object, dict[str, None]] = {}
 
     def add(self, node: str, errors: Survived) -> None:
-        """Count those of one life."""
+        """Count the errors from one life of a node."""
         for trace, count in errors.groups.values():
             self._nodes.setdefault(self._errors.add(trace, count), {})[node] = None
 

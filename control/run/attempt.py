@@ -82,7 +82,7 @@ class Forked:
         self._process.interrupt()
 
     def _interrupt_up_to(self, count: int) -> None:
-        """Interrupt it until that has happened so many times in all."""
+        """Interrupt the run until it has been interrupted `count` times in total."""
         while self._interruptions < count:
             self.interrupt()
 

@@ -42,7 +42,7 @@ _LATER: Final = (
 _AFTER_WRITE: Final = 2
 """How many moves after a write are likely to be needed to lose it."""
 _FEW_MOVES: Final = 6
-"""Of so few it is quicker to remove one after the other."""
+"""Up to this number of moves, it is quicker to remove them one at a time."""
 _GROWTH: Final = 3
 _PLAIN: Final = Move()
 _SMALL_CLUSTER: Final = 3

@@ -67,7 +67,7 @@ class Card:
 
 
 class Products(_Client):
-    """The server generates the ids of the objects, and those of the orders within each."""
+    """The server generates the ids of the objects, and the ids of the orders within each object."""
 
     @creates(stock=[4, 8])
     def create(self, stock: int) -> Any:

@@ -34,14 +34,14 @@ _TEXT_SHARE: Final = 0.3
 _SMALL_WRITES: Final = 100
 """The first writes are numbers, so that they show the routine of a store with small files too."""
 _RECENT: Final = 12
-"""After a fault so many of the last keys are read, and as many others."""
+"""The number of recent keys that are read after a fault. As many other keys are read too."""
 _NUMBERS: Final = 100
 """A store is known to take no larger ones; see `exposing`."""
 _OF_REGISTERS: Final = ("register", "read-write")
 _DRAWN_AT_RANDOM: Final = ("append", "counter")
-"""The workloads that, like those of marked clients, go on if a read is left out."""
+"""The built-in workloads that go on if a read is left out. Marked clients do so too."""
 _TRIES: Final = 3
-"""Only if a generator returns so many reads in a row, the last one is sent."""
+"""A read is sent only if the generator has returned this many reads in a row."""
 
 
 def load_of(

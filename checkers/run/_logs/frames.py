@@ -14,7 +14,7 @@ _PYTHON_LIBRARY: Final = re.compile(r"/(site|dist)-packages/|/bin/[^/.]+$")
 _PYTHON_ITSELF: Final = re.compile(
     r"(/lib(64)?/|^)(python|pypy)\d[\d.t]*/|^<frozen |/control/sim/own/guest/"
 )
-"""The last are the modules that stand in for the standard library in the simulation."""
+"""The last pattern matches the modules that replace the standard library in the simulation."""
 
 _GO_PANIC: Final = "runtime/panic.go"
 _GO_STANDARD: Final = (

@@ -22,7 +22,7 @@ class FileOperations(msgspec.Struct, frozen=True):
 
     @classmethod
     def of_run(cls, ledger: Iterable[FaultEvent]) -> "FileOperations | None":
-        """Return those of one seed; None if no fault waited for maintenance."""
+        """Return the file operations of one seed; None if no fault waited for maintenance."""
         last = {event.kind: event.at for event in ledger if "routine" in event.at}
         found = cls()
         for at in last.values():

@@ -27,7 +27,7 @@ _OF_LONG_RUNS: Final = frozenset(
 
 
 def first_spec(spec: Spec, nodes: int) -> Spec:
-    """Return the first run of a hunt for this test, on at most so many nodes."""
+    """Return the first run of a hunt for this test, on at most `nodes` nodes."""
     fields = _without_limits(msgspec.to_builtins(spec))
     fields = {name: value for name, value in fields.items() if not name.startswith(_OF_FAULTS)}
     for name in ("system_options", "workload_options"):

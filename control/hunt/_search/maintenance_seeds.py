@@ -40,7 +40,7 @@ _OF_TIMES: Final = (
     *(*CLUSTER_FIELDS, "fault_timing", "fault_rounds", "fault_plan"),
     *("moves", "time_limit"),
 )
-"""Who sets one of these, or the rate, wants another rhythm."""
+"""A user who sets one of these fields, or the rate, wants a different timing."""
 
 
 def turn_of(spec: Spec, seed: int, asked_for: Collection[str] = ()) -> int | None:
@@ -64,7 +64,7 @@ def turn_of(spec: Spec, seed: int, asked_for: Collection[str] = ()) -> int | Non
 
 
 def kinds_of(spec: Spec, possible: Sequence[str]) -> list[str]:
-    """Return those of the possible kinds of faults that can wait for maintenance."""
+    """Return the kinds of faults in `possible` that can wait for maintenance."""
     given = _given(spec)
     return [
         kind

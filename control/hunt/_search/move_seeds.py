@@ -1,6 +1,6 @@
 """The seeds of a hunt that play moves; see `labrys.control.nemesis._timing.moves`.
 
-They are the default for a simulated cluster, because they find most bugs for their CPU time. But
+They are the default for a simulated cluster, because they spend little CPU time on each fault. But
 their clients ask little and give up early, so every fourth seed is one with a steady load. That is
 for what moves cannot see, such as retries, leases and stalled threads. If the steps of the nodes
 cannot be seen, moves lose their advantage, and it is the other way round.
@@ -24,10 +24,10 @@ _APPEND_WEIGHTS: Final = (300, 40)
 write shows only if no other overwrites it."""
 _EARLY_SEEDS: Final = 20
 _FIVE_EVERY: Final = 4
-"""One in so many seeds has five nodes, on which a move costs three times as much."""
+"""The interval between seeds with five nodes, on which a move costs more CPU time."""
 _MOVES: Final = {3: 48, 5: 20}
 _WITHOUT_PROCESSES: Final = 3
-"""Nodes that are objects inside labrys are so cheap that their seeds have more moves by this."""
+"""The factor for the number of moves if the nodes are objects inside labrys, which are cheap."""
 _WORKERS_PER_NODE: Final = 24
 """Enough for a burst that is longer than the usual batch of a leader."""
 _STATEFUL_WORKERS_PER_NODE: Final = 3

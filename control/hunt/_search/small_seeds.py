@@ -19,7 +19,7 @@ from labrys.control.spec.spec import Spec, stream
 
 NODES: Final = 3
 OTHER_EVERY: Final = 4
-"""In a hunt with moves, one in so many seeds has a steady load instead."""
+"""In a hunt with moves, the interval between the seeds that have a steady load instead."""
 _ONLY_SMALL: Final = 22
 """So many seeds at the beginning of a hunt are all small."""
 _LARGER_MAX: Final = 0.25

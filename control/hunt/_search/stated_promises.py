@@ -64,7 +64,7 @@ def _can_be_eventual(workload: Workload[Any]) -> bool:
 
 
 def _needs_fresh_reads(system: type[ProcessSystem], workload: Workload[Any]) -> bool:
-    """The workloads of a user, like those of Maelstrom, state their own promises."""
+    """A user's workloads and Maelstrom's workloads state their own promises."""
     if WORKLOADS.get(workload.name) is not workload or "request" in workload.needs:
         return False
     if "txn" in workload.needs and "level" in workload.options.__struct_fields__:

@@ -33,7 +33,7 @@ def errors_of(checkers: Mapping[str, Any]) -> tuple[Error, ...]:
 
 
 class Errors:
-    """Those of all seeds."""
+    """The survived errors of all seeds."""
 
     def __init__(self) -> None:
         self._first: dict[object, tuple[Error, int]] = {}

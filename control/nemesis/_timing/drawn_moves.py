@@ -45,7 +45,7 @@ _Episode = Callable[[], Iterator[Move]]
 def drawn_moves(
     count: int, kinds: Collection[str], rng: random.Random, *, has_minority: bool, has_files: bool
 ) -> list[Move]:
-    """Return so many moves that use these kinds of faults.
+    """Return `count` moves that use these kinds of faults.
 
     `has_files` says whether the file operations of the nodes can be seen.
     """

@@ -53,8 +53,8 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     optional: bool = False
     """Whether the run may be valid although an event of `at` never came."""
     within_writes: int | None = None
-    """With `at: [maintenance]`: a fault waits for at most so many acknowledged writes, and the run
-    ends when they have brought no new place (default: at the time limit)."""
+    """With `at: [maintenance]`: the number of acknowledged writes that a fault waits for at most.
+    The run ends when they have brought no new place (default: at the time limit)."""
     prefer: str | None = None
     """With `at: [maintenance]`: a regular expression for the places that come first; the others
     follow once maintenance has come round without such a place (default: in their order)."""

@@ -1,7 +1,7 @@
 """A script of crashes during maintenance, under a load that leads there; see `pace`.
 
 Each fault waits for the next place of `maintenance_places`, and is undone at once. With the option
-`within_writes` the script ends when so many writes have brought no new place.
+`within_writes` the script ends when that number of writes has brought no new place.
 """
 
 import math
@@ -13,11 +13,11 @@ from labrys.control.nemesis._timing.rounds import TakingTurns
 
 _HOLD_S: Final = 0.02
 _LAST_S: Final = 0.05
-"""No fault waits beyond so long before the time limit."""
+"""A fault stops waiting this many seconds before the time limit."""
 _DURING_START: Final = 0.25
 """How often a fault already waits while the program starts, since recovery rewrites files too."""
 _WAITS_MAX: Final = 3
-"""A run has at most so many times `within_writes` operations, however many places are left."""
+"""The limit on the operations of a run, as a multiple of `within_writes`."""
 
 
 class MaintenanceRounds(TakingTurns):

@@ -21,13 +21,13 @@ from labrys.control.disks.places import without_numbers
 
 _ROUTINE_TIMES: Final = 3
 _ROUTINE_WRITES: Final = 40
-"""A kind is routine if it comes with so many of the first so many writes."""
+"""A kind is routine if it comes with `_ROUTINE_TIMES` of the first `_ROUTINE_WRITES` writes."""
 _WRITES_MIN: Final = 16
 """Before that the routine is not known, and no fault falls."""
 _TRAIL_MAX: Final = 16
-"""After so many routine operations, maintenance is over."""
+"""The number of routine operations after which maintenance is over."""
 _AGAIN: Final = 1.5
-"""A place is taken again when there are so many times the writes of its first crash."""
+"""A place gets a second crash when the number of writes has grown by this factor."""
 _TOLD_MAX: Final = 40
 _TEMPORARY: Final = re.compile(r"(?<=tmp)\w{6,8}\b")
 """The random part of the name of a temporary file."""
@@ -93,7 +93,7 @@ class MaintenancePlaces:
         return words
 
     def facts(self) -> dict[str, Any]:
-        """Return the kinds of operations so far; those of maintenance with their crashes."""
+        """Return the kinds of operations so far, and the crashes at each maintenance operation."""
         routine = [step for step in self._first_writes if self._is_routine(step)]
         others = [step for step in self._first_writes if step not in routine]
         return {

@@ -78,8 +78,8 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     until_sent: int | None = None
     """End early when the step with this number is sent in an exchange. The next move loses it."""
     until_heard: int | None = None
-    """End early when the node that began an exchange has heard so many steps from each peer that it
-    needs. The next move loses its next message."""
+    """End early when the node that began an exchange has heard this many steps from each peer that
+    it needs. The next move loses its next message."""
     until_file: str | None = None
     """End early with a crash at a file operation: at a place as the ledger names it, at `any` place
     that has had few crashes, at such a place that is `rare`, or after a message that was sent while

@@ -54,7 +54,7 @@ _OUTAGE: Final = 4
 """After so many operations in a row without an answer, only `_LOOKS` begin per election time."""
 _LOOKS: Final = 5
 _SILENCE_NS: Final = _LONG_WAIT_NS // 2
-"""Once writes have failed for so long without a fault, the next fault waits for an answer."""
+"""Once writes have failed for this long without a fault, the next fault waits for an answer."""
 
 Steps = Iterator[Op | Pending]
 """What the nemesis does next, or until when it has nothing to do."""

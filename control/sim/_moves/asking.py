@@ -17,14 +17,14 @@ from labrys.control.sim._moves.watcher import EXCHANGE_LATENCIES, Watcher
 from labrys.control.sim.simulator import SECOND_NS, Signal, World
 
 _QUIET_LATENCIES: Final = 1.5
-"""After a silence of so many latencies the nodes have finished a step, and are worth asking."""
+"""The silence, in latencies, after which the nodes have finished a step and are worth asking."""
 PATIENCE: Final = 3
 """How long a write is awaited, in multiples of a time without service."""
 _START_MIN_NS: Final = SECOND_NS // 10
 _IN_FLIGHT_MAX: Final = 8
 """How many writes of a move are in flight at once."""
 _REFUSALS_SPARE: Final = 4
-"""A move also ends after so many more refusals than it wants writes, as on an empty account."""
+"""A move also ends when refusals outnumber its writes by this much, as on an empty account."""
 
 
 class News:

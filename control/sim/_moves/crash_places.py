@@ -22,7 +22,7 @@ _RARE_SHARE: Final = 0.25
 _DAILY_SHARE: Final = 0.5
 """A file is rare if fewer moves than the first share write to it. Above the second it is a log."""
 _RARE_PLACES: Final = 8
-"""About so many places follow each other in a snapshot. Each of them is as likely to be chosen."""
+"""A guess at the number of places in a snapshot. Each of them is equally likely to be chosen."""
 
 
 class CrashPlaces:

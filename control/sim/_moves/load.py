@@ -26,9 +26,9 @@ from labrys.workloads.generator import MARKS, Pending
 from labrys.workloads.generator.context import CLIENTS_MASK, Context, mask_of
 
 _HASTY_LATENCIES: Final = 50
-"""A hasty operation times out after so many latencies. Otherwise clients retry for seconds."""
+"""The timeout of a hasty operation, in latencies. Otherwise clients retry for seconds."""
 _PATIENT_EVERY: Final = 3
-"""One in so many workers of a node has the usual timeout, and the others are hasty."""
+"""The interval between the workers of a node that have the usual timeout. The others are hasty."""
 _LATENCY_MIN_NS: Final = MS_NS
 _LATENCIES_KEPT: Final = 9
 _OFFERS_MAX: Final = 8

@@ -33,7 +33,7 @@ from labrys.workloads.generator import mark
 from labrys.workloads.generator.context import Context
 
 _JUDGED_EVERY: Final = 3
-"""After so many moves the history is searched for a violation."""
+"""The number of moves between two searches of the history for a violation."""
 
 
 class Played(NamedTuple):

@@ -21,7 +21,7 @@ from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.simulator import World
 
 EXCHANGE_LATENCIES: Final = 6
-"""After a silence of so many latencies, the next step begins an exchange of its own."""
+"""The silence, in latencies, after which the next step begins a new exchange."""
 
 
 class Stop(NamedTuple):
