@@ -69,10 +69,11 @@ static long adopt(long real, int flags) {
 
 static long open_real(const Place *place, int flags, int mode) {
     bool is_new = flags & O_CREAT && !exists(place);
-    if ((flags & (O_ACCMODE | O_TRUNC) || is_new) && place->is_foreign) {
+    bool may_change = is_new || flags & (O_ACCMODE | O_TRUNC);
+    if (may_change && place->is_foreign) {
         return is_new || exists(place) ? -EROFS : -ENOENT;
     }
-    long error = meet_disk_fault(is_new ? DISK_NAME : DISK_OPEN, place);
+    long error = may_change ? meet_disk_fault(is_new ? DISK_NAME : DISK_OPEN, place) : 0;
     if (error) {
         return error;
     }

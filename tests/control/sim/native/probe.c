@@ -251,6 +251,16 @@ static void write_through(void) {
     write(open("file", O_WRONLY | O_DSYNC), "new", 3);
 }
 
+static void open_late(void) {
+    mkdir("data", 0700);
+    close(open("data/file", O_WRONLY | O_CREAT, 0600));
+    sleep(2);
+    int flags[] = {O_RDONLY, O_RDONLY | O_CREAT, O_WRONLY, O_RDONLY | O_TRUNC};
+    for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
+        printf("%d\n", open("data/file", flags[i], 0600) < 0 ? errno : 0);
+    }
+}
+
 /* ---- a stream between two nodes, whose reader begins late ---- */
 
 static void read_late(void) {
@@ -321,6 +331,7 @@ static const struct {
     PROGRAM(map_and_msync),
     PROGRAM(map_and_fsync),
     PROGRAM(write_through),
+    PROGRAM(open_late),
     PROGRAM(read_late),
     PROGRAM(send_much),
 };

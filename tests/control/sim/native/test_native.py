@@ -9,6 +9,7 @@ import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from errno import EROFS
 from pathlib import Path
 
 import pytest
@@ -204,6 +205,17 @@ def test_a_power_failure_undoes_what_is_not_flushed(probe: Path, name: str) -> N
 @pytest.mark.parametrize("name", ["map_and_msync", "map_and_fsync", "write_through"])
 def test_a_power_failure_keeps_what_is_flushed(probe: Path, name: str) -> None:
     assert around_a_power_failure(probe, name) == (b"new", b"new")
+
+
+def test_a_read_only_disk_still_opens_files_for_reading(probe: Path) -> None:
+    with SimulatedProgram(probe.parent, "") as simulated:
+        machine = simulated.machine()
+        machine.data_dir = f"{machine.inside}/data"
+        machine.start([str(probe), "open_late"], {}, process.NativeProcess)
+        simulated.world.sleep(1)
+        machine.spoil({"mode": "readonly"})
+        simulated.world.sleep(2)
+        assert simulated.output() == ["0", "0", str(EROFS), str(EROFS)]
 
 
 def test_a_flush_of_a_folder_is_told(probe: Path) -> None:
