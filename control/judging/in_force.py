@@ -181,6 +181,8 @@ def _sentence(
 
     Also returns the faults that the sentence names.
     """
+    if start_ns < end_ns:  # simulated faults often begin or end at the very edge of an operation
+        start_ns, end_ns = start_ns + 1, end_ns - 1
     now = [fault for fault in faults if fault.start_ns <= end_ns and start_ns <= fault.end_ns]
     if now:
         more = f" and {len(now) - _NAMED_MAX} more" if len(now) > _NAMED_MAX else ""

@@ -51,6 +51,8 @@ CUT = {"grudge": {"n1": ["n2"], "n2": ["n1"]}}
         (fault(5, None, **CUT), "In force: partition n1 | n2."),
         (fault(5, 20) + fault(6, 12, **CUT), "In force: kill n1,n2; partition n1 | n2."),
         (fault(2, 3), "No fault in force; the last was kill n1,n2, until 3.000 s."),
+        (fault(2, 10), "No fault in force; the last was kill n1,n2, until 10.000 s."),
+        (fault(11, 11), "The next fault: kill n1,n2 at 11.000 s."),
         (fault(12, 20), "The next fault: kill n1,n2 at 12.000 s."),
         (
             fault(12, 14) + fault(15, 20, **CUT),
