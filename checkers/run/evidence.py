@@ -47,6 +47,10 @@ _NEVER_SERVED_HINT: Final = (
     "see the logs of these nodes; if only the leader serves clients, set followers_refuse = True "
     "in the system's class"
 )
+_GIVEN_UP_HINT: Final = (
+    "see the logs of the nodes before that time; if they are only slow, raise healthy_within_s in "
+    "the system's class"
+)
 
 
 class Recorded(NamedTuple):
@@ -174,6 +178,8 @@ class _Collected:
         lack = self._why_not_whole()
         says = f"the run is not whole: {lack}" if lack else "the run is whole"
         items = {"whole": _item(lack is None, says, operations=self._operations)}
+        if lack and DEAD in self._phases.began_ns:
+            items["whole"]["was_given_up"] = True
         if self._after is not None:
             items |= {"keys": _keys(self._after), "nodes": self._answers(self._after)}
             items["writes"] = _writes(self._after)
@@ -194,7 +200,8 @@ class _Collected:
         if self._after is None:
             return None
         if DEAD in self._phases.began_ns:
-            return "it was given up, as no write was answered by nodes that had to serve"
+            at_s = self._phases.began_ns[DEAD] / 1e9
+            return f"it was given up at {at_s:.1f} s, as nodes that had to serve answered no write"
         for phase, what in ((MAIN, "main phase"), (HEAL, "heal"), (FINAL, "final reads")):
             if phase not in self._phases.began_ns:
                 return f"it ended before the {what}"
@@ -283,11 +290,15 @@ def _result(items: dict[str, Any]) -> CheckResult:
     if "whole" in missing:
         missing = ["whole"]  # the others follow from that
     words = {"faults": "not every fault took effect"}
-    is_undeclared = "nodes" in missing and items["nodes"].get("never_served")
+    hint = _HINTS.get(missing[0])
+    if "nodes" in missing and items["nodes"].get("never_served"):
+        hint = _NEVER_SERVED_HINT
+    elif "whole" in missing and items["whole"].get("was_given_up"):
+        hint = _GIVEN_UP_HINT
     return CheckResult(
         Verdict.UNKNOWN,
         "; ".join(words.get(name) or items[name]["says"] for name in missing),
-        hint=_NEVER_SERVED_HINT if is_undeclared else _HINTS.get(missing[0]),
+        hint=hint,
         data=items,
         saw_too_little=missing != ["checkers"],
     )

@@ -60,6 +60,8 @@ def _is_harmless(name: str, check: CheckResult) -> bool:
     if name == Stats.name:
         return "never_works" not in check.data
     if name == evidence.NAME:
+        if any(facts.get("was_given_up") for facts in check.data.values()):
+            return False  # a cluster that is stuck often recovers when the next fault is undone
         missing = {item for item, facts in check.data.items() if facts["holds"] is False}
         return missing <= _REPEATED_ITEMS and "unusable" not in check.data["checkers"]
     return False
