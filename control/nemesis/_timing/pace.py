@@ -129,7 +129,8 @@ class Pace:
         self._elections_ns.append(first_ns - progress.started_ns)
         # How nodes answer without a fault tells a follower from a broken node; see `AfterHeal`.
         yield from self.wait(lambda: progress.ended >= OK_MIN, patience_ns)
-        yield from self.wait(lambda: len(progress.asked) > 1, self.election_ns)
+        if not progress.has_one_node:
+            yield from self.wait(lambda: len(progress.asked) > 1, self.election_ns)
 
     def end(self, writes: int) -> Steps:
         """Undo all faults; wait for so many writes, and for enough to give a verdict."""

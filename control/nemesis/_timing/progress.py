@@ -11,11 +11,18 @@ class Progress:
     """Counts and times of the operations of one run."""
 
     def __init__(
-        self, is_write: Callable[[Op], bool], started_ns: int, dead_after_s: float | None = None
+        self,
+        is_write: Callable[[Op], bool],
+        started_ns: int,
+        dead_after_s: float | None = None,
+        *,
+        has_one_node: bool = False,
     ) -> None:
         """`started_ns`: when the nodes were started. A cluster counts as dead if it answers no
         write for `dead_after_s` without a fault; None: it never does."""
         self.dead_after_s = dead_after_s
+        self.has_one_node = has_one_node
+        """Whether all clients ask the same node."""
         self.started_ns = started_ns
         self.oks = 0
         self.ended = 0

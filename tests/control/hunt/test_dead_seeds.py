@@ -7,7 +7,9 @@ from tests.control.hunt import sick_store
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.commands.cli import main
+from labrys.control.hunt._search.suspects import suspect_checks
 from labrys.control.interruption import Interruption
+from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.sim.kernel._programs import log_budget
 from labrys.control.sim.own import requirements
@@ -44,12 +46,21 @@ def test_a_cluster_that_takes_no_write_is_given_up_and_is_not_valid_if_it_recove
     checkers = outcome.results["checkers"]
     assert outcome.results["verdict"] == Verdict.UNKNOWN
     assert "it was given up" in checkers["evidence"]["summary"]
+    assert "healthy_within_s" in checkers["evidence"]["hint"]
+    assert "evidence" in suspect_checks(outcome.results), "a hunt with this seed is not valid"
     assert checkers["coverage"]["data"]["kinds"]["kill"]["applied"] == 1
     assert exit_codes(outcome, "check", "replay") == [3, 3]
 
 
 def test_a_slow_cluster_gets_its_time_after_each_fault(tmp_path):
     assert run(tmp_path, "slow", **KILLS).results["verdict"] == Verdict.VALID
+
+
+def test_the_first_fault_of_a_slow_server_does_not_wait_for_a_second_node(tmp_path):
+    outcome = run(tmp_path, "slow-start", **KILLS | {"rate": 50, "fault_rounds": 1})
+    main_ns = outcome.run.read_history().phases.began_ns["main"]
+    first, *_ = read_ledger(outcome.run.ledger)
+    assert first.time - main_ns < main_ns / 2
 
 
 def test_a_cluster_may_say_that_it_is_slower(tmp_path):
