@@ -7,8 +7,10 @@ episodes, each with one theme, which begin and end with a cluster that has just 
 
 import random
 from collections.abc import Callable, Collection, Iterator, Sequence
-from itertools import islice
+from itertools import cycle, islice
 from typing import Any, Final
+
+from msgspec.structs import replace
 
 from labrys.control.disks.volume import LOSE, TEAR
 from labrys.control.nemesis._timing.moves import (
@@ -29,6 +31,7 @@ from labrys.control.nemesis._timing.moves import (
     Move,
     kind_of,
 )
+from labrys.control.nemesis.cluster.membership import Membership
 
 _BACKLOG: Final = 20
 """A burst that is longer than the usual batch of a leader."""
@@ -70,6 +73,7 @@ class _Drawing:
         self._crashes = [how for how in (KILL, KILL, LOSE, LOSE, TEAR) if kind_of(how) in kinds]
         self._aims_at_files = has_files and bool(self._crashes)
         self._others = [kind for kind in kinds if kind not in KINDS]
+        self._in_turn = cycle(self._others)
 
     def endless(self) -> Iterator[Move]:
         """Yield episodes. The themes take turns, and the costly one never comes first."""
@@ -80,6 +84,7 @@ class _Drawing:
             themes += [self._forgotten_promises] * 2 + [self._rival_leaders]
         if self._aims_at_files:
             themes += [self._crash_at_file] * 4
+        themes += [self._weakened_pivot] * len(self._others)
         while True:
             order = self._rng.sample(themes, len(themes))
             order.insert(self._rng.randint(len(order) // 2, len(order)), self._snapshots)
@@ -142,6 +147,12 @@ class _Drawing:
         )
         yield from self._after_crash()
 
+    def _weakened_pivot(self) -> Iterator[Move]:
+        """A node takes writes under another kind of fault, and then has to carry them alone."""
+        yield self._move(self._pick(FOLLOWER, LEADER), also=next(self._in_turn), writes=2)
+        yield self._move(RECOVERED, restart=0.7, also=None)
+        yield self._move(also=None)
+
     def _snapshots(self) -> Iterator[Move]:
         """A node misses so many writes that it needs a snapshot, and one of the nodes crashes."""
         in_transfer: dict[str, Any] = {"until_file": RARE_PLACE, "file_of": OTHER}
@@ -185,12 +196,14 @@ class _Drawing:
         is_weakened = self._others and self._chance(_WITH_ANOTHER)
         usual: dict[str, Any] = {
             "restart": self._pick(*self._crashes) if crashes else None,
-            "also": self._pick(*self._others) if is_weakened else None,
+            "also": next(self._in_turn) if is_weakened else None,
             "read_first": self._chance(_READ_FIRST) and fields.keys().isdisjoint(_AT_STEP),
             "hasty": self._chance(0.7),
         }
         draw = self._rng.randrange(10**6)
-        return Move(pivot=pivot, away=tuple(away), read_last=True, draw=draw, **usual | fields)
+        move = Move(pivot=pivot, away=tuple(away), read_last=True, draw=draw, **usual | fields)
+        # A bare majority cannot remove one of its nodes.
+        return replace(move, away=(), burst=0) if move.also == Membership.kind else move
 
     def _pick(self, *among: Any) -> Any:
         return self._rng.choice(among)

@@ -48,6 +48,7 @@ STEP: Final = "step"
 """In the ledger: the event of a fault that follows a move which has ended at a step."""
 MOVES_MAX: Final = 10_000
 COUNT_MAX: Final = 100_000
+WAIT_MAX_S: Final = 3600
 
 
 class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -55,8 +56,8 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
 
     pivot: str = FOLLOWER
     """The node that stays in the majority: a `follower`, the `leader`, the `newcomer` of the last
-    move, or the node that last `recovered` from a crash at a file operation. If the last move has
-    ended with such a crash, it is always that node, and there is no `restart`."""
+    move, or the node that last `recovered` from a crash at a file operation or from `also`. If the
+    last move has ended with such a crash, it is always that node, and there is no `restart`."""
     restart: str | None = None
     """Crash the pivot and start it again: `kill`, or a power failure that will `lose`, `tear` or
     `always-tear` unflushed writes."""
@@ -69,12 +70,14 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     """Another kind of fault, which lasts for this move and is aimed at the pivot if possible."""
     burst: int = 0
     """How many writes go to a leader that has just been cut off."""
+    wait_s: float = 0.0
+    """How long the clients wait before they ask the majority, instead of being refused."""
     read_first: bool = False
     """Whether the majority has to answer a read before it gets a write."""
     writes: int = 1
     """How many writes the majority has to acknowledge."""
     read_last: bool = False
-    """Whether the clients then read, also at the nodes that are cut off."""
+    """Whether the clients then read, also at the nodes that are cut off or paused."""
     until_sent: int | None = None
     """End early when the step with this number is sent in an exchange. The next move loses it."""
     until_heard: int | None = None
@@ -177,6 +180,8 @@ def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> No
     for name, least in {"burst": 0, "writes": 1, "until_sent": 1, "until_heard": 1}.items():
         if (count := getattr(move, name)) is not None and not least <= count <= COUNT_MAX:
             raise UsageError(f"{name}: must be from {least} to {COUNT_MAX:,}, not {count}")
+    if not 0 <= move.wait_s <= WAIT_MAX_S:
+        raise UsageError(f"wait_s: must be from 0 to {WAIT_MAX_S} seconds, not {move.wait_s:g}")
     if move.away and not has_minority:
         raise UsageError("away: a minority needs 3 nodes or more; leave it out")
     if move.also in KINDS:

@@ -82,7 +82,8 @@ class Asking:
         """Measure the latency, and show how healthy nodes refuse; see `AfterHeal`."""
         load = self._load
         is_well = self.until_written(Move(), nodes, first=nodes, patience_ns=self.long_wait_ns)
-        for is_write in () if self._followers_refuse else (True, False):
+        is_enough = self._followers_refuse or load.has_few_workers
+        for is_write in () if is_enough else (True, False):
             for node in nodes:
                 if node != load.writer:
                     load.send(node, is_write=is_write)
@@ -96,19 +97,26 @@ class Asking:
         self._wait_for(lambda: not load.open[leader], 2 * load.latency_ns)
         if move.burst > 1 and (load.open[leader] or load.server == leader):
             for _ in range(move.burst - 1):
+                if load.has_few_workers:
+                    self._wait_for(lambda: load.is_idle, self.long_wait_ns)
                 load.send(leader, is_write=True, is_hasty=True)
             self._wait_for(lambda: False, move.burst * load.latency_ns // 2)
         load.begin_move()  # what that node has answered is no service of the majority
+
+    def hold_back(self, move: Move) -> None:
+        """Ask nothing for the `wait_s` of a move."""
+        self._wait_for(self._is_over, round(move.wait_s * SECOND_NS))
 
     def until_written(
         self, move: Move, nodes: Sequence[str], *, first: Sequence[str], patience_ns: int
     ) -> bool:
         """Ask `nodes` until the move has its writes or ends early; False: they do not answer.
 
-        The nodes of `first` are asked at once, one after the other.
+        The nodes of `first` are asked at once, one after the other. After a wait, all are.
         """
         load, world = self._load, self._world
-        self._turns, self._is_hasty = [*first], move.hasty
+        self._turns = self._in_order(move, nodes) if move.wait_s else [*first]
+        self._is_hasty = move.hasty
         self._asked_ns = began_ns = served_ns = world.now_ns
         self._sent_ns = answers = 0
         while self._watcher.stop is None and not self._is_over():
@@ -130,15 +138,18 @@ class Asking:
             self._news.wait(min(due_ns, served_ns + patience_ns))
         return True
 
-    def read_last(self, nodes: Sequence[str], cut_off: Sequence[str]) -> None:
-        """Read at the node that has served, at another one, and at those that are cut off."""
+    def read_last(self, nodes: Sequence[str], away: Sequence[str]) -> None:
+        """Read at the node that has served, at another one, and at those that are kept away.
+
+        A paused node finds the read when it wakes up, before it hears what has happened.
+        """
         load = self._load
         asked = [node for node in nodes if node == load.server]
         # Clients may still be repeating writes of earlier moves, which this node can now take.
         self._wait_for(lambda: not any(map(load.is_busy, asked)), self.outage_ns)
         if not self._followers_refuse:
             asked += [node for node in nodes if node != load.server][:1]
-        for node in (*asked, *cut_off):
+        for node in (*asked, *away):
             load.send(node, is_write=False, is_hasty=True)
         self._wait_for(lambda: not any(load.open[node] for node in asked), self._start_ns)
 

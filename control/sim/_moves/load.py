@@ -82,6 +82,9 @@ class Load:
         self._connections: dict[int, tuple[_Connection, int]] = {}
         """By worker: its connection, and the life of the node's process that it was made for."""
         self._moved: dict[int, str] = {}
+        workers = range(self._spec.concurrency)
+        self._hasty = {each for each in workers if each // len(self._nodes) % _PATIENT_EVERY}
+        """The workers with a short timeout. If there are few, each changes it as needed."""
         self._flights: dict[int, _Flight] = {}
         self._latencies_ns: deque[int] = deque(maxlen=_LATENCIES_KEPT)
         self._move = 0
@@ -114,6 +117,11 @@ class Load:
         """Whether no operation of any move is in flight."""
         return not self._flights
 
+    @property
+    def has_few_workers(self) -> bool:
+        """Whether some nodes have no worker of their own."""
+        return self._spec.concurrency < len(self._nodes)
+
     def is_busy(self, node: str) -> bool:
         """Whether an operation of any move is in flight at a node."""
         return any(flight.op.node == node for flight in self._flights.values())
@@ -127,6 +135,9 @@ class Load:
             return False
         worker = next((each for each in free if self._is_hasty(each) == is_hasty), free[0])
         self._move_to(worker, node)
+        if self.has_few_workers and self._is_hasty(worker) != is_hasty:
+            self._hasty ^= {worker}
+            self._disconnect(worker)
         op = self._offered(mask_of([worker]), is_write=is_write)
         if op is None and self.is_idle:  # the workload may be waiting for another worker
             op = self._offered(CLIENTS_MASK, is_write=None)
@@ -148,11 +159,14 @@ class Load:
         if node != self._node_of(worker):
             self._moved[worker] = node
             self.context = self.context.retired(int(self.context.process_of(mask_of([worker]))))
-            if worker in self._connections:
-                self._world.spawn(self._connections.pop(worker)[0].close)
+            self._disconnect(worker)
+
+    def _disconnect(self, worker: int) -> None:
+        if worker in self._connections:
+            self._world.spawn(self._connections.pop(worker)[0].close)
 
     def _is_hasty(self, worker: int) -> bool:
-        return worker // len(self._nodes) % _PATIENT_EVERY > 0
+        return worker in self._hasty
 
     def _offered(self, workers: int, *, is_write: bool | None) -> Op | None:
         """Return the workload's next operation for one of these workers, of this sort if it can."""

@@ -19,8 +19,10 @@ from labrys.control.disks.places import CAN_TEAR
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis._timing import events, moves, pivots
 from labrys.control.nemesis._timing.moves import KILL, PARTITION, PAUSE, POWER, STEP, Move
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.nemesis.network import grudge
+from labrys.control.nemesis.process.kill import Kill
 from labrys.control.sim._moves.asking import PATIENCE, Asking, News
 from labrys.control.sim._moves.load import Load, Wiring
 from labrys.control.sim._moves.watcher import Stop, Watcher
@@ -67,6 +69,8 @@ class Player:
         self._members = scenario.timing.members
         self._machines = {node: self._env.machines[node] for node in self._members}
         self._packages = {package.kind: package for package in nemesis._packages}
+        self._late = [each.kind for each in nemesis._packages if each.undo_order > Kill.undo_order]
+        """The kinds of faults that only running nodes can undo, such as a change of members."""
         self._news = News(world)
         self._load = Load(scenario, world, self._env.machines, wiring, self._news.wake)
         self._watcher = Watcher(world, self._machines, self._news.wake)
@@ -129,11 +133,13 @@ class Player:
         self._recovered = crashed or self._recovered
         self._record(replace(moves.mark_of(self._number, move), time=self._world.now_ns))
         self._watcher.hold()
-        self._undo(*self._in_force.keys() - {PARTITION, *move.away})
+        self._undo(*self._in_force.keys() - {PARTITION, *self._late, *move.away})
         if move.restart and not crashed:
             self._crash(pivot, move.restart, move.draw)
         self._regroup(move, pivot, leader, is_alone=crashed in self._holders)
         at_step, self._at = self._at, {}
+        self._watcher.release()
+        self._undo(*self._late)
         if move.also is not None:
             self._weaken(move.also, pivot, move.draw)
         self._load.begin_move()
@@ -178,6 +184,7 @@ class Player:
         """Wait for the writes or an early end; return False if the cluster is stuck."""
         load, nodes = self._load, self._askable
         is_without_leader = self._last_leader in self._minority
+        self._asking.hold_back(move)
         ask = partial(self._asking.until_written, move, nodes)
         first = [node for node in nodes if node == load.writer and self._is_up(node)]
         if move.also is not None and not ask(first=first, patience_ns=self._asking.outage_ns):
@@ -205,8 +212,8 @@ class Player:
                 self._crash(stop.node, move.crash or self._worst_crash(stop, move), move.draw)
         elif move.read_last:
             self._watcher.disarm()
-            cut_off = [node for node in self._scenario.client_nodes if node in self._minority]
-            self._asking.read_last(nodes, cut_off if move.away == (PARTITION,) else ())
+            away = [node for node in self._scenario.client_nodes if node in self._minority]
+            self._asking.read_last(nodes, () if KILL in move.away else away)
         return True
 
     def _reunite(self) -> bool:
@@ -242,11 +249,15 @@ class Player:
 
     def _weaken(self, kind: str, pivot: str, draw: int) -> None:
         """Apply a fault of another kind. If it is for any one node, that is the pivot."""
-        plan = events.without_event(self._packages[kind].plan(draw, kind))
+        package = self._packages[kind]
+        plan = package.plan(draw, kind)
+        if isinstance(package, EventFault):
+            plan = events.without_event(plan)
         if pivots.is_for_any_node(plan):
-            plan = pivots.aimed_at(plan, [pivot])
+            plan, self._recovered = pivots.aimed_at(plan, [pivot]), pivot
+        self._spared.clear()  # a node that has lost its data or its vote may need all others
         self._in_force[kind] = []
-        self._ask_nemesis(self._packages[kind].start_f, plan)
+        self._ask_nemesis(package.start_f, plan)
 
     def _strike(self, kind: str, nodes: list[str], **more: str) -> None:
         plan: dict[str, Any] = {"targets": "named", "nodes": nodes, **more}
@@ -261,6 +272,8 @@ class Player:
         for kind, package in self._packages.items():
             if kind in kinds and self._in_force.pop(kind, None) is not None:
                 self._ask_nemesis(package.stop_f, None)
+                if kind in self._late and self._nemesis._active[kind]:
+                    self._in_force[kind] = []  # perhaps it needs a node that is away
 
     def _ask_nemesis(self, f: str, plan: dict[str, Any] | None) -> None:
         at: dict[str, Any] = {}

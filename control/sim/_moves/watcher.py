@@ -78,6 +78,13 @@ class Watcher(Observer):
             if machine.process is not None:
                 machine.process.hold(Hold.EVENT)
 
+    def release(self) -> None:
+        """Let all nodes continue before the next `begin`."""
+        self.disarm()
+        for machine in self._machines.values():
+            if machine.process is not None:
+                machine.process.release(Hold.EVENT)
+
     def disarm(self) -> None:
         """Let the current move no longer end early."""
         self._move = Move()

@@ -80,6 +80,8 @@ def test_a_number_of_moves_fits_into_a_command_and_other_specs_do_not_mention_th
         ({"moves": [{"restart": "crash"}]}, "move 1: .*crash 'crash'"),
         ({"moves": [{"away": ["power"]}]}, "move 1: away: .*fault 'power'"),
         ({"moves": [{"writes": 0}]}, "move 1: writes: must be from 1"),
+        ({"moves": [{"wait_s": -1}]}, "move 1: wait_s: must be from 0"),
+        ({"moves": [{"wait_s": float("nan")}]}, "move 1: wait_s: must be from 0"),
         ({"moves": [{"also": "kill"}]}, "belongs to away, restart or crash"),
         ({"moves": [{"crash": "kill"}]}, "no effect without until_file"),
         ({"moves": [{"away": ["pause"]}], "faults": ["kill"]}, "move 1: needs pause"),

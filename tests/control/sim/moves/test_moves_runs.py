@@ -125,6 +125,47 @@ def test_a_crash_follows_an_answer_that_came_before_its_flush(mode, verdict, tmp
     assert played(spec, tmp_path).results["verdict"] == verdict
 
 
+def test_clients_that_wait_for_the_election_are_not_refused(tmp_path):
+    def refusals(wait_s):
+        spec = spec_of([{**CUT, "restart": "kill", "wait_s": wait_s}] * 4)
+        return sum(not each.is_ok for each in main_operations(played(spec, tmp_path)))
+
+    assert refusals(wait_s=3) == 0 < refusals(wait_s=0)
+
+
+def test_one_client_sends_a_whole_burst_and_soon_gives_up_each_write(tmp_path):
+    spec = spec_of([{**CUT, "burst": 3, "hasty": True}], system=RAFT, concurrency=1)
+    operations = main_operations(played(spec, tmp_path))
+    burst = [each for each in operations if each.completion.type is OpType.INFO]
+    assert len(burst) == 3
+    assert all(each.completion.time - each.invoke.time < 1e9 for each in burst)
+
+
+@pytest.mark.parametrize(("flaw", "verdict"), [("local-read", "invalid"), (None, "valid")])
+def test_a_paused_leader_finds_a_read_when_it_wakes_up(flaw, verdict, tmp_path):
+    fields = {"system": RAFT, "system_options": {"flaw": flaw} if flaw else {}}
+    listed = [{"away": ["partition", "pause"], "read_last": True}, {"swap": False, **CUT}]
+    spec = spec_of(listed, workload_options={"threads_per_key": 9}, **fields)
+    assert played(spec, tmp_path).results["verdict"] == verdict
+
+
+@pytest.mark.parametrize("kind", ["membership", "corrupt"])
+def test_moves_continue_after_a_fault_that_leaves_a_node_unable_to_vote(kind, tmp_path):
+    faults = {"partition": {}, kind: {"damages": ["lose-data"]} if kind == "corrupt" else {}}
+    weakened = [{"also": kind, "draw": draw} for draw in range(3)]
+    listed = [CUT] * 3 + [move for each in weakened for move in (each, CUT, CUT)]
+    outcome = played(spec_of(listed, faults=faults), tmp_path)
+    assert len(moves_in(outcome.run)) == len(listed)
+    assert outcome.results["verdict"] == "valid"
+    assert any(event.kind == kind and event.bit for event in read_ledger(outcome.run.ledger))
+
+
+def test_a_move_can_flip_bits(tmp_path):
+    faults = {"corrupt": {"damages": ["flip"], "files": ["log"]}}
+    outcome = played(spec_of([{"writes": 5}, {"also": "corrupt"}], faults=faults), tmp_path)
+    assert any(event.bit for event in read_ledger(outcome.run.ledger))
+
+
 def test_a_regression_test_that_could_not_play_all_moves_is_unknown(tmp_path):
     outcome = played(spec_of([CUT] * 9, time_limit=0.5), tmp_path)
     assert len(moves_in(outcome.run)) < 9
