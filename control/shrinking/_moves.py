@@ -5,44 +5,32 @@ chance is mostly who wins an election. A short list is cheap to run, so it is wo
 before a long one is tried.
 """
 
+from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Final, NamedTuple
+from itertools import chain, pairwise, takewhile
+from typing import Any, Final
 
 from msgspec.structs import replace
 
+from labrys.checkers.history import HEAL
+from labrys.checkers.run.errors import was_answered
 from labrys.control.nemesis._timing.moves import PARTITION, Move, kinds_of
 from labrys.control.shrinking import smaller
+from labrys.control.shrinking._short_lists import Lead, Lists
 from labrys.control.shrinking.ddmin import ddmin
-from labrys.control.shrinking.failure import Sighting
+from labrys.control.shrinking.failure import Sighting, main_began_s
 from labrys.control.shrinking.trials import Found, Trials
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
-from labrys.control.store.plans import PlayedMove, moves_in
+from labrys.control.store.plans import moves_in
 from labrys.control.store.run_directory import RunDirectory
 
-
-class _Window(NamedTuple):
-    """Some moves shortly before the failure, which are tried alone."""
-
-    size: int
-    tries: int
-    """With how many seeds."""
-    back: int = 0
-    """How many moves lie between these and the failure. The damage of a node shows only once it
-    leads, so plain moves take their place."""
-
-
-_FIRST: Final = (_Window(2, 1), _Window(3, 1), _Window(4, 1), _Window(2, 2), _Window(3, 2))
-_LATER: Final = (
-    *(_Window(3, 1, back) for back in range(1, 8)),
-    *(_Window(4, 2), _Window(6, 1)),
-    *(_Window(4, 1, back) for back in range(8, 20, 2)),
-    *(_Window(9, 2), _Window(14, 1), _Window(22, 1)),
-)
-_AFTER_WRITE: Final = 2
-"""How many moves after a write are likely to be needed to lose it."""
 _FEW_MOVES: Final = 6
 """Up to this number of moves, it is quicker to remove them one at a time."""
+_BISECTED_TO: Final = 2
+"""The last move that a failure needs is found to within this number of moves."""
+_MARGIN_S: Final = 0.02
+"""How much longer clients wait than the majority needed in the last run."""
 _GROWTH: Final = 3
 _PLAIN: Final = Move()
 _SMALL_CLUSTER: Final = 3
@@ -74,10 +62,9 @@ class MoveSearch:
         tries_max: int,
     ) -> "MoveSearch | None":
         """Return the search from a first list that fails like the run. Raises Over."""
-        spec, played = run.spec(), moves_in(run)
-        whole = replace(spec, moves=[each.move for each in played])
+        whole = replace(run.spec(), moves=[each.move for each in moves_in(run)])
         # The whole list comes early, so that there is a result when the time is up.
-        found = _first(trials, spec, _windows(played, sighting, _FIRST))
+        found = _first_shorter(trials, whole, Lead.of(run, sighting).likeliest())
         found = found or trials.search(whole, tries_max)
         return None if found is None else cls(found, trials, failed, tries_max=tries_max)
 
@@ -87,15 +74,17 @@ class MoveSearch:
         Raises Over when the time is up.
         """
         if len(self._moves) > _FEW_MOVES:
-            windows = _windows(moves_in(self._failed), self.best.sighting, _LATER)
-            self.best = _first(self._trials, self.best.spec, windows) or self.best
+            self._shorten()
         while True:
             before = self.best
             self._guess()
             self._drop_moves()
+            self._drop_workers()
+            self._drop_refusals()
             self._simplify(_with_fewer_faults)
             self._simplify(_with_fewer_operations)
             self._drop_workers()
+            self._drop_refusals()
             # What only makes the test easier to read waits until more seeds have been tried.
             if self._tries == self._tries_max:
                 self._simplify(_with_fewer_words, tries=1)
@@ -115,16 +104,26 @@ class MoveSearch:
         self.best = found or self.best
         return bool(found)
 
-    def _attempt_moves(self, moves: Sequence[Move]) -> bool:
-        return self._attempt(_with_moves(self.best.spec, moves))
+    def _attempt_moves(self, moves: Sequence[Move], tries: int | None = None) -> bool:
+        return self._attempt(_with_moves(self.best.spec, moves), tries)
+
+    def _shorten(self) -> None:
+        """Find the move that does the harm, and try short lists that end there."""
+        lead = Lead.of(self._failed, self.best.sighting)
+        if not lead.is_certain:
+            # With the same seed, the first moves of a list give the very same run.
+            moves = self._moves
+            ends = range(_BISECTED_TO, len(moves) - 1, _BISECTED_TO)
+            bisect_left(ends, True, key=lambda end: self._attempt_moves(moves[:end], 1))
+            lead = Lead.of(self._failed, self.best.sighting)
+        lists = chain(lead.likeliest(), lead.others())
+        self.best = _first_shorter(self._trials, self.best.spec, lists) or self.best
 
     def _guess(self) -> None:
         """Remove at once what a failure rarely needs."""
         moves = [each.effective for each in moves_in(self._failed)]
         plain = [replace(move, away=move.away[:1], also=None) for move in moves]
-        # The read that shows the failure is in the last move, or among the final reads.
-        quiet = [replace(move, read_first=False, read_last=False) for move in plain[:-1]]
-        any(map(self._attempt_moves, ([*quiet, *plain[-1:]], plain, moves)))
+        any(map(self._attempt_moves, (plain, moves)))
         spec = self.best.spec
         if spec.nodes > _SMALL_CLUSTER and not spec.roles:
             self._attempt(replace(spec, nodes=_SMALL_CLUSTER))
@@ -140,10 +139,20 @@ class MoveSearch:
                 tried.append(changes[0])
                 moves = [*self._moves]
                 moves[place] = replace(moves[place], **changes[0])
-                self._attempt(_with_moves(self.best.spec, moves), tries)
+                self._attempt_moves(moves, tries)
+
+    def _drop_refusals(self) -> None:
+        """Let the clients wait for the majority instead of asking it in vain."""
+        waits = _waits(self._failed)
+        for places in [[*waits], *([place] for place in waits)]:
+            moves = [
+                replace(move, wait_s=waits[place]) if place in places else move
+                for place, move in enumerate(self._moves)
+            ]
+            self._attempt_moves(moves, 1)
 
     def _drop_workers(self) -> None:
-        """Each worker adds a final read. A burst needs as many at every node as it has writes."""
+        """Each worker adds a final read. A burst may need one for each write at every node."""
         spec = self.best.spec
         nodes = len(Scenario.of(spec).client_nodes)
         longest = max(move.burst for move in self._moves)
@@ -156,28 +165,30 @@ class MoveSearch:
             pass
 
 
-def _first(trials: Trials, spec: Spec, lists: Iterator[tuple[Sequence[Move], int]]) -> Found | None:
-    """Return the test with the first list that fails with one of its number of seeds."""
-    found = (trials.search(_with_moves(spec, moves), tries) for moves, tries in lists)
-    return next(filter(None, found), None)
+def _first_shorter(trials: Trials, spec: Spec, lists: Lists) -> Found | None:
+    """Return the test with the first list that is shorter than its own, and fails too."""
+    assert isinstance(spec.moves, list)
+    for moves, tries in lists:
+        is_shorter = len(moves) < len(spec.moves)
+        if is_shorter and (found := trials.search(_with_moves(spec, moves), tries)):
+            return found
+    return None
 
 
-def _windows(
-    played: Sequence[PlayedMove], sighting: Sighting, windows: Sequence[_Window]
-) -> Iterator[tuple[Sequence[Move], int]]:
-    """Yield the moves that lead up to the failure, each list with a number of seeds.
-
-    If only the final reads have shown it, it probably happened soon after its last operation.
-    """
-    moves = [each.effective for each in played]
-    end = sum(each.at_s < sighting.ended_s for each in played)
-    if sighting.evidence and len(sighting.evidence) < len(sighting.ops):
-        shown_s = max(each.at_s for each in sighting.evidence)
-        end = min(end, sum(each.at_s <= shown_s for each in played) + _AFTER_WRITE)
-    swap = Move(away=moves[-1].away[:1], read_last=True, hasty=True) if moves else _PLAIN
-    for size, tries, back in windows:
-        if size < len(moves) and back < end:
-            yield [*moves[max(0, end - back - size) : end - back], *[swap] * min(back, 2)], tries
+def _waits(run: RunDirectory) -> dict[int, float]:
+    """Return how long the majority gave no answer, by the place of each move that was refused."""
+    history, played = run.read_history(), moves_in(run)
+    main_s, heal_s = main_began_s(history), history.phases.began_ns.get(HEAL, 0) / 1e9
+    times_s = [*(main_s + each.at_s for each in played), heal_s]
+    waits = {}
+    for place, (start_s, end_s) in enumerate(pairwise(times_s)):
+        asked = [each for each in history.operations if start_s < each.invoke.time / 1e9 < end_s]
+        refused = len([*takewhile(lambda each: not was_answered(each), asked)])
+        move = played[place].move
+        if refused > move.burst and not move.wait_s:
+            until_s = asked[refused].invoke.time / 1e9 if refused < len(asked) else end_s
+            waits[place] = round(until_s - start_s + _MARGIN_S, 2)
+    return waits
 
 
 def _with_moves(spec: Spec, moves: Sequence[Move]) -> Spec:

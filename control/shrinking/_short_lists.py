@@ -1,0 +1,131 @@
+"""The short lists of moves that are tried in place of a long one.
+
+Removing moves one by one takes too many tries, because each removal changes all that follows. So
+the search first guesses. Most failures need only the last few moves before they show, or one of
+a few plain patterns.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import accumulate
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from labrys.checkers.history import HEAL, PHASE, History
+from labrys.control.disks.volume import LOSE
+from labrys.control.judging.live import Onlooker
+from labrys.control.nemesis._timing import moves
+from labrys.control.nemesis._timing.moves import AWAY, KILL, NEWCOMER, POWER, Move
+from labrys.control.shrinking.failure import Sighting
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.store.plans import moves_in
+from labrys.control.store.run_directory import RunDirectory
+
+_NEAR: Final = 3
+"""How many moves a crash at a file operation may lie before a failure that it has caused."""
+_BURST: Final = 3
+"""Enough writes to make the log of a deposed leader longer than that of its successor."""
+_BACK: Final = (2, 4, 6, 9, 12, 15, 18)
+"""How far before the failure further windows end. The damage of a node shows only once it leads."""
+
+Lists = Iterator[tuple[Sequence[Move], int]]
+"""Each list comes with the number of seeds that it is worth."""
+
+
+class Lead(NamedTuple):
+    """The moves of a run up to the one in which its failure shows."""
+
+    moves: list[Move]
+    is_certain: bool
+    """Otherwise it has shown only after the last move, and may have happened in any of them."""
+    compares_reads: bool
+    """Whether it takes two reads to show it. Otherwise an early read might change its name."""
+
+    @classmethod
+    def of(cls, run: RunDirectory, sighting: Sighting) -> "Lead":
+        """Find that move. A run goes on for a while after a violation, until it is judged."""
+        scenario, history, played = Scenario.of(run.spec()), run.read_history(), moves_in(run)
+        end = sum(each.at_s < sighting.ended_s for each in played)
+        shown_in = _first_violation(scenario, history) if sighting.ops else None
+        listed = [each.effective for each in played[: min(end, shown_in or end)]]
+        # Without the earlier moves it takes more writes to come to a snapshot, or to a new sector.
+        totals = accumulate(each.writes for each in listed)
+        patient = [
+            replace(move, writes=min(total, moves.COUNT_MAX)) if move.until_file else move
+            for move, total in zip(listed, totals, strict=True)
+        ]
+        reads = sum(scenario.workload.has_no_effect(history.ops[index]) for index in sighting.ops)
+        return cls(patient, shown_in is not None or end < len(played), reads > 1)
+
+    def likeliest(self) -> Lists:
+        """Yield the lists that are tried first."""
+        for each in (*self._last_crash(), *self._patterns()):
+            yield self._with_reads(each), 1
+        yield from self._windows((3, 1), (5, 1), (3, 2), (5, 2))
+
+    def others(self) -> Lists:
+        """Yield longer lists, and lists from further back."""
+        yield from self._windows((8, 1))
+        for back in _BACK:
+            if back < len(self.moves):
+                yield self._with_reads([*self.moves[:-back][-4:], self._swap, self._swap]), 1
+        yield from self._windows((8, 2), (14, 1), (22, 1))
+
+    def _windows(self, *sizes_and_tries: tuple[int, int]) -> Lists:
+        *before, last = self.moves or [Move()]
+        if not last.until_file:  # its first answers have shown the failure
+            last = replace(last, writes=1)
+        for size, tries in sizes_and_tries:
+            if size <= len(before):
+                yield self._with_reads([*before[1 - size :], last]), tries
+
+    def _with_reads(self, listed: list[Move]) -> list[Move]:
+        """Return the list with only the reads that the failure may need."""
+        if self.compares_reads:
+            return listed
+        *before, last = listed
+        return [*(replace(each, read_first=False, read_last=False) for each in before), last]
+
+    def _last_crash(self) -> Iterator[list[Move]]:
+        """Yield the last crash at a file operation, alone and followed by a swap."""
+        crash = next((each for each in reversed(self.moves[-_NEAR:]) if each.until_file), None)
+        if crash is None:
+            return
+        alone = replace(crash, restart=None, also=None, burst=0, read_first=False)
+        yield [replace(alone, away=())]
+        if away := self._swap.away:
+            yield [replace(alone, away=away), self._swap]
+
+    def _patterns(self) -> Iterator[list[Move]]:
+        """Yield the plainest ways to lose a write, with the kinds of faults of the run."""
+        swap, kinds = self._swap, moves.kinds_of(self.moves)
+        read = replace(swap, read_first=True)
+        yield [read]
+        if POWER in kinds or KILL in kinds:
+            restart = replace(read, restart=LOSE if POWER in kinds else KILL)
+            yield [swap, restart] if swap.away else [restart]
+        if swap.away:
+            yield [replace(swap, burst=_BURST), swap]
+            yield [replace(swap, burst=2), swap, replace(swap, pivot=NEWCOMER)]
+            yield [replace(swap, burst=1, until_heard=1, hasty=False), swap]
+
+    @property
+    def _swap(self) -> Move:
+        away = [kind for kind in AWAY if any(kind in each.away for each in self.moves)]
+        return Move(away=tuple(away[:1]), read_last=True, hasty=True)
+
+
+def _first_violation(scenario: Scenario, history: History) -> int | None:
+    """Return the number of the first move after which the history is invalid."""
+    onlooker = Onlooker(scenario.workload, scenario.options, None, lambda _: None, lambda _: None)
+    number = 0
+    for op in history.ops:
+        if not op.is_client and (moves.number_of(op) or op.f == PHASE):
+            onlooker._look_now()
+            if onlooker.violation is not None:
+                return max(number, 1)  # it may even have shown before the first move
+            if op.value == HEAL:
+                break
+            number = moves.number_of(op) or 0
+        onlooker.see(op)
+    return None
