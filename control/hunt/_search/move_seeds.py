@@ -6,38 +6,50 @@ for what moves cannot see, such as retries, leases and stalled threads. If the s
 cannot be seen, moves lose their advantage, and it is the other way round.
 """
 
+import math
 import random
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
-from labrys.control.clients.router import _is_stateless
 from labrys.control.hunt._search import small_seeds
 from labrys.control.hunt._search.small_seeds import OTHER_EVERY
 from labrys.control.nemesis._timing import moves
+from labrys.control.nemesis.package import deal
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import NOT_WITH_MOVES
 from labrys.control.spec.spec import Spec
 from labrys.control.systems.base import KeepsData
 
-_APPEND_WEIGHTS: Final = (300, 40)
-"""How much more often than others `append` is the workload, in the early seeds and later. A lost
-write shows only if no other overwrites it."""
-_EARLY_SEEDS: Final = 20
+_APPEND: Final = {"append": 300}
+"""How much more often than others. A lost write shows only if no other overwrites it."""
+_ANY_WORKLOAD_FROM: Final = {1: 5, 2: 14}
+"""By the place among four seeds: from which seed on it has no such preference. A bug in a cas or a
+transaction shows only in a workload that has them."""
 _FIVE_EVERY: Final = 4
 """The interval between seeds with five nodes, on which a move costs more CPU time."""
 _MOVES: Final = {3: 48, 5: 20}
-_WITHOUT_PROCESSES: Final = 3
-"""The factor for the number of moves if the nodes are objects inside labrys, which are cheap."""
-_WORKERS_PER_NODE: Final = 24
-"""Enough for a burst that is longer than the usual batch of a leader."""
-_STATEFUL_WORKERS_PER_NODE: Final = 3
-"""For other workloads, which may need every worker in their final reads."""
+
 _PLAIN_SEEDS: Final = 3
-_WITH_ANOTHER: Final = 0.5
-"""After the plain seeds: how often one more kind of fault takes part."""
+_WITH_OTHERS: Final = 0.7
+"""After the plain seeds: how often other kinds of faults take part."""
+_NARROW_SEEDS: Final = 8
+_OTHERS_MAX: Final = 3
+"""How many of them take part after the narrow seeds, which have only one."""
 _NOTHING_NEW: Final = ("restart-storm", "oom", "freeze", "slow-cpu", "bandwidth", "flap", "loss")
 """The kinds that only stop, cut off or slow down a node, at a higher cost than moves do."""
 _TIME_LIMIT_S: Final = 300.0
+
+
+class _Size(NamedTuple):
+    workers_per_node: int
+    ops_per_key: int
+
+
+_OF_APPEND: Final = _Size(24, 500)
+"""Enough for a burst that is longer than the usual batch of a leader."""
+_OF_OTHERS: Final = _Size(3, 60)
+"""The outcome of a burst is unknown. With many such operations on one key, the check of a queue or
+a lock would take minutes and decide nothing."""
 
 
 def suit(spec: Spec, asked_for: Collection[str]) -> bool:
@@ -67,7 +79,8 @@ def is_turn(spec: Spec, seed: int) -> bool:
 
 def workloads(spec: Spec, seed: int) -> Mapping[str, int]:
     """Return how much more often than others a seed chooses some workloads."""
-    return {"append": _APPEND_WEIGHTS[small_seeds.place_of(spec, seed) >= _EARLY_SEEDS]}
+    place = small_seeds.place_of(spec, seed)
+    return {} if place >= _ANY_WORKLOAD_FROM.get(place % OTHER_EVERY, math.inf) else _APPEND
 
 
 def nodes_of(spec: Spec, seed: int, asked_for: Collection[str]) -> int:
@@ -85,11 +98,10 @@ def draw(
 ) -> dict[str, Any]:
     """Return the faults of a seed, some of the `possible`, and the fields that were not set."""
     scenario, nodes = Scenario.of(spec), nodes_of(spec, seed, asked_for)
-    workers = _WORKERS_PER_NODE if _is_stateless(scenario.workload) else _STATEFUL_WORKERS_PER_NODE
-    factor = 1 if scenario.backend.runs_programs else _WITHOUT_PROCESSES
+    workers = _size(spec).workers_per_node
     drawn: dict[str, Any] = {
         "nodes": nodes,
-        "moves": _MOVES[3 if nodes <= 3 else 5] * factor,
+        "moves": _MOVES[3 if nodes <= 3 else 5],
         "concurrency": workers * (len(scenario.client_nodes) if spec.roles else nodes),
         "follow_leader": True,
         "time_limit": _TIME_LIMIT_S,
@@ -101,9 +113,11 @@ def draw(
     placed = moves.KINDS if has_minority else (moves.KILL, moves.POWER)
     kinds = [kind for kind in possible if kind in placed]
     others = [kind for kind in possible if kind not in (*moves.KINDS, *_NOTHING_NEW)]
-    is_plain = small_seeds.place_of(spec, seed) < _PLAIN_SEEDS
-    if others and not is_plain and rng("another").random() < _WITH_ANOTHER:
-        kinds.append(rng("faults").choice(others))
+    place = small_seeds.place_of(spec, seed)
+    if others and place >= _PLAIN_SEEDS and rng("another").random() < _WITH_OTHERS:
+        count = 1 if place < _NARROW_SEEDS else _OTHERS_MAX
+        turns = range(place * count, (place + 1) * count)
+        kinds += [deal([(kind,) for kind in others], turn, f"{spec.seed}/others") for turn in turns]
     given = spec.faults if isinstance(spec.faults, dict) else {}
     return fields | {
         "fault_timing": None,
@@ -111,11 +125,15 @@ def draw(
     }
 
 
-def workload_options(concurrency: int) -> Mapping[str, tuple[Any, ...]]:
+def workload_options(spec: Spec, concurrency: int) -> Mapping[str, tuple[Any, ...]]:
     """Return what such a seed draws the options of its workload from."""
     return {
         "threads_per_key": (concurrency,),
-        "ops_per_key": (500,),
+        "ops_per_key": (_size(spec).ops_per_key,),
         "keys": (2,),
         "sessions": (None, True, True),
     }
+
+
+def _size(spec: Spec) -> _Size:
+    return _OF_APPEND if spec.workload in _APPEND else _OF_OTHERS

@@ -1,10 +1,15 @@
 """Most seeds of a simulated hunt play moves."""
 
+from functools import partial
+
 import pytest
 from tests.control.hunt.test_small_seeds import seeds
+from tests.control.sim.events.test_events import played
+from tests.control.sim.moves.test_moves_runs import RAFT
 
 from labrys.control.hunt.swarm import vary
 from labrys.control.spec.spec import resolve
+from labrys.control.suite.every_workload import trial_of_any
 
 
 def test_three_seeds_in_four_play_moves_and_the_others_have_a_steady_load():
@@ -21,9 +26,28 @@ def test_nodes_whose_steps_cannot_be_seen_mostly_keep_their_rounds():
     assert [spec.moves is not None for spec in drawn] == [False, False, False, True] * 2
 
 
-def test_later_seeds_add_another_kind_of_fault():
-    kinds = {kind for spec in seeds(range(28)) if spec.moves for kind in spec.fault_kinds}
-    assert kinds > {"partition", "pause", "kill", "power"}
+@pytest.mark.parametrize("given", [{"system": "raftkv", "no_invariants": True}, {"system": RAFT}])
+def test_a_hunt_begins_with_append_and_soon_turns_to_other_workloads(given):
+    fields = {"env": "sim", "seed": 1, **given}
+    trial = trial_of_any(fields, partial(vary, asked_for=fields))
+    drawn = [spec.workload for spec in map(trial.spec_of, range(1, 41)) if spec.moves]
+    assert drawn[:3] == ["append"] * 3
+    assert 0.25 < 1 - drawn.count("append") / len(drawn) < 0.6
+
+
+@pytest.mark.parametrize("workload", ["queue", "lock"])
+def test_a_seed_leaves_so_few_outcomes_unknown_that_its_check_decides(workload, tmp_path):
+    (spec,) = seeds([0], system="raftkv", no_invariants=True, workload=workload)
+    assert spec.moves
+    assert played(spec, tmp_path).results["verdict"] == "valid"
+
+
+def test_later_seeds_add_the_other_kinds_of_faults():
+    placed = {"partition", "pause", "kill", "power"}
+    others = [{*spec.fault_kinds} - placed for spec in seeds(range(20)) if spec.moves]
+    assert not any(others[:3])
+    assert max(map(len, others)) == 3
+    assert set().union(*others) >= {"reset", "delay", "clock", "disk"}
 
 
 @pytest.mark.parametrize(
