@@ -57,10 +57,9 @@ def test_a_slow_cluster_gets_its_time_after_each_fault(tmp_path):
 
 
 def test_the_first_fault_of_a_slow_server_does_not_wait_for_a_second_node(tmp_path):
-    outcome = run(tmp_path, "slow-start", **KILLS | {"rate": 50, "fault_rounds": 1})
-    main_ns = outcome.run.read_history().phases.began_ns["main"]
+    outcome = run(tmp_path, "slow-start", **KILLS | {"fault_rounds": 1})
     first, *_ = read_ledger(outcome.run.ledger)
-    assert first.time - main_ns < main_ns / 2
+    assert 20 < first.time / 1e9 < 30, "the server serves after 20 simulated seconds"
 
 
 def test_a_cluster_may_say_that_it_is_slower(tmp_path):
