@@ -23,12 +23,11 @@ from labrys.control.systems.base import KeepsData
 _APPEND: Final = {"append": 300}
 """How much more often than others. A lost write shows only if no other overwrites it."""
 _ANY_WORKLOAD_FROM: Final = {1: 5, 2: 14}
-"""By the place among four seeds: from which seed on it has no such preference. A bug in a cas or a
-transaction shows only in a workload that has them."""
+"""For the second and third of every four seeds: from which place in the hunt they lose that
+preference. A bug in a cas or a transaction shows only in a workload that has them."""
 _FIVE_EVERY: Final = 4
 """The interval between seeds with five nodes, on which a move costs more CPU time."""
 _MOVES: Final = {3: 48, 5: 20}
-
 _PLAIN_SEEDS: Final = 3
 _WITH_OTHERS: Final = 0.7
 """After the plain seeds: how often other kinds of faults take part."""
