@@ -79,12 +79,12 @@ class MoveSearch:
             before = self.best
             self._guess()
             self._drop_moves()
-            self._drop_workers()
             self._drop_refusals()
+            self._drop_workers()
             self._simplify(_with_fewer_faults)
             self._simplify(_with_fewer_operations)
-            self._drop_workers()
             self._drop_refusals()
+            self._drop_workers()
             # What only makes the test easier to read waits until more seeds have been tried.
             if self._tries == self._tries_max:
                 self._simplify(_with_fewer_words, tries=1)
@@ -149,7 +149,7 @@ class MoveSearch:
                 replace(move, wait_s=waits[place]) if place in places else move
                 for place, move in enumerate(self._moves)
             ]
-            self._attempt_moves(moves, 1)
+            self._attempt_moves(moves)
 
     def _drop_workers(self) -> None:
         """Each worker adds a final read. A burst may need one for each write at every node."""
@@ -157,7 +157,7 @@ class MoveSearch:
         nodes = len(Scenario.of(spec).client_nodes)
         longest = max(move.burst for move in self._moves)
         for count in (1, 2, nodes, nodes * max(longest, 1), nodes * (longest + 1)):
-            if count >= spec.concurrency or self._attempt(_with_workers(spec, count), 1):
+            if count >= spec.concurrency or self._attempt(_with_workers(spec, count)):
                 return
 
     def _drop_options(self) -> None:

@@ -16,7 +16,7 @@ from labrys.control.disks.volume import LOSE
 from labrys.control.judging.live import Onlooker
 from labrys.control.nemesis._timing import moves
 from labrys.control.nemesis._timing.moves import AWAY, KILL, NEWCOMER, POWER, Move
-from labrys.control.shrinking.failure import Sighting
+from labrys.control.shrinking.failure import Sighting, main_began_s
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.plans import moves_in
 from labrys.control.store.run_directory import RunDirectory
@@ -35,7 +35,7 @@ Lists = Iterator[tuple[Sequence[Move], int]]
 class Lead(NamedTuple):
     """The moves of a run up to the one in which its failure shows."""
 
-    moves: list[Move]
+    played: list[Move]
     is_certain: bool
     """Otherwise it has shown only after the last move, and may have happened in any of them."""
     compares_reads: bool
@@ -48,14 +48,9 @@ class Lead(NamedTuple):
         end = sum(each.at_s < sighting.ended_s for each in played)
         shown_in = _first_violation(scenario, history) if sighting.ops else None
         listed = [each.effective for each in played[: min(end, shown_in or end)]]
-        # Without the earlier moves it takes more writes to come to a snapshot, or to a new sector.
-        totals = accumulate(each.writes for each in listed)
-        patient = [
-            replace(move, writes=min(total, moves.COUNT_MAX)) if move.until_file else move
-            for move, total in zip(listed, totals, strict=True)
-        ]
         reads = sum(scenario.workload.has_no_effect(history.ops[index]) for index in sighting.ops)
-        return cls(patient, shown_in is not None or end < len(played), reads > 1)
+        healed_s = history.phases.began_ns.get(HEAL, 0) / 1e9 - main_began_s(history)
+        return cls(listed, shown_in is not None or sighting.ended_s < healed_s, reads > 1)
 
     def likeliest(self) -> Lists:
         """Yield the lists that are tried first."""
@@ -65,19 +60,27 @@ class Lead(NamedTuple):
 
     def others(self) -> Lists:
         """Yield longer lists, and lists from further back."""
+        yield from self._with_old_data(2, 5)
         yield from self._windows((8, 1))
         for back in _BACK:
-            if back < len(self.moves):
-                yield self._with_reads([*self.moves[:-back][-4:], self._swap, self._swap]), 1
+            if back < len(self.played):
+                yield self._with_reads([*self._patient[:-back][-4:], self._swap, self._swap]), 1
         yield from self._windows((8, 2), (14, 1), (22, 1))
 
     def _windows(self, *sizes_and_tries: tuple[int, int]) -> Lists:
-        *before, last = self.moves or [Move()]
+        *before, last = self._patient or [Move()]
         if not last.until_file:  # its first answers have shown the failure
             last = replace(last, writes=1)
         for size, tries in sizes_and_tries:
             if size <= len(before):
                 yield self._with_reads([*before[1 - size :], last]), tries
+
+    def _with_old_data(self, *sizes: int) -> Lists:
+        """Yield the last moves, after one that has the writes of all others and no fault."""
+        for size in sizes:
+            if size < len(self.played):
+                writes = min(sum(map(_entries, self.played[:-size])), moves.COUNT_MAX)
+                yield self._with_reads([Move(writes=writes), *self.played[-size:]]), 1
 
     def _with_reads(self, listed: list[Move]) -> list[Move]:
         """Return the list with only the reads that the failure may need."""
@@ -88,7 +91,7 @@ class Lead(NamedTuple):
 
     def _last_crash(self) -> Iterator[list[Move]]:
         """Yield the last crash at a file operation, alone and followed by a swap."""
-        crash = next((each for each in reversed(self.moves[-_NEAR:]) if each.until_file), None)
+        crash = next((each for each in reversed(self._patient[-_NEAR:]) if each.until_file), None)
         if crash is None:
             return
         alone = replace(crash, restart=None, also=None, burst=0, read_first=False)
@@ -98,7 +101,7 @@ class Lead(NamedTuple):
 
     def _patterns(self) -> Iterator[list[Move]]:
         """Yield the plainest ways to lose a write, with the kinds of faults of the run."""
-        swap, kinds = self._swap, moves.kinds_of(self.moves)
+        swap, kinds = self._swap, moves.kinds_of(self.played)
         read = replace(swap, read_first=True)
         yield [read]
         if POWER in kinds or KILL in kinds:
@@ -110,9 +113,23 @@ class Lead(NamedTuple):
             yield [replace(swap, burst=1, until_heard=1, hasty=False), swap]
 
     @property
+    def _patient(self) -> list[Move]:
+        """The moves, of which each may write as much as all before it to get to its crash."""
+        totals = accumulate(map(_entries, self.played))
+        return [
+            replace(move, writes=min(total, moves.COUNT_MAX)) if move.until_file else move
+            for move, total in zip(self.played, totals, strict=True)
+        ]
+
+    @property
     def _swap(self) -> Move:
-        away = [kind for kind in AWAY if any(kind in each.away for each in self.moves)]
+        away = [kind for kind in AWAY if any(kind in each.away for each in self.played)]
         return Move(away=tuple(away[:1]), read_last=True, hasty=True)
+
+
+def _entries(move: Move) -> int:
+    """Return how much a move may have added to a log. A new leader often adds an entry too."""
+    return move.writes + move.burst + bool(move.away)
 
 
 def _first_violation(scenario: Scenario, history: History) -> int | None:

@@ -193,9 +193,10 @@ class Player:
         is_spare = self._spared.issuperset(self._minority)
         can_lead = self._has_failed_over or not is_without_leader
         has_to_serve = move.also is None and is_spare and can_lead
-        patience_ns = self._asking.long_wait_ns
-        if self._has_been_stuck and not has_to_serve:
-            patience_ns = PATIENCE * self._asking.outage_ns
+        patience_ns = PATIENCE * self._asking.outage_ns
+        if has_to_serve or not self._has_been_stuck:
+            left_ns = self._asking.long_wait_ns - round(move.wait_s * SECOND_NS)
+            patience_ns = max(patience_ns, left_ns)
         if not ask(first=first, patience_ns=patience_ns):
             self._has_been_stuck |= move.also is None
             # A further fault might cure what holds up a majority that has to serve.

@@ -41,7 +41,12 @@ def test_no_guess_has_a_kind_of_fault_that_the_run_lacks():
 def test_the_last_crash_at_a_file_is_first_tried_alone():
     crash = Move(away=("pause",), restart="kill", until_file="before flush log", crash="lose")
     first, *_ = lists_of(Lead([SWAP, crash, SWAP], is_certain=True, compares_reads=False))
-    assert first == [Move(until_file="before flush log", crash="lose")]
+    assert first == [Move(until_file="before flush log", crash="lose", writes=4)]
+
+
+def test_one_move_without_faults_can_stand_for_the_writes_of_the_earlier_ones():
+    guesses = lists_of(Lead([Move(writes=10)] * 9, is_certain=True, compares_reads=True))
+    assert [Move(writes=70), Move(writes=10), Move(writes=10)] in guesses
 
 
 def test_early_reads_stay_only_if_the_failure_compares_two():
@@ -57,14 +62,14 @@ def test_the_lead_ends_with_the_move_that_shows_the_failure_although_the_run_wen
     options = {"system_options": {"flaw": "local-read"}, "workload_options": ONE_KEY}
     lead = lead_of(spec_of(listed, system=RAFT, **options), tmp_path)
     assert lead.is_certain
-    assert len(lead.moves) in (2, 3), "the stale answer may arrive just after its move"
+    assert len(lead.played) in (2, 3), "the stale answer may arrive just after its move"
 
 
 def test_a_failure_that_only_the_final_reads_show_may_lie_in_any_move(tmp_path):
     listed = [CUT, {**CUT, "restart": "lose"}, {}]
     options = {"flaw": "ack-before-flush"}
     lead = lead_of(spec_of(listed, system=RAFT, system_options=options), tmp_path)
-    assert (len(lead.moves), lead.is_certain, lead.compares_reads) == (3, False, False)
+    assert (len(lead.played), lead.is_certain, lead.compares_reads) == (3, False, False)
 
 
 def test_a_short_list_never_grows_by_a_guess(tmp_path):
