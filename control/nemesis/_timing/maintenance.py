@@ -18,6 +18,11 @@ _DURING_START: Final = 0.25
 """How often a fault already waits while the program starts, since recovery rewrites files too."""
 _WAITS_MAX: Final = 3
 """The limit on the operations of a run, as a multiple of `within_writes`."""
+_REST_EVERY: Final = 6
+"""After so many crashes the program gets time to finish its maintenance."""
+_WRITES_BEFORE_REST: Final = 100
+_REST_S: Final = 3.0
+_REST_RATE: Final = 4.0
 
 
 class MaintenanceRounds(TakingTurns):
@@ -49,4 +54,21 @@ class MaintenanceRounds(TakingTurns):
                 yield from pace.wait(lambda: bool(progress.answers), pace.long_wait_ns)
                 if not progress.answers:
                     break
+            if has_place and self._turns.total() % _REST_EVERY == 0:
+                yield from self._rest(end_ns)
         yield from pace.end(writes=0)
+
+    def _rest(self, end_ns: int) -> Steps:
+        """Write without faults, and then hardly at all, which costs little CPU time.
+
+        Otherwise a slow compaction is always interrupted, and a bug in its result never shows.
+        """
+        pace = self._pace
+        length_ns = round(_REST_S * SECOND_NS)
+        if pace.now_ns + 3 * length_ns < end_ns:
+            yield from pace.wait(
+                lambda: len(pace.progress.writes) >= _WRITES_BEFORE_REST, length_ns
+            )
+            pace.rate_max = _REST_RATE
+            yield from pace.sleep(length_ns)
+            pace.rate_max = math.inf

@@ -20,6 +20,7 @@ from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import Spec, resolve
 
 SYSTEM = str(Path(__file__).with_name("journal_system.py"))
+LSM = str(Path(__file__).parents[4] / "benchmarks/yardstick/lsm/system.py")
 nightly = pytest.mark.nightly
 
 
@@ -124,3 +125,14 @@ def test_wrong_options_are_refused(options, message):
 def test_it_is_refused_where_it_cannot_be_seen(env, system):
     with pytest.raises(UsageError, match="at: maintenance: not available"):
         assert_possible({"kill": {"at": ["maintenance"]}}, env, system)
+
+
+@pytest.mark.parametrize(
+    ("flaw", "verdict"),
+    [("tombstone-dropped", "invalid"), pytest.param(None, "valid", marks=nightly)],
+)
+def test_a_slow_compaction_gets_time_to_finish_between_the_crashes(flaw, verdict, tmp_path):
+    fields = {"system": LSM, "system_options": {"flaw": flaw} if flaw else {}, "time_limit": 120}
+    outcome = played(spec_of("right", "kill", {"within_writes": 500}, **fields), tmp_path)
+    assert sum("compacted" in line for line in outcome.run.node_logs()["n1"]) > 1
+    assert outcome.results["verdict"] == verdict
