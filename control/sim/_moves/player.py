@@ -101,6 +101,8 @@ class Player:
         """The node that led when the last write was taken."""
         self._recovered: str | None = None
         self._has_failed_over = self._has_been_stuck = False
+        self._may_lack_votes = False
+        """Whether a node may have lost its data or its vote, which can show many moves later."""
         self._errors: list[str] = []
 
     def play(self, listed: Sequence[Move], judge: Callable[[], None]) -> Played:
@@ -190,7 +192,7 @@ class Player:
         if move.also is not None and not ask(first=first, patience_ns=self._asking.outage_ns):
             self._undo(move.also)  # the nodes need not serve in spite of it
             self._watcher.adopt()
-        is_spare = self._spared.issuperset(self._minority)
+        is_spare = self._spared.issuperset(self._minority) and not self._may_lack_votes
         can_lead = self._has_failed_over or not is_without_leader
         has_to_serve = move.also is None and is_spare and can_lead
         patience_ns = PATIENCE * self._asking.outage_ns
@@ -256,7 +258,8 @@ class Player:
             plan = events.without_event(plan)
         if pivots.is_for_any_node(plan):
             plan, self._recovered = pivots.aimed_at(plan, [pivot]), pivot
-        self._spared.clear()  # a node that has lost its data or its vote may need all others
+        self._spared.clear()
+        self._may_lack_votes |= kind in self._late
         self._in_force[kind] = []
         self._ask_nemesis(package.start_f, plan)
 

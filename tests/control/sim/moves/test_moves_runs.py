@@ -160,6 +160,19 @@ def test_moves_continue_after_a_fault_that_leaves_a_node_unable_to_vote(kind, tm
     assert any(event.kind == kind and event.bit for event in read_ledger(outcome.run.ledger))
 
 
+def test_no_majority_has_to_serve_after_a_node_was_replaced(tmp_path):
+    """With this seed, the damaged node serves in the first move but has no vote in the third."""
+    cut = {**CUT, "hasty": True, "read_last": True}
+    damage = {"pivot": "leader", "also": "corrupt", "read_first": True, "writes": 2, "draw": 551212}
+    listed = [cut | damage, cut | {"pivot": "recovered", "draw": 445649}, cut, cut]
+    settings = {"election-timeout-ms": 1000, "inflight-appends": 2}
+    fields = {"workload": "mixed", "system_options": settings, "seed": 86}
+    options = {"ops_per_key": 60, "threads_per_key": 9, "sessions": True}
+    outcome = played(spec_of(listed, workload_options=options, **fields), tmp_path)
+    assert len(moves_in(outcome.run)) == 4
+    assert outcome.results["verdict"] == "valid"
+
+
 def test_a_move_can_flip_bits(tmp_path):
     faults = {"corrupt": {"damages": ["flip"], "files": ["log"]}}
     outcome = played(spec_of([{"writes": 5}, {"also": "corrupt"}], faults=faults), tmp_path)
