@@ -24,7 +24,7 @@ from labrys.control.store.run_directory import RunDirectory
 _NEAR: Final = 3
 """How many moves a crash at a file operation may lie before a failure that it has caused."""
 _BURST: Final = 3
-"""Enough writes to make the log of a deposed leader longer than that of its successor."""
+"""Enough writes to make a deposed leader's log longer than its successor's."""
 _BACK: Final = (2, 4, 6, 9, 12, 15, 18)
 """How far before the failure further windows end. The damage of a node shows only once it leads."""
 
@@ -114,7 +114,7 @@ class Lead(NamedTuple):
 
     @property
     def _patient(self) -> list[Move]:
-        """The moves, of which each may write as much as all before it to get to its crash."""
+        """The moves, with enough writes for each one to reach its crash without the others."""
         totals = accumulate(map(_entries, self.played))
         return [
             replace(move, writes=min(total, moves.COUNT_MAX)) if move.until_file else move

@@ -19,7 +19,7 @@ _DURING_START: Final = 0.25
 _WAITS_MAX: Final = 3
 """The limit on the operations of a run, as a multiple of `within_writes`."""
 _REST_EVERY: Final = 6
-"""After so many crashes the program gets time to finish its maintenance."""
+"""The number of crashes between two rests, in which the program can finish its maintenance."""
 _WRITES_BEFORE_REST: Final = 100
 _REST_S: Final = 3.0
 _REST_RATE: Final = 4.0

@@ -141,7 +141,7 @@ class Asking:
     def read_last(self, nodes: Sequence[str], away: Sequence[str]) -> None:
         """Read at the node that has served, at another one, and at those that are kept away.
 
-        A paused node finds the read when it wakes up, before it hears what has happened.
+        A paused node may answer when it wakes up, before it has learned that it no longer leads.
         """
         load = self._load
         asked = [node for node in nodes if node == load.server]
