@@ -133,9 +133,9 @@ class Load:
         free = [worker for worker in own if worker not in self._flights]
         if not free:
             return False
-        worker = next((each for each in free if self._is_hasty(each) == is_hasty), free[0])
+        worker = next((each for each in free if (each in self._hasty) == is_hasty), free[0])
         self._move_to(worker, node)
-        if self.has_few_workers and self._is_hasty(worker) != is_hasty:
+        if self.has_few_workers and (worker in self._hasty) != is_hasty:
             self._hasty ^= {worker}
             self._disconnect(worker)
         op = self._offered(mask_of([worker]), is_write=is_write)
@@ -164,9 +164,6 @@ class Load:
     def _disconnect(self, worker: int) -> None:
         if worker in self._connections:
             self._world.spawn(self._connections.pop(worker)[0].close)
-
-    def _is_hasty(self, worker: int) -> bool:
-        return worker in self._hasty
 
     def _offered(self, workers: int, *, is_write: bool | None) -> Op | None:
         """Return the workload's next operation for one of these workers, of this sort if it can."""
@@ -221,7 +218,7 @@ class Load:
     def _connection(self, worker: int, node: str) -> _Connection:
         def make() -> Client:
             timeout_s = self._spec.op_timeout
-            if self._is_hasty(worker) and self._latencies_ns:
+            if worker in self._hasty and self._latencies_ns:
                 timeout_s = min(timeout_s, _HASTY_LATENCIES * self.latency_ns / SECOND_NS)
             return self._wiring.client(node, timeout_s=timeout_s)
 

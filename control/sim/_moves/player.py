@@ -22,7 +22,6 @@ from labrys.control.nemesis._timing.moves import KILL, PARTITION, PAUSE, POWER, 
 from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.nemesis.network import grudge
-from labrys.control.nemesis.process.kill import Kill
 from labrys.control.sim._moves.asking import PATIENCE, Asking, News
 from labrys.control.sim._moves.load import Load, Wiring
 from labrys.control.sim._moves.watcher import Stop, Watcher
@@ -69,8 +68,6 @@ class Player:
         self._members = scenario.timing.members
         self._machines = {node: self._env.machines[node] for node in self._members}
         self._packages = {package.kind: package for package in nemesis._packages}
-        self._late = [each.kind for each in nemesis._packages if each.undo_order > Kill.undo_order]
-        """The kinds of faults that only running nodes can undo, such as a change of members."""
         self._news = News(world)
         self._load = Load(scenario, world, self._env.machines, wiring, self._news.wake)
         self._watcher = Watcher(world, self._machines, self._news.wake)
@@ -135,13 +132,13 @@ class Player:
         self._recovered = crashed or self._recovered
         self._record(replace(moves.mark_of(self._number, move), time=self._world.now_ns))
         self._watcher.hold()
-        self._undo(*self._in_force.keys() - {PARTITION, *self._late, *move.away})
+        self._undo(*self._in_force.keys() - {PARTITION, *self._nemesis._late, *move.away})
         if move.restart and not crashed:
             self._crash(pivot, move.restart, move.draw)
         self._regroup(move, pivot, leader, is_alone=crashed in self._holders)
         at_step, self._at = self._at, {}
         self._watcher.release()
-        self._undo(*self._late)
+        self._undo(*self._nemesis._late)
         if move.also is not None:
             self._weaken(move.also, pivot, move.draw)
         self._load.begin_move()
@@ -259,7 +256,7 @@ class Player:
         if pivots.is_for_any_node(plan):
             plan, self._recovered = pivots.aimed_at(plan, [pivot]), pivot
         self._spared.clear()
-        self._may_lack_votes |= kind in self._late
+        self._may_lack_votes |= kind in self._nemesis._late
         self._in_force[kind] = []
         self._ask_nemesis(package.start_f, plan)
 
@@ -276,7 +273,7 @@ class Player:
         for kind, package in self._packages.items():
             if kind in kinds and self._in_force.pop(kind, None) is not None:
                 self._ask_nemesis(package.stop_f, None)
-                if kind in self._late and self._nemesis._active[kind]:
+                if kind in self._nemesis._late and self._nemesis._active[kind]:
                     self._in_force[kind] = []  # perhaps it needs a node that is away
 
     def _ask_nemesis(self, f: str, plan: dict[str, Any] | None) -> None:
