@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple
 
 from labrys.control.errors import MachineError
 from labrys.control.nemesis import shim
+from labrys.control.sim.kernel._programs.pids import FIRST_PID
 from labrys.control.systems import packages
 from labrys.control.temporary import temporary_folder
 
@@ -93,5 +94,6 @@ def first_frame(
         [f"{name}={value}" for name, value in wish["environ"].items()],
         *(int(wish["asks"]), *schedule[:4], _AHEAD_NS, _SLACK_NS, int(schedule.traces)),
         int(wish.get("announces_programs", False)),
+        wish.get("first_pid", FIRST_PID),
     )
     return marshal.dumps(facts, MARSHAL_VERSION)

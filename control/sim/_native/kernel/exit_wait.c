@@ -64,7 +64,7 @@ static void tell_relatives(void) {
 }
 
 void end_process(int status) {
-    if (self->pid == FIRST_PID) {
+    if (self->pid == setup.first_pid) {
         report_exit(WIFEXITED(status) ? WEXITSTATUS(status) : -WTERMSIG(status));
     }
     release_parent();

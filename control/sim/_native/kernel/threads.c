@@ -20,6 +20,8 @@
 #define BUSY_TURN_NS MS
 /* A stall is the longest one, halved fewer times than this. */
 #define STALL_HALVINGS 6
+/* Where Linux continues when it has given out the highest id. */
+#define PID_AFTER_WRAP 300
 #define YIELD_DOUBLINGS_MAX 10
 /* The allowance of polls in vain; ../../own/guest/threads.py explains it. Short sleeps need none
  * here, since several of them share a turn. */
@@ -37,19 +39,27 @@ int thread_count;
 bool has_news;
 
 static PRIVATE u64 scheduler_sp;
-static int tid_count;
+static int last_tid;
 static Thread *ended_thread; /* its stack is in use until the scheduler runs */
 static long stalled_until_ns;
 static long polls_left = POLLS_AT_FIRST;
+
+static int new_tid(void) {
+    int tid = last_tid ? last_tid + 1 : setup.first_pid;
+    while (tid >= PID_MAX || find_thread(tid) || find_process(tid)) {
+        tid = tid >= PID_MAX ? PID_AFTER_WRAP : tid + 1;
+    }
+    return last_tid = tid;
+}
 
 Thread *new_thread(Process *process, void (*start)(void)) {
     if (thread_count == THREADS_MAX) {
         give_up("starts more than %d threads", (long)THREADS_MAX);
     }
     Thread *thread = memset(allocate(sizeof *thread), 0, offsetof(Thread, stack));
-    threads[thread_count++] = thread;
+    thread->tid = new_tid();
     thread->process = process;
-    thread->tid = FIRST_PID + tid_count++;
+    threads[thread_count++] = thread;
     thread->signal_stack.ss_flags = SS_DISABLE;
     thread->stack_top = (u64)(thread->stack + KERNEL_STACK_BYTES) & -VECTOR_ALIGNMENT;
     /* As if it had called `switch_stacks`, which then returns to `start`. */

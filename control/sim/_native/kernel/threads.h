@@ -6,7 +6,7 @@
 
 #define FILES_MAX 4096
 #define THREADS_MAX 2048
-#define FIRST_PID 100
+#define PID_MAX 4194304 /* as in /proc/sys/kernel/pid_max; all ids are below it */
 #define SIGNAL_MAX 64
 #define ATTACHMENTS_MAX 64
 #define THREAD_NAME_BYTES 16

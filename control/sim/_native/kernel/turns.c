@@ -57,6 +57,7 @@ void receive_setup(void) {
     setup.slack_ns = take_number();
     setup.traces = take_number();
     setup.announces_programs = take_number();
+    setup.first_pid = take_number();
 }
 
 /* ---- events ---- */

@@ -21,6 +21,7 @@ typedef struct {
     long slack_ns;
     bool traces;
     bool announces_programs; /* for a debugger */
+    int first_pid;
 } Setup;
 
 extern Setup setup;

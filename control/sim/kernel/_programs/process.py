@@ -25,6 +25,7 @@ from labrys.control.sim.cpu import Cpu
 from labrys.control.sim.disk_fault import Crash
 from labrys.control.sim.kernel._programs.log_budget import LogBudget
 from labrys.control.sim.kernel._programs.observer import Observer
+from labrys.control.sim.kernel._programs.pids import first_pid
 from labrys.control.sim.kernel._programs.traced_files import TracedFiles
 from labrys.control.sim.kernel._programs.unflushed import Unflushed
 from labrys.control.sim.kernel.disk_condition import FLUSH, OPERATIONS, DiskCondition
@@ -137,6 +138,7 @@ class GuestProcess(ABC):
                 "home": machine.inside,
                 "environ": dict(environ),
                 "random": self._rng.getrandbits(63),
+                "first_pid": first_pid(life),
                 "data": machine.data_dir,
                 "asks": machine.condition is not None,
                 # It computes at once, but in its own eyes after the start.

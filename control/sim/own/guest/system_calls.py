@@ -20,7 +20,6 @@ from labrys.control.sim.own.guest import _descriptors, kernel, output, threads
 from labrys.control.sim.own.guest.endpoints import fail
 from labrys.control.sim.own.guest.escapes import refuse
 from labrys.control.sim.own.guest.sockets import Host
-from labrys.control.sim.own.guest.threads import PID
 
 _DEADLY: Final = frozenset(
     getattr(signal, f"SIG{name}")
@@ -67,8 +66,8 @@ def _set_wakeup_file(file: int, **_: object) -> int:
 
 
 def _kill(pid: int, number: int) -> None:
-    """Send a signal to this process, as nobody else is there; the real pid 100 is a stranger."""
-    if pid not in (0, PID):
+    """Send a signal to this process, as nobody else is there; the real pid is a stranger's."""
+    if pid not in (0, threads.pid):
         fail(errno.ESRCH)
     is_blocked = number in signal.pthread_sigmask(signal.SIG_BLOCK, ())
     if number in _DEADLY and not is_blocked and signal.getsignal(number) in (signal.SIG_DFL, None):
@@ -137,8 +136,8 @@ def install() -> None:
     os.statvfs = posix.statvfs = _describe_disk
     fcntl.flock = _lock(fcntl.flock)
     os.mkfifo = os.eventfd = refuse("makes a named pipe or an eventfd")
-    signal.pthread_kill = lambda thread, number: _kill(PID, number)
-    signal.raise_signal = lambda number: _kill(PID, number)
+    signal.pthread_kill = lambda thread, number: _kill(threads.pid, number)
+    signal.raise_signal = lambda number: _kill(threads.pid, number)
     signal.signal = _set_handler
     sys.modules["_thread"].interrupt_main = _interrupt_main  # type: ignore[attr-defined]
     time.sleep = threads.sleep  # type: ignore[assignment]
@@ -148,7 +147,7 @@ def install() -> None:
     signal.sigwaitinfo = signal.sigtimedwait = _taking_signal(signal.sigwaitinfo)
     signal.setitimer = signal.alarm = refuse("uses a timer that sends signals")
     os.kill = os.killpg = posix.kill = posix.killpg = _kill
-    os.getpid = posix.getpid = os.getpgrp = lambda: PID
+    os.getpid = posix.getpid = os.getpgrp = lambda: threads.pid
     os.getppid = posix.getppid = lambda: 1
     os.getloadavg = posix.getloadavg = lambda: (0.0, 0.0, 0.0)
     os.cpu_count = os.process_cpu_count = lambda: _CORES  # type: ignore[attr-defined]
