@@ -21,7 +21,7 @@ def live(wish: dict[str, Any]) -> NoReturn:
     Host.name, Host.address, Host.by_name = wish["node"], wish["host"], wish["hosts"]
     kernel.requests.clear()  # what modules did when they were imported
     facts.random, facts.mono_ns, facts.wall_ns = wish["random"], wish["mono_ns"], wish["wall_ns"]
-    threads.pid = wish["first_pid"]
+    threads.PID = wish["first_pid"]
     _disk.begin(wish)
     if error := library.labrys_enter_mounts(wish["mounts_of"].encode()):
         kernel.end("escape", f"cannot be kept from this machine's files: {os.strerror(error)}", [])

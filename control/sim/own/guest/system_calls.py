@@ -67,7 +67,7 @@ def _set_wakeup_file(file: int, **_: object) -> int:
 
 def _kill(pid: int, number: int) -> None:
     """Send a signal to this process, as nobody else is there; the real pid is a stranger's."""
-    if pid not in (0, threads.pid):
+    if pid not in (0, threads.PID):
         fail(errno.ESRCH)
     is_blocked = number in signal.pthread_sigmask(signal.SIG_BLOCK, ())
     if number in _DEADLY and not is_blocked and signal.getsignal(number) in (signal.SIG_DFL, None):
@@ -136,8 +136,8 @@ def install() -> None:
     os.statvfs = posix.statvfs = _describe_disk
     fcntl.flock = _lock(fcntl.flock)
     os.mkfifo = os.eventfd = refuse("makes a named pipe or an eventfd")
-    signal.pthread_kill = lambda thread, number: _kill(threads.pid, number)
-    signal.raise_signal = lambda number: _kill(threads.pid, number)
+    signal.pthread_kill = lambda thread, number: _kill(threads.PID, number)
+    signal.raise_signal = lambda number: _kill(threads.PID, number)
     signal.signal = _set_handler
     sys.modules["_thread"].interrupt_main = _interrupt_main  # type: ignore[attr-defined]
     time.sleep = threads.sleep  # type: ignore[assignment]
@@ -147,7 +147,7 @@ def install() -> None:
     signal.sigwaitinfo = signal.sigtimedwait = _taking_signal(signal.sigwaitinfo)
     signal.setitimer = signal.alarm = refuse("uses a timer that sends signals")
     os.kill = os.killpg = posix.kill = posix.killpg = _kill
-    os.getpid = posix.getpid = os.getpgrp = lambda: threads.pid
+    os.getpid = posix.getpid = os.getpgrp = lambda: threads.PID
     os.getppid = posix.getppid = lambda: 1
     os.getloadavg = posix.getloadavg = lambda: (0.0, 0.0, 0.0)
     os.cpu_count = os.process_cpu_count = lambda: _CORES  # type: ignore[attr-defined]

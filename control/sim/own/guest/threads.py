@@ -41,7 +41,7 @@ _polls_left = _POLLS_AT_FIRST
 _dozing: list[tuple[int, int, "Wait"]] = []
 """The timers that these threads have asked for."""
 
-pid = 100
+PID = 100
 """Each incarnation sets its own. It is also the id that the kernel has for the main thread."""
 
 _KEPT: Final = (
@@ -426,7 +426,7 @@ def install() -> None:
     Lock.__module__ = RLock.__module__ = "_thread"  # Trio looks whether threading has real ones
     fake._local = Local
     fake.get_ident = get_ident
-    fake.get_native_id = lambda: pid + get_ident() - 1
+    fake.get_native_id = lambda: PID + get_ident() - 1
     fake.start_new_thread = fake.start_new = start_new_thread
     fake._set_sentinel = _set_sentinel
     fake.start_joinable_thread = _start_joinable_thread
