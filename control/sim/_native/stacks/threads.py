@@ -89,14 +89,14 @@ def _stack_of(memory: Memory, registers: Registers, go: Go | None) -> _Stack:
 
 
 def _with_stacks(memory: Memory, bare: dict[Told, Thread]) -> list[Thread]:
-    go, is_python = Go.of(memory), cpython.runs_this_python(memory)
+    go, python = Go.of(memory), cpython.layout_of(each.path for each in memory.mappings)
     stacks: dict[Thread, _Stack] = {}
     if go is not None:
         with suppress(Unreadable):
             stacks.update(_goroutines(memory, go, bare))
     for told, thread in bare.items():
-        registers = told.registers
-        frames = cpython.python_frames(memory, registers, told.thread_pointer) if is_python else []
+        registers, thread_id = told.registers, told.thread_pointer
+        frames = cpython.python_frames(memory, python, registers, thread_id) if python else []
         stacks[thread] = [*frames] or [*filter(_is_no_runtime, _stack_of(memory, registers, go))]
     calls = {each for stack in stacks.values() for each in stack if isinstance(each, Call)}
     names = symbols.named(memory, calls)

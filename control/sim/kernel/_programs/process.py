@@ -8,6 +8,7 @@ of its `Sockets`, or `_on_WORD`.
 
 import marshal
 import os
+import re
 import signal
 from abc import ABC, abstractmethod
 from collections import deque
@@ -43,6 +44,8 @@ FLUSH_NS: Final = (200_000, 1_500_000)
 _LEAST_WAIT_NS: Final = 1000
 NEVER_NS: Final = 1 << 63
 _TURN_ENDS: Final = ord("T")
+_IN_PYTHON: Final = re.compile(r"/lib(?:64)?/(python3\.\d+t?/.+)")
+"""A file in the library folder of a Python."""
 _READ_BYTES: Final = 1 << 16
 _CODES: Final = 256
 _SENDS: Final = ("send", "send_datagram")
@@ -510,12 +513,12 @@ class GuestProcess(ABC):
 
 
 def _shortened(frames: Iterable[Frame], home: str) -> tuple[Frame, ...]:
-    """Return frames without the folders of the node and of Python."""
-    python = f"{Path(os.__file__).parent.parent}/"
+    """Return frames without the folders of the node and of any Python."""
 
     def short(frame: Frame) -> Frame:
-        is_library = frame.file.startswith(python) and "-packages/" not in frame.file
-        file = frame.file.removeprefix(home).removeprefix(python)
+        in_python = _IN_PYTHON.search(frame.file)
+        file = in_python[1] if in_python else frame.file.removeprefix(home)
+        is_library = in_python is not None and "-packages/" not in file
         return Frame(frame.function, file, frame.line, is_library or frame.is_library)
 
     return tuple(map(short, frames))

@@ -1,13 +1,18 @@
 """What a simulated node says when it is inspected, on both guests."""
 
 import subprocess
+import sys
+from pathlib import Path
 
 import pytest
+from tests.control.sim.native.cpython_layout import measure
 from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
 
 from labrys.control.environments.supervisor import Launch
 from labrys.control.sim._native.guest import NativeGuest
+from labrys.control.sim._native.stacks import cpython
 from labrys.control.spec.spec import Spec
+from labrys.control.systems import packages
 
 STUCK = """\
     import socket, sys, threading, time
@@ -29,6 +34,24 @@ STUCK = """\
     lock.acquire()
     threading.Thread(target=wait_for_lock).start()
     wait_for_bytes()
+    """
+STUCK_IN_A_CONSTRUCTOR = """\
+    import threading, time
+
+    class Größe:
+        def __init__(self, waits):
+            if waits:
+                threading.Event().wait()
+
+    def 眠る():
+        yield time.sleep(1000)
+
+    def construct():
+        for number in range(100):  # until the call is specialized
+            Größe(number == 99)
+
+    threading.Thread(target=lambda: [*眠る()]).start()
+    construct()
     """
 STUCK_IN_C = """\
 #include <pthread.h>
@@ -88,6 +111,86 @@ def test_python_threads_have_their_frames_and_say_what_they_wait_for(folder, is_
         "listener on port 8000: 1 not accepted",
         "connection from n1 to port 8000",
     )
+
+
+def threads_on(python, folder):
+    with SimulatedProgram(folder, STUCK_IN_A_CONSTRUCTOR) as simulated:
+        native(folder).start(simulated.machine(), Launch((str(python), "-S", PROGRAM), {}, None))
+        simulated.world.sleep(10)
+        return simulated.machine()._inspect().threads
+
+
+def assert_python_frames(threads, version):
+    first, second = threads
+    assert [(each.function, each.file, each.is_library) for each in first.frames[:2]] == [
+        ("Condition.wait", f"python{version}/threading.py", True),
+        ("Event.wait", f"python{version}/threading.py", True),
+    ]
+    assert [(each.function, each.place, each.is_library) for each in first.frames[2:]] == [
+        ("Größe.__init__", "program.py:6", False),
+        ("construct", "program.py:13", False),
+        ("<module>", "program.py:16", False),
+    ]
+    assert calls(second)[:2] == ["眠る program.py:9", "<lambda> program.py:15"]
+    assert second.frames[-1].function == "Thread._bootstrap"
+
+
+def assert_c_frames(threads):
+    assert len(threads) == 2
+    for thread in threads:
+        assert thread.frames
+        assert not [each for each in thread.frames if each.file.endswith(".py")]
+
+
+def test_the_table_has_the_layout_of_this_python():
+    version = f"{sys.version_info.major}.{sys.version_info.minor}{sys.abiflags}"
+    if sys.abiflags:
+        pytest.skip(f"the frames of Python {version} are not read")
+    assert cpython.LAYOUTS.get(version) == cpython.Layout(**measure())
+
+
+@pytest.mark.parametrize(
+    ("paths", "version"),
+    [
+        (["/usr/bin/python3.11", "/usr/lib/libc.so.6", "[heap]", ""], "3.11"),
+        (["/usr/bin/python3.12 (deleted)"], "3.12"),
+        (["/usr/bin/uwsgi", "/usr/local/lib/libpython3.13.so.1.0"], "3.13"),
+        (["/venv/bin/python", "/lib/math.cpython-314-x86_64-linux-musl.so"], "3.14"),
+        (["/opt/python3.12/bin/server"], None),
+        (["/usr/bin/python3.99"], None),
+        (["/usr/bin/python3.11d"], None),
+        (["/usr/bin/python3.13", "/usr/lib/libpython3.13t.so.1.0"], None),
+        (["/usr/bin/python3.13", "/lib/math.cpython-313d-x86_64-linux-gnu.so"], None),
+    ],
+)
+def test_mapped_files_name_the_version_of_python(paths, version):
+    assert cpython.layout_of(paths) is cpython.LAYOUTS.get(version)
+
+
+def test_the_python_of_the_distribution_has_its_frames(folder):
+    python = Path("/usr/bin/python3").resolve()
+    version = python.name.removeprefix("python")
+    if version not in cpython.LAYOUTS or python.samefile(sys.executable):
+        pytest.skip("needs a /usr/bin/python3 of a known version that does not run the tests")
+    assert_python_frames(threads_on(python, folder), version)
+
+
+def conda_python(requirement):
+    if packages._found_conda_tool() is None:
+        pytest.skip("needs micromamba or conda")
+    return packages.conda(requirement, "") / "bin/python"
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("version", cpython.LAYOUTS)
+def test_each_known_python_has_its_frames(folder, version):
+    assert_python_frames(threads_on(conda_python(f"python={version}"), folder), version)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("requirement", ["python=3.10", "python-freethreading=3.13"])
+def test_an_unknown_python_has_its_c_frames(folder, requirement):
+    assert_c_frames(threads_on(conda_python(requirement), folder))
 
 
 def test_tasks_of_asyncio_say_what_they_await(folder):
