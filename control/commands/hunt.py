@@ -8,18 +8,19 @@ import click
 import msgspec
 
 from labrys.control.commands.options import JSON, RUNS_DIR, TO_THE_END, core_count
-from labrys.control.commands.spec_options import spec_fields, spec_options
+from labrys.control.commands.spec_options import _compose_options, spec_fields, spec_options
 from labrys.control.environments._backends.table import AUTO, SIM, backend_of
 from labrys.control.errors import UsageError
 
-_OF_CONTAINERS: Final = ("compose", "attach", "services", "ports", "without")
-_NO_CONTAINERS: Final = (
-    "a hunt makes its own nodes; for many runs on your containers, use labrys suite with --count"
+_NOT_ATTACHED: Final = (
+    "attach: a hunt starts its own nodes; give it --compose, or for many runs on containers that "
+    "are running, use labrys suite with --count"
 )
 
 
 @click.command()
 @spec_options
+@_compose_options
 @RUNS_DIR
 @JSON
 @click.option(
@@ -91,6 +92,7 @@ def hunt(
               labrys hunt spec.yaml --findings 0      # only the seed changes
               labrys hunt --system ./mydb.py --set-aside linearizable:stale
               labrys hunt --system ./mydb.py --env netns --time-budget 10m
+              labrys hunt --system ./shop.py --compose compose.yaml
               labrys hunt --seeds 5000 --cluster tcp://10.0.0.1:8786
     """
     from labrys.control.hunt._search import stated_promises
@@ -103,8 +105,8 @@ def hunt(
     if cluster is not None and jobs is not None:
         raise UsageError("--jobs: not with --cluster, whose workers run the seeds")
     fields = _with_defaults(spec_fields(runs_dir, **given), to_stderr=as_json)
-    if any(map(fields.get, _OF_CONTAINERS)):
-        raise UsageError(f"{given['spec_file']}: compose, attach, services: {_NO_CONTAINERS}")
+    if fields.get("attach"):
+        raise UsageError(f"{given['spec_file']}: {_NOT_ATTACHED}")
     if fields.get("env", AUTO) == AUTO:
         fields["env"] = SIM.env
     backend = backend_of(fields["env"])
@@ -145,9 +147,8 @@ def _with_defaults(fields: dict[str, Any], *, to_stderr: bool) -> dict[str, Any]
 
     where, defaults = read_project_defaults()
     added = defaults_for({"env": "sim", **fields}, defaults)
-    for field in _OF_CONTAINERS:
-        if added.get(field):
-            raise UsageError(f"{where}: {field}: {_NO_CONTAINERS}")
+    if added.get("attach"):
+        raise UsageError(f"{where}: {_NOT_ATTACHED}")
     if added:
         click.echo(defaults_line(where, added), err=to_stderr)
     return {**added, **fields}

@@ -4,6 +4,7 @@ Each sets a field of the spec. None has a default here, so that a spec file keep
 overrides; the defaults in the help texts are those of `Spec`.
 """
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final, TypeVar
@@ -238,12 +239,49 @@ _OPTIONS: Final = (
         help="On the native kernel: before one in N system calls a thread loses its core for up "
         "to 200 ms. 0: never.  [default: drawn by the seed]",
     ),
+    click.option(
+        "--date",
+        metavar="YYYY-MM-DD",
+        help="In the simulation: the day on which the clocks of the nodes begin.  "
+        "[default: 2000-01-01, and for containers tomorrow]",
+    ),
+)
+
+_OF_COMPOSE = (
+    click.option(
+        "--compose",
+        metavar="FILE",
+        multiple=True,
+        help="Start this compose file for the test, and remove everything afterwards. With --env "
+        "sim its containers are simulated. May be repeated: later files override.",
+    ),
+    click.option(
+        "--services",
+        metavar="A,B,...",
+        help="With --compose or --attach: the service of each node, or the name of its container. "
+        "Each replica of a service is a node; app:2 is only the second.",
+    ),
+    click.option(
+        "--ports",
+        metavar="A,B,...",
+        help="The port for clients in each of --services.  [default: that of the system]",
+    ),
+    click.option(
+        "--without", metavar="A,B,...", help="With --compose: services that are not started."
+    ),
 )
 
 
 def spec_options(command: F) -> F:
     """Decorate a command with the options of a test; `spec_fields` takes their values."""
     for option in reversed(_OPTIONS):
+        command = option(command)
+    return command
+
+
+def _compose_options(command: F) -> F:
+    """Add the options for a compose file, whose values `spec_fields` takes too."""
+    for option in reversed(_OF_COMPOSE):
         command = option(command)
     return command
 
@@ -258,6 +296,10 @@ def spec_fields(
     fault_plan: str | None,
     operations: str | None,
     roles: str | None = None,
+    compose: tuple[str, ...] = (),
+    services: str | None = None,
+    ports: str | None = None,
+    without: str | None = None,
     **flags: Any,
 ) -> dict[str, Any]:
     """Return the fields of the spec that the file and the flags set; flags override the file."""
@@ -270,6 +312,15 @@ def spec_fields(
         fields["roles"] = fields.get("roles", {}) | parse_roles(roles)
         fields.pop("nodes", None)
     fields |= {name: value for name, value in flags.items() if value is not None}
+    if compose:
+        fields["compose"] = [*compose]
+    for field, names in (("services", services), ("without", without)):
+        if names is not None:
+            fields[field] = [word.strip() for word in names.split(",")]
+    if ports is not None:
+        if not re.fullmatch(r"[0-9]{1,9}(, *[0-9]{1,9})*", ports):
+            raise UsageError(f"--ports {ports}: write a number for each service, e.g. 7001,7002")
+        fields["ports"] = [*map(int, ports.split(","))]
     if options:
         given = key_values(options, "--option", "values=small")
         fields["workload_options"] = fields.get("workload_options", {}) | given

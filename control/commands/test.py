@@ -1,13 +1,17 @@
 """`labrys test`: run one test."""
 
-import re
 from pathlib import Path
 from typing import Any
 
 import click
 
 from labrys.control.commands.options import JSON, RUNS_DIR, TO_THE_END, parse_hosts
-from labrys.control.commands.spec_options import key_values, spec_fields, spec_options
+from labrys.control.commands.spec_options import (
+    _compose_options,
+    key_values,
+    spec_fields,
+    spec_options,
+)
 from labrys.control.errors import UsageError
 from labrys.control.systems.file_names import short_name
 
@@ -19,30 +23,12 @@ from labrys.control.systems.file_names import short_name
     metavar="A,B,...",
     help="With --env ssh: the host of each node.  [default: n1,n2,...]",
 )
-@click.option(
-    "--compose",
-    metavar="FILE",
-    multiple=True,
-    help="Start this compose file for the test, and remove everything afterwards. May be "
-    "repeated: later files override.",
-)
+@_compose_options
 @click.option(
     "--attach",
     is_flag=True,
     help="Test containers that are running already, and leave them as they were.",
 )
-@click.option(
-    "--services",
-    metavar="A,B,...",
-    help="With --compose or --attach: the service of each node, or the name of its container. "
-    "Each replica of a service is a node; app:2 is only the second.",
-)
-@click.option(
-    "--ports",
-    metavar="A,B,...",
-    help="The port for clients in each of --services.  [default: that of the system]",
-)
-@click.option("--without", metavar="A,B,...", help="With --compose: services that are not started.")
 @RUNS_DIR
 @click.option(
     "--leave-cluster",
@@ -69,11 +55,7 @@ from labrys.control.systems.file_names import short_name
 def test(
     runs_dir: Path,
     hosts: str | None,
-    compose: tuple[str, ...],
     attach: bool,
-    services: str | None,
-    ports: str | None,
-    without: str | None,
     leave_cluster: bool,
     to_the_end: bool,
     changes: tuple[str, ...],
@@ -97,17 +79,8 @@ def test(
     fields = spec_fields(runs_dir, **given)
     if hosts is not None:
         fields["hosts"] = parse_hosts(hosts)
-    if compose:
-        fields["compose"] = [*compose]
     if attach:
         fields["attach"] = True
-    for field, names in (("services", services), ("without", without)):
-        if names is not None:
-            fields[field] = [word.strip() for word in names.split(",")]
-    if ports is not None:
-        if not re.fullmatch(r"[0-9]{1,9}(, *[0-9]{1,9})*", ports):
-            raise UsageError(f"--ports {ports}: write a number for each service, e.g. 7001,7002")
-        fields["ports"] = [*map(int, ports.split(","))]
     fields = with_project_defaults(fields, to_stderr=as_json)
     if changes:
         if leave_cluster or fields.get("workload") == "all":

@@ -132,6 +132,7 @@ def as_recorded(run: RunDirectory, env: str) -> Spec:
     }
     if not backend_of(env).is_simulated:
         recorded |= {field: getattr(Spec(), field) for field in _native_fields(run.spec())}
+        recorded["date"] = None
     return resolve({**msgspec.to_builtins(run.spec()), **msgspec.to_builtins(recorded), "env": env})
 
 

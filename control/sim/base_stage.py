@@ -1,5 +1,6 @@
 """What the backends of simulated runs share: virtual time and greenlets; see `run.stage`."""
 
+import calendar
 import gc
 import time
 from collections import Counter
@@ -38,6 +39,8 @@ class BaseStage:
         # Logs have milliseconds; without microseconds their times match the run's clock exactly.
         self.started_at = now.replace(microsecond=now.microsecond // 1000 * 1000)
         self.world = World(spec.seed)
+        if spec.date is not None:
+            self.world._date_ms = calendar.timegm(spec.date.timetuple()) * 1000
         self._say = say
 
     @contextmanager

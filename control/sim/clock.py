@@ -7,8 +7,8 @@ from typing import Final
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, World
 
 EPOCH_MS: Final = 946_684_800_000
-"""The time of day at which a simulation begins: the year 2000. Logs for people show the real time
-of the run instead."""
+"""The time of day at which a simulation begins, unless its test names a date: the year 2000. Logs
+for people show the real time of the run instead."""
 RATE_PPM: Final = 50
 """How much faster or slower than true time the clocks of machines run, at most."""
 EVEN: Final = 0.14
@@ -51,7 +51,7 @@ class Clock:
         now_ns = int(self._world.now_ns * self._true_rate) + self._wall_off_ns
         if self._wrong:
             now_ns += self.wall_ahead_ns()
-        return EPOCH_MS + now_ns // MS_NS
+        return (self._world._date_ms or EPOCH_MS) + now_ns // MS_NS
 
     def monotonic_ahead_ns(self) -> int:
         """Return how far faults have put the monotonic clock ahead."""

@@ -65,6 +65,8 @@ class World:
         self.now_ns = 0
         self.events = 0
         """The number of events so far."""
+        self._date_ms: int | None = None
+        """The time of day at which it begins, if the test names a date."""
         self._tracer: Tracer | None = None
         """Is told what the nodes do, if a diagram is wanted."""
         self._on_violation: Callable[[], None] = lambda: None

@@ -4,6 +4,8 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from labrys.control._compose import contents
+from labrys.control._compose.project import Project, project_of
 from labrys.control.choices import check_choice
 from labrys.control.environments.docker._containers.isolation import isolated
 from labrys.control.environments.docker._containers.project import borrowed_from
@@ -38,6 +40,23 @@ def cluster_of(spec: Spec) -> Cluster | None:
     except UsageError as error:
         raise UsageError(f"{files[0]}: {error}") from error
     return Cluster(entries, files[0].parent, model, ports)
+
+
+def _simulated_project(spec: Spec) -> Project:
+    """Return the containers that the simulation runs. Raises UsageError and MachineError."""
+
+    def read() -> Project:
+        cluster = cluster_of(spec)
+        assert cluster is not None, "it has services"
+        assert cluster.model is not None, "it has a compose file"
+        nodes = dict(zip(spec.services, spec.node_names, strict=True))
+        return project_of(cluster.model, compose_model.files_of(spec.compose)[0], nodes)
+
+    key = contents.model_key(spec.compose, spec.services, spec.without)
+    projects = contents.remembered(key, dict[tuple[str, ...], Project])
+    if spec.node_names not in projects:
+        projects[spec.node_names] = read()
+    return projects[spec.node_names]
 
 
 def _services_of(entries: Sequence[str]) -> list[str]:

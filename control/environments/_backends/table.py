@@ -1,4 +1,4 @@
-"""The ten backends, with the facts in which they differ.
+"""The eleven backends, with the facts in which they differ.
 
 An environment is what `--env` names. A backend is more specific: the same environment works
 differently for some kinds of system. Code that needs to know something about a backend reads a
@@ -47,6 +47,8 @@ class Backend(msgspec.Struct, frozen=True, kw_only=True):
     """The nodes are containers that the user defines. They may hold data from before the test."""
     owns_processes: bool = True
     """labrys starts the database as a process of the node, not in a container of its own."""
+    simulates_containers: bool = False
+    """The nodes run from images, without the Docker engine."""
     is_attached: bool = False
     """The nodes were running before the test, and keep running after it."""
     ends_with_labrys: bool = False
@@ -171,6 +173,13 @@ SIM_MAELSTROM: Final = replace(
     description="programs written for Maelstrom, in virtual time",
     has_network=False,
 )
+SIM_CONTAINERS: Final = replace(
+    SIM,
+    name="sim-containers",
+    description="the services of a compose file, or an image, in virtual time",
+    shares_files=False,
+    simulates_containers=True,
+)
 
 _DEFAULTS: Final = {each.env: each for each in (DOCKER, NETNS, SSH, SIM, COMPOSE, ATTACH, LOCAL)}
 BACKENDS: Final = (
@@ -184,6 +193,7 @@ BACKENDS: Final = (
     SIM_RAFTKV,
     SIM,
     SIM_MAELSTROM,
+    SIM_CONTAINERS,
 )
 ENVIRONMENTS: Final = (AUTO, *_DEFAULTS)
 
@@ -197,9 +207,11 @@ def backend_of(env: str | None) -> Backend:
     return _DEFAULTS.get(name) or replace(_REAL, name=name, env=name)
 
 
-def backend_for(env: str, name: str, system: Any) -> Backend:
+def backend_for(env: str, name: str, system: Any, *, has_compose: bool = False) -> Backend:
     """Return the backend on which the system class called `name` runs in an environment."""
     usual = backend_of(env)
+    if usual.is_simulated and (has_compose or system.image is not None):
+        return SIM_CONTAINERS
     if usual.is_simulated:
         return SIM_RAFTKV if name == RAFTKV else SIM_MAELSTROM if system._speaks_lines else SIM
     return IMAGE if usual is DOCKER and system.image is not None else usual

@@ -48,7 +48,7 @@ def turn_of(spec: Spec, seed: int, asked_for: Collection[str] = ()) -> int | Non
     place, scenario = small_seeds.place_of(spec, seed), Scenario.of(spec)
     if is_under_load(spec):
         return place
-    if not issubclass(scenario.system, KeepsData) or scenario.system._speaks_lines:
+    if not issubclass(scenario.deployed_system, KeepsData) or scenario.system._speaks_lines:
         return None
     is_ruled_out = {*asked_for} & {*_OF_TIMES, "rate"} or (
         "faults" in asked_for and not spec.faults
@@ -105,5 +105,5 @@ def _given(spec: Spec) -> Mapping[str, Mapping[str, Any]]:
 
 def _targets(spec: Spec) -> str | list[str]:
     """Return all nodes with data: any of them may come to its maintenance first."""
-    classes = classes_of(Scenario.of(spec).system)
+    classes = classes_of(Scenario.of(spec).deployed_system)
     return [role for role, its in classes.items() if issubclass(its, KeepsData)] or "all"

@@ -66,7 +66,7 @@ def suit(spec: Spec, asked_for: Collection[str]) -> bool:
 def sees_steps(spec: Spec) -> bool:
     """Whether moves can see what the nodes write and send. Otherwise they have to poll."""
     scenario = Scenario.of(spec)
-    has_data = issubclass(scenario.system, KeepsData) or not scenario.backend.runs_programs
+    has_data = issubclass(scenario.deployed_system, KeepsData) or not scenario.backend.runs_programs
     return has_data and scenario.backend.has_network
 
 

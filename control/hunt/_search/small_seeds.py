@@ -133,8 +133,8 @@ def sort_of(spec: Spec, seed: int, *, has_moves: bool = False) -> Sort:
 
 
 def fixed_nodes(spec: Spec) -> int | None:
-    """Return the number of nodes if the system or its roles leave no choice."""
-    return spec.nodes if spec.roles else Scenario.of(spec).system.only_nodes
+    """Return the number of nodes if the system, its roles or its services leave no choice."""
+    return spec.nodes if spec.roles or spec.services else Scenario.of(spec).system.only_nodes
 
 
 def fitting(sort: Sort, spec: Spec, asked_for: Collection[str], kinds: Sequence[str]) -> Sort:

@@ -5,9 +5,9 @@ from typing import Any
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import ALL, packages_for, possible
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.control.systems.registry import find_system
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.set import Level
 from labrys.workloads.workload import Workload
@@ -36,7 +36,7 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
 
     Raises UsageError if no fault is left to choose.
     """
-    system, packages = find_system(spec.system), packages_for(spec.system)
+    system, packages = Scenario.of(spec).deployed_system, packages_for(spec.system)
     name, found = system.__name__, []
     if system.allows_stale_reads and "level" not in spec.workload_options:
         found.append(
@@ -47,7 +47,8 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
         return found
     kinds = [kind for kind in ALL if packages[kind].refusal(system, {}) is None]
     if all(
-        packages[kind].nodes_min > spec.nodes for kind in possible(ALL, spec.env, spec.system)[0]
+        packages[kind].nodes_min > spec.nodes
+        for kind in possible(ALL, spec.env, spec.system, system)[0]
     ):
         raise UsageError(
             f"{name}: survives_faults has no fault that a hunt can inject here; add one, such as "

@@ -91,7 +91,7 @@ class Disk(AimedFault):
 
     @classmethod
     def _out_of_reach(cls, system: type) -> Mapping[str, str]:
-        return dict.fromkeys(without_data(system), "has no method data_dir")
+        return without_data(system)
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target and the disk fault."""

@@ -85,7 +85,7 @@ class Power(CrashFault):
 
     @classmethod
     def _out_of_reach(cls, system: type) -> Mapping[str, str]:
-        return dict.fromkeys(without_data(system), "has no method data_dir; use kill")
+        return {role: f"{lack}; use kill" for role, lack in without_data(system).items()}
 
     def __init__(self, env: Environment, system: DataSystem, options: PowerOptions) -> None:
         super().__init__(env, system, options)

@@ -45,6 +45,26 @@ class Schedule(NamedTuple):
     """Whether each system call is written to the standard error of the real process."""
 
 
+class Container(NamedTuple):
+    """What the kernel has to know of a node that runs from an image."""
+
+    is_one: bool = False
+    built_s: int = 0
+    """When its image was built. Younger files are the node's work, and get simulated times."""
+    ids: str = ""
+    """Its user, its group and its other groups, with spaces between them."""
+    capabilities: int = 0
+    volumes: Sequence[str] = ()
+    """The folders whose disk can be faulty."""
+    check: Sequence[str] = ()
+    """The command of its health check."""
+    keeps_input_open: bool = False
+    shares_volumes: bool = False
+    """Whether another container can change the owners of its files, and lock them."""
+    shares_network: bool = False
+    """Whether another container has the same addresses."""
+
+
 @cache
 def kernel() -> Path:
     """Return the program that loads and runs those of a node. Raises MachineError."""
@@ -95,5 +115,6 @@ def first_frame(
         *(int(wish["asks"]), *schedule[:4], _AHEAD_NS, _SLACK_NS, int(schedule.traces)),
         int(wish.get("announces_programs", False)),
         wish.get("first_pid", FIRST_PID),
+        *(int(x) if isinstance(x, bool) else x for x in wish.get("container", Container())),
     )
     return marshal.dumps(facts, MARSHAL_VERSION)

@@ -1,7 +1,8 @@
 """The native kernel as one run uses it: starts programs, and keeps what shows that they repeat."""
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -68,18 +69,31 @@ class NativeGuest:
         """Return the PATH for a program that starts this command."""
         return _launch.path_for(argv)
 
-    def _start(
-        self, machine: Any, argv: Sequence[str], environ: Mapping[str, str], around: Sequence[str]
+    def start_as(
+        self,
+        machine: Any,
+        argv: Sequence[str],
+        environ: Mapping[str, str],
+        kind: Callable[..., NativeProcess],
     ) -> None:
+        """Start a program as this kind of process, unless one runs."""
         schedule = _OF_CLIENTS if machine.name == CLIENTS else self._schedule
 
         def make(*args: Any) -> NativeProcess:
-            self._processes.append(NativeProcess(*args, schedule=schedule, around=around))
+            self._processes.append(kind(*args, schedule=schedule))
             return self._processes[-1]
 
+        machine.start(argv, environ, make)
+
+    def _start(
+        self, machine: Any, argv: Sequence[str], environ: Mapping[str, str], around: Sequence[str]
+    ) -> None:
         self._links.make(machine.zygote.root)
         linked = self._links.in_word
-        machine.start([*map(linked, argv)], {name: linked(v) for name, v in environ.items()}, make)
+        variables = {name: linked(value) for name, value in environ.items()}
+        self.start_as(
+            machine, [*map(linked, argv)], variables, partial(NativeProcess, around=around)
+        )
 
     def notes_of(self, clients: Any) -> list[str]:
         """Return lines for a node's log with what the clients lacked: theirs is not kept."""

@@ -14,6 +14,7 @@ _NAME: Final = re.compile(r"(?<![\w/.+-])\w[\w.+-]*(?![\w/.+=-])")
 """A word, also within a script, that could name a program on PATH."""
 _SCRIPT_TOOLS: Final = re.compile(
     r"(ba|da|a|k|z)?sh|busybox|coreutils|env|nice|ionice|nohup|setsid|stdbuf|taskset|timeout|flock"
+    r"|gosu|su-exec|setpriv|tini|dumb-init"
     r"|prlimit|cat|chmod|chown|cp|ln|ls|mkdir|mktemp|mv|rm|rmdir|touch|sync|find|xargs|tar|gzip"
     r"|basename|dirname|pwd|readlink|realpath|stat|which.*|[gm]?awk|[ef]?grep|sed|cut|head|tail"
     r"|sort|tee|tr|wc|seq|expr|echo|printf|test|\[|true|false|sleep|date|getconf|getent|getopt"

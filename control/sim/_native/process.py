@@ -36,6 +36,7 @@ class NativeProcess(GuestProcess):
     """It has the mounts of the run, too."""
     _marshal_version = MARSHAL_VERSION
     _busy_s = BUSY_S
+    _hashes_files = True
     _late_ns = MS_NS
     """Most short sleeps of a runtime then end with the next message, and cost no turn."""
 
@@ -83,7 +84,7 @@ class NativeProcess(GuestProcess):
         if not self.is_alive:
             return
         if self._is_waiting:
-            self.files = host.mapped_files(self._pid)
+            self.files = host.mapped_files(self._pid) if self._hashes_files else {}
             if not self._has_said_last:
                 self._ask_for_digest()
         with suppress(ProcessLookupError):
@@ -96,7 +97,9 @@ class NativeProcess(GuestProcess):
 
     def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
         wish = wish | {"announces_programs": self._world._on_first_line is not None}
-        self._first = first_frame(wish, wish["argv"], str(MEMORY), self._schedule)
+        self._first = first_frame(
+            wish, wish["argv"], wish.get("place", str(MEMORY)), self._schedule
+        )
         within = self._machine.zygote.within(is_read_only=True)
         self._errors.unlink(missing_ok=True)  # an earlier life may have left a link
         ours, theirs = socket.socketpair()

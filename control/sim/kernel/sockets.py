@@ -45,6 +45,9 @@ class Sockets:
 
     def __init__(self, guest: Guest, machine: Host, network: OwnNetwork) -> None:
         self.name = guest.name
+        if machine.host in network._sharing:
+            machine = network.by_host[machine.host]
+            self.name = machine.name
         self.add_event = guest.add_event
         self.connections: dict[int, Connection] = {}
         """Open TCP connections, by link."""
@@ -114,9 +117,9 @@ class Sockets:
             return
 
         def arrive() -> None:
-            is_taken = _take_datagram(
-                target, port, data, (self._address_for(host), from_port), host
-            )
+            sender = self._address_for(host), from_port
+            every = self._network._at_address_of(target)
+            is_taken = any(_take_datagram(each, port, data, sender, host) for each in every)
             if tracer is not None:
                 tracer.arrived(arrive, refusal="" if is_taken else f"no socket on port {port}")
             if not is_taken and link is not None and self._passes(target.name, self.name):
@@ -243,9 +246,11 @@ class Sockets:
         self, target: Host, link: int, host: str, port: int, from_port: int, tries: int
     ) -> None:
         """Answer the first packet of a handshake."""
-        due_ns, other = self._network.arrival_ns(target.name, self.name), target.sockets
-        is_open = other is not None and other._listeners.find(host, port, from_port) is not None
-        listening = other if is_open else None
+        due_ns, listening = self._network.arrival_ns(target.name, self.name), None
+        for machine in self._network._at_address_of(target):
+            other = machine.sockets
+            if other is not None and other._listeners.find(host, port, from_port) is not None:
+                listening = other
         self._world.call_at(due_ns, self._complete, listening, link, host, port, from_port, tries)
 
     def _complete(
@@ -276,7 +281,8 @@ class Sockets:
         other.add_event("accepted", listener, other._accepted, host, peer)
 
     def _target(self, host: str) -> Host | None:
-        return self._machine if is_loopback(host) else self._network.by_host.get(host)
+        target = self._machine if is_loopback(host) else self._network.by_host.get(host)
+        return None if target and (self.name, target.name) in self._network._apart else target
 
     def _address_for(self, host: str) -> str:
         """Return its own address, as `host` sees it."""

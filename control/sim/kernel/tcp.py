@@ -6,10 +6,11 @@ but lost answers, as they are in other environments.
 
 import os
 from collections import defaultdict, deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence, Set
 from errno import ECONNABORTED, ECONNRESET, ETIMEDOUT
 from functools import cached_property, partial
 from random import Random
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from labrys.control.sim.kernel._held_ports import HeldPort, TimeWait
@@ -58,6 +59,27 @@ class OwnNetwork(BaseNetwork):
     """The network between machines with programs of the user."""
 
     by_host: Mapping[str, Host]
+    _outsiders: Set[str] = frozenset({CLIENTS})
+    """The machines that are outside of all faults."""
+    _apart: Set[tuple[str, str]] = frozenset()
+    """The pairs of machines that have no network in common."""
+    _sharing: Mapping[str, Sequence[Host]] = MappingProxyType({})
+    """By address: the machines that share it."""
+
+    def _connect(self, machines: Sequence[Host]) -> None:
+        """Put machines on the network. Of several with one address, the last gives its name."""
+        self.by_host = {machine.host: machine for machine in machines}
+        alike = {at: [each for each in machines if each.host == at] for at in self.by_host}
+        self._sharing = {at: group for at, group in alike.items() if len(group) > 1}
+
+    def _at_address_of(self, machine: Host) -> Sequence[Host]:
+        """Return a machine, and all others that have its address."""
+        return self._sharing.get(machine.host, (machine,))
+
+    def _are_peers(self, sender: str, target: str) -> bool:
+        """Whether faults act between the two."""
+        outsiders = self._outsiders
+        return sender != target and sender not in outsiders and target not in outsiders
 
     @cached_property
     def _cuts(self) -> Random:
@@ -71,11 +93,11 @@ class OwnNetwork(BaseNetwork):
 
     def drops(self, sender: str, target: str) -> bool:
         """See `BaseNetwork`."""
-        return _are_peers(sender, target) and super().drops(sender, target)
+        return self._are_peers(sender, target) and super().drops(sender, target)
 
     def is_lost(self, sender: str, target: str) -> bool:
         """Whether a packet is lost or dropped."""
-        return _are_peers(sender, target) and (
+        return self._are_peers(sender, target) and (
             super().drops(sender, target) or self.loses_packet(sender, target)
         )
 
@@ -92,14 +114,16 @@ class OwnNetwork(BaseNetwork):
     def is_congested(self, sender: str, target: str) -> bool:
         """Whether a slow link on this way has no room for a packet now."""
         line = self.lines.get(target)
-        return line is not None and _are_peers(sender, target) and line.drops(self.world.now_ns)
+        return (
+            line is not None and self._are_peers(sender, target) and line.drops(self.world.now_ns)
+        )
 
     def arrival_ns(self, sender: str, target: str, size_bytes: int = 0) -> int:
         """Return when a packet arrives that is sent now, unless it is lost or meets congestion."""
         leaves_ns = self.world.now_ns
         if sender == target:
             return leaves_ns + LOOPBACK_NS
-        if CLIENTS in (sender, target):  # the latency of an undisturbed link
+        if not self._are_peers(sender, target):  # the latency of an undisturbed link
             return leaves_ns + self.latency_ns(sender, CLIENTS)
         if target in self.lines:
             leaves_ns = self.lines[target].take(leaves_ns, size_bytes + HEADERS_BYTES) or leaves_ns
@@ -110,17 +134,12 @@ class OwnNetwork(BaseNetwork):
         machine = next(each for each in self.by_host.values() if each.name == node)
         died: dict[str, int] = {}
         for connection in machine.sockets.connections.values() if machine.sockets else ():
-            peers = {sockets.name for sockets, _ in connection.ends} - {node, CLIENTS}
+            peers = {sockets.name for sockets, _ in connection.ends} - {node, *self._outsiders}
             if peers and not connection.is_broken:
                 peer = peers.pop()
                 died[peer] = died.get(peer, 0) + 1
                 connection.break_off(ECONNRESET, aborted_at=node)
         return died
-
-
-def _are_peers(sender: str, target: str) -> bool:
-    """Whether faults act between the two."""
-    return sender != target and CLIENTS not in (sender, target)
 
 
 class Direction:

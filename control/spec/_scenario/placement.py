@@ -9,12 +9,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from labrys.control._compose import contents
 from labrys.control.environments._backends.table import (
     ATTACH,
     AUTO,
     COMPOSE,
     DOCKER,
     LOCAL,
+    SIM,
     backend_of,
 )
 from labrys.control.environments.docker._containers.isolation import print_once
@@ -95,11 +97,10 @@ def _with_services(spec: Spec, fields: Mapping[str, Any]) -> Spec:
         raise UsageError("--without: only with --compose, which starts services, not with --attach")
     if not (spec.compose or spec.services or spec.attach or spec.ports):
         return spec
-    env = (ATTACH if spec.attach else COMPOSE).env
+    env = (ATTACH if spec.attach else SIM if spec.env == SIM.env else COMPOSE).env
     if spec.env not in (AUTO, DOCKER.env, env):
-        raise UsageError(
-            f"--compose, --attach, --services: not with --env {spec.env}; leave out --env"
-        )
+        fix = "leave out --env" + ("" if spec.attach else ", or use --env sim")
+        raise UsageError(f"--compose, --attach, --services: not with --env {spec.env}; {fix}")
     if not (spec.compose or spec.attach):
         raise UsageError(
             "say where the cluster is: --compose FILE starts it for the test, --attach tests one "
@@ -140,7 +141,11 @@ def _without_unusable_override(spec: Spec) -> Spec:
         return None
 
     alone = msgspec.structs.replace(spec, compose=compose_model.exactly(spec.compose))
-    if spec.attach or alone == spec or not (why := refusal(spec)) or refusal(alone):
+    if spec.attach or alone == spec:
+        return spec
+    if contents.model_key(spec.compose, spec.services, spec.without) in contents.known:
+        return spec  # a seed of a hunt, perhaps on a worker that has no compose
+    if not (why := refusal(spec)) or refusal(alone):
         return spec
     override = compose_model.files_of(spec.compose)[-1]
     print_once(f"{override.name} is left out, because the test cannot run with it: {why}")
@@ -175,12 +180,15 @@ def with_only_env(spec: Spec, system: type[ProcessSystem]) -> Spec:
             "use --env netns, docker or sim"
         )
     only = system.only_env if system.image is None else DOCKER.env
-    is_simulated_too = backend_of(only).uses_namespaces and system._is_simulated_too
+    is_simulated_too = system.image is not None or (
+        backend_of(only).uses_namespaces and system._is_simulated_too
+    )
     if only is None or (backend.is_simulated and is_simulated_too):
         return spec
     if spec.env not in (AUTO, only):
         why = f"runs only in {only}" if system.image is None else "runs from an image"
-        raise UsageError(f"--env {spec.env}: {short_name(spec.system)} {why}; use --env {only}")
+        fix = f"use --env {only}" + " or sim" * (system.image is not None)
+        raise UsageError(f"--env {spec.env}: {short_name(spec.system)} {why}; {fix}")
     return msgspec.structs.replace(spec, env=only)
 
 

@@ -8,13 +8,15 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from labrys.checkers.run._facts.after_heal import Declared
+from labrys.control._compose import contents
+from labrys.control._compose.systems import with_volumes
 from labrys.control.clients.router import _is_stateless
 from labrys.control.environments._backends.table import Backend, backend_for
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import build_packages, packages_for
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.node_names import by_role
+from labrys.control.node_names import by_role, role_of
 from labrys.control.spec._scenario.timing import Timing, timing_of
 from labrys.control.systems._roles.stack import classes_of
 from labrys.control.systems.process_system import Access, ProcessSystem
@@ -29,6 +31,7 @@ from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload, parse_options
 
 if TYPE_CHECKING:
+    from labrys.control._compose.project import Project
     from labrys.control.spec.spec import Spec
 
 _System = TypeVar("_System", bound=ProcessSystem)
@@ -103,7 +106,37 @@ class Scenario:
     @cached_property
     def backend(self) -> Backend:
         """How the nodes run."""
-        return backend_for(self.spec.env, self.spec.system, self.system)
+        spec = self.spec
+        return backend_for(spec.env, spec.system, self.system, has_compose=bool(spec.compose))
+
+    @cached_property
+    def project(self) -> Project | None:
+        """The containers of a compose file that is simulated. Its images are built if need be."""
+        if not (self.backend.simulates_containers and self.spec.compose):
+            return None
+        from labrys.control.spec.compose_file import _simulated_project
+
+        return _simulated_project(self.spec)
+
+    @cached_property
+    def deployed_system(self) -> type[ProcessSystem]:
+        """The class of the system as faults see it: the volumes of simulated containers are its
+        `data_dir`. Only their images tell which nodes have volumes."""
+        if not self.backend.simulates_containers:
+            return self.system
+        nodes, classes = self.spec.node_names, classes_of(self.system)
+        if (project := self.project) is not None:
+            return with_volumes(self.system, [*filter(project.disks_of, nodes)])
+        images = {node: str(classes.get(role_of(node), self.system).image) for node in nodes}
+        keeping = [node for node in nodes if contents.image(images[node]).config.get("Volumes")]
+        return with_volumes(self.system, keeping)
+
+    @cached_property
+    def most_capable_system(self) -> type[ProcessSystem]:
+        """The same if all of them had volumes. A spec can be checked with it, without Docker."""
+        if not self.backend.simulates_containers:
+            return self.system
+        return with_volumes(self.system, self.spec.node_names)
 
     @cached_property
     def is_application(self) -> bool:

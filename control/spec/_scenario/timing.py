@@ -225,8 +225,10 @@ class Moves(FixedTimes):
     @property
     def _has_files(self) -> bool:
         system = find_system(self.spec.system)
-        backend = backend_for(self.spec.env, self.spec.system, system)
-        return backend.runs_programs and issubclass(system, KeepsData)
+        has_compose = bool(self.spec.compose)
+        backend = backend_for(self.spec.env, self.spec.system, system, has_compose=has_compose)
+        has_data = backend.simulates_containers or issubclass(system, KeepsData)
+        return backend.runs_programs and has_data
 
     @property
     def _has_minority(self) -> bool:

@@ -243,10 +243,11 @@ def classes_of(system: type[ProcessSystem]) -> Mapping[str, type[ProcessSystem]]
     return {system.serving: system.classes[system.serving], **system.classes}
 
 
-def without_data(system: type) -> list[str]:
-    """Return the roles that have no `data_dir`, if another has one."""
+def without_data(system: type) -> dict[str, str]:
+    """Return the roles that have no `data_dir`, if another has one, with words for that."""
     bare = [role for role, its in classes_of(system).items() if not issubclass(its, KeepsData)]
-    return bare if issubclass(system, KeepsData) else []
+    lack = getattr(system, "_lack_of_data", "has no method data_dir")
+    return dict.fromkeys(bare, lack) if issubclass(system, KeepsData) else {}
 
 
 def images_of(system: type[ProcessSystem]) -> list[str]:

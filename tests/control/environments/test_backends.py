@@ -85,7 +85,8 @@ def test_every_backend_is_chosen_by_an_environment_and_a_system(tmp_path):
         (env, system): Scenario.of(Spec(env=env, system=system)).backend.name
         for env, system in chosen
     }
-    assert [*chosen.values()] == [backend.name for backend in table.BACKENDS]
+    containers = Scenario.of(Spec(env="sim", compose="compose.yaml")).backend.name
+    assert [*chosen.values(), containers] == [backend.name for backend in table.BACKENDS]
 
 
 def test_the_table_names_only_things_that_exist():

@@ -57,7 +57,7 @@ typedef uint64_t u64;
 #define KERNEL_END (ARENA + 2 * GIB)
 #define HIGHEST_ADDRESS 0x7ffffffff000UL
 
-/* The user and the group of every process and file. */
+/* The user and the group of every process and file, except in a container. */
 #define USER_ID 1000
 
 /* ---- real system calls ---- */

@@ -14,11 +14,13 @@
  *   the network     sockets.c, sockaddr.c, connections.c, sendmsg_recvmsg.c, streams.c,
  *                   datagrams.c, scm_rights.c, remote_sockets.c, netlink.c
  *   the disk        disk.c, shared_mmap.c, open_rename.c, path_resolution.c, stat.c, inodes.c,
- *                   flock.c, inotify.c, aio.c
+ *                   getdents.c, flock.c, inotify.c, aio.c
+ *   containers      container.c, credentials.c, permissions.c
  *   the machine     machine.c, sched.c, random.c, machine_files.c, proc.c
  *   the host's CPU  instructions.c, entry.S */
 #include "calls.h"
 #include "clocks.h"
+#include "container.h"
 #include "disk.h"
 #include "memory.h"
 #include "traps.h"
@@ -49,7 +51,8 @@ static NORETURN void start_program(void) {
     open_path(AT_FDCWD, "/dev/null", O_RDONLY, 0);
     open_log();
     open_log();
-    long error = execute(setup.arguments[0], setup.arguments, setup.environment);
+    long error = container.is_one ? start_container()
+                                  : execute(setup.arguments[0], setup.arguments, setup.environment);
     const char *reason = error == -ENOENT   ? "no such file"
                          : error == -EACCES ? "permission denied"
                                             : "it is no program for Linux";

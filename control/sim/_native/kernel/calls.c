@@ -22,7 +22,8 @@ extern const Call aio_calls[], clock_calls[], copy_calls[], counter_calls[], des
     disk_calls[], epoll_calls[], exec_calls[], exit_calls[], futex_calls[], lock_calls[],
     machine_calls[], memory_calls[], message_calls[], notice_calls[], option_calls[], path_calls[],
     poll_calls[], priority_calls[], process_calls[], segment_calls[], signal_calls[],
-    socket_calls[], status_calls[], stream_calls[], thread_calls[], timer_calls[], transfer_calls[];
+    credential_calls[], listing_calls[], owner_calls[], socket_calls[], status_calls[],
+    stream_calls[], thread_calls[], timer_calls[], transfer_calls[];
 
 static long be_absent(void) {
     return -ENOSYS;
@@ -40,11 +41,12 @@ static const Call optional_calls[] = {
 };
 
 static const Call *const tables[] = {
-    aio_calls,    clock_calls,    copy_calls,    counter_calls, descriptor_calls, disk_calls,
-    epoll_calls,  exec_calls,     exit_calls,    futex_calls,   lock_calls,       machine_calls,
-    memory_calls, message_calls,  notice_calls,  option_calls,  optional_calls,   path_calls,
-    poll_calls,   priority_calls, process_calls, segment_calls, signal_calls,     socket_calls,
-    status_calls, stream_calls,   thread_calls,  timer_calls,   transfer_calls,
+    aio_calls,        clock_calls,    copy_calls,    counter_calls, descriptor_calls, disk_calls,
+    epoll_calls,      exec_calls,     exit_calls,    futex_calls,   lock_calls,       machine_calls,
+    memory_calls,     message_calls,  notice_calls,  option_calls,  optional_calls,   path_calls,
+    poll_calls,       priority_calls, process_calls, segment_calls, signal_calls,     socket_calls,
+    credential_calls, listing_calls,  owner_calls,   status_calls,  stream_calls,     thread_calls,
+    timer_calls,      transfer_calls,
 };
 
 static const Call *by_number[NUMBER_LIMIT];

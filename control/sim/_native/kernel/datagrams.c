@@ -1,4 +1,5 @@
 /* UDP, and datagrams between the node's own processes. */
+#include "container.h"
 #include "sockets.h"
 
 #define UDP_BYTES_MAX 65507
@@ -61,7 +62,7 @@ static long send_within_node(File *file, Endpoint *target, Chunk *chunk) {
         return 0;
     }
     release(chunk);
-    /* There is no name server, and a resolver shall not wait for one. */
+    /* No name server is there, and a resolver shall not wait for one. */
     if (file->socket.family == AF_UNIX || target->address.port == DNS_PORT) {
         return error;
     }
@@ -94,7 +95,14 @@ static long write_datagram(File *file, Transfer *transfer) {
         release(chunk);
         return -EFAULT;
     }
-    if (is_own_host(target.address.host)) {
+    if (container.is_one && target.address.host == NAME_SERVER_HOST &&
+        target.address.port == DNS_PORT) {
+        request("resolve", "nb", socket->link ? socket->link : new_link(file), chunk->bytes,
+                chunk->size);
+        release(chunk);
+        return transfer->size;
+    }
+    if (stays_within_node(file, &target)) {
         long error = send_within_node(file, &target, chunk);
         return error ? error : transfer->size;
     }

@@ -76,7 +76,7 @@ void note_event(File *file) {
 /* ---- descriptors ---- */
 
 static u32 descriptor_limit(void) {
-    return self->limits[RLIMIT_NOFILE].rlim_cur;
+    return MIN(self->limits[RLIMIT_NOFILE].rlim_cur, FILES_MAX);
 }
 
 File *file_at(int fd) {

@@ -39,6 +39,17 @@ void open_log(void) {
     install_file(new_file(&log_file, O_WRONLY), 0);
 }
 
+static long write_check_output(UNUSED File *file, Transfer *transfer) {
+    return pass_to_labrys("check_output", transfer);
+}
+
+static const FileKind check_output_file = {
+    .type = S_IFIFO, .readiness = log_readiness, .write = write_check_output};
+
+void open_check_output(void) {
+    install_file(new_file(&check_output_file, O_WRONLY), 0);
+}
+
 /* ---- /dev/random and /dev/urandom ---- */
 
 static long read_random(UNUSED File *file, Transfer *transfer) {

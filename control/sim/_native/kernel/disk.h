@@ -2,6 +2,11 @@
 #pragma once
 #include "files.h"
 
+typedef struct {
+    u32 user;
+    u32 group;
+} Owner;
+
 /* What the program sees of a real inode, in place of what the host has chosen. */
 typedef struct Inode {
     struct Inode *next;
@@ -9,6 +14,8 @@ typedef struct Inode {
     u64 real_number;
     u64 number;
     long modified_ns;
+    bool has_owner; /* only in a container */
+    Owner owner;
     struct Lock *locks;
 } Inode;
 
@@ -42,6 +49,10 @@ long open_path(int at, const char *path, int flags, int mode);
 
 void find_place(void);
 bool is_in_place(const Inode *inode);
+/* The same, or anywhere in a container. */
+bool is_changeable(const Inode *inode);
+/* Whether it is a file from before the run, which keeps the time that the host has for it. */
+bool is_installed(const Inode *inode, const struct stat *status);
 Inode *inode_of(u64 device, u64 real_number);
 long find_inode(int at, const char *path, int flags, Inode **inode);
 

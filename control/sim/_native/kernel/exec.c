@@ -4,6 +4,7 @@
  * it maps the program and its dynamic loader, and writes the first stack. Static and dynamic
  * programs are thus alike, and nothing on that stack comes from the host. */
 #include "calls.h"
+#include "container.h"
 #include "memory.h"
 #include "path_resolution.h"
 #include "signals.h"
@@ -160,10 +161,10 @@ static u64 write_stack(const Words *words, const Image *program, u64 loader_base
         {AT_PAGESZ, PAGE_BYTES},
         {AT_BASE, loader_base},
         {AT_ENTRY, program->entry},
-        {AT_UID, USER_ID},
-        {AT_EUID, USER_ID},
-        {AT_GID, USER_ID},
-        {AT_EGID, USER_ID},
+        {AT_UID, self->ids.user[REAL]},
+        {AT_EUID, self->ids.user[EFFECTIVE]},
+        {AT_GID, self->ids.group[REAL]},
+        {AT_EGID, self->ids.group[EFFECTIVE]},
         {AT_SECURE, false},
         {AT_RANDOM, (u64)random},
         {AT_CLKTCK, TICKS_PER_SECOND},
@@ -203,6 +204,7 @@ static void drop_old_program(void) {
             (Action){.handler = stays_ignored ? HANDLER_IGNORE : HANDLER_DEFAULT};
     }
     clear_address_space();
+    renew_capabilities();
 
     current->tid = self->pid;
     current->signal_stack = (stack_t){.ss_flags = SS_DISABLE};
@@ -225,7 +227,7 @@ static NORETURN void replace_program(int real, Words words) {
     }
     u64 sp = write_stack(&words, &program, loader.base);
     release(words.bytes);
-    if (setup.announces_programs) {
+    if (setup.announces_programs && !is_health_check()) {
         announce_program(self->real_pid, program.entry, self->program);
     }
     current->registers = (Registers){.rsp = sp, .rip = loader.entry, .flags = FIXED_FLAGS};
@@ -274,7 +276,10 @@ static char **script_arguments(char *line, const char *path, char **arguments) {
 static long open_program(const char *path, char start[FIRST_LINE_BYTES]) {
     Place place;
     locate(&place, AT_FDCWD, path, TO_LOOK);
-    long real = HOST(access, place.path, X_OK);
+    long real = refusal_of_access(&place, X_OK);
+    if (!real) {
+        real = HOST(access, place.path, X_OK);
+    }
     if (!real) {
         real = HOST(open, place.path, O_RDONLY | O_NONBLOCK);
     }

@@ -1,5 +1,6 @@
 /* Ending threads and processes, and waiting for that. The node ends with its first process. */
 #include "calls.h"
+#include "container.h"
 #include "memory.h"
 #include "path_resolution.h"
 #include "signals.h"
@@ -48,7 +49,10 @@ static void tell_relatives(void) {
         if (child->parent != self) {
             continue;
         }
-        child->parent = NULL;
+        child->parent = find_process(INIT_PID);
+        if (child->parent && child->is_zombie) {
+            post_signal(child->parent, NULL, SIGCHLD, cause_of_end(child));
+        }
         if (child->parent_death_signal) {
             post_signal(child, NULL, child->parent_death_signal, (Cause){SI_USER, self->pid, 0});
         }
@@ -168,7 +172,7 @@ static long sys_waitid(int kind, int id, siginfo_t *info, int options, struct ru
         info->si_errno = 0;
         info->si_code = cause.code;
         info->si_pid = cause.pid;
-        info->si_uid = outcome ? USER_ID : 0;
+        info->si_uid = outcome ? self->ids.user[REAL] : 0;
         info->si_status = cause.status;
     }
     return MIN(outcome, 0);

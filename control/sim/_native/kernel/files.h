@@ -181,6 +181,8 @@ long advance_timer(File *file);
 
 /* Give the log of the node the lowest free descriptor. */
 void open_log(void);
+/* The same for what a health check prints. */
+void open_check_output(void);
 /* Return a descriptor, an error, or -ENOENT if the path names no simulated device. */
 long open_device(const char *path, int flags);
 void on_client_call(void);

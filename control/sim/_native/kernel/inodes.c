@@ -2,6 +2,7 @@
  *
  * Those of the run's files outlast a kill: they lie in a file below the node's own root, which each
  * life maps. */
+#include "container.h"
 #include "memory.h"
 #include "path_resolution.h"
 
@@ -45,13 +46,24 @@ void find_place(void) {
         give_up("finds no folder %s", setup.place);
     }
     place_device = status.st_dev;
-    if (is_below(setup.home, setup.place)) { /* not in the trial of `labrys doctor` */
+    /* Not in the trial of `labrys doctor`. */
+    if (is_below(setup.home, setup.place) || container.is_one) {
         recall_inodes();
     }
 }
 
 bool is_in_place(const Inode *inode) {
     return inode->device == place_device;
+}
+
+bool is_changeable(const Inode *inode) {
+    return is_in_place(inode) || container.is_one;
+}
+
+bool is_installed(const Inode *inode, const struct stat *status) {
+    bool is_written = container.is_one && (status->st_mtim.tv_sec > container.built_s ||
+                                           inode->modified_ns != YEAR_2000_NS);
+    return !is_in_place(inode) && !is_written && status->st_nlink && S_ISREG(status->st_mode);
 }
 
 Inode *inode_of(u64 device, u64 real_number) {

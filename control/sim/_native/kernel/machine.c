@@ -1,7 +1,6 @@
-/* What the program learns about its machine and its user, who has no privileges. */
+/* What the program learns about its machine. */
 #include "calls.h"
 #include "disk.h"
-#include <linux/capability.h>
 #include <sys/random.h>
 #include <sys/sysinfo.h>
 #include <sys/utsname.h>
@@ -67,50 +66,6 @@ static long sys_setrlimit(u32 which, const struct rlimit *limit) {
     return sys_prlimit(0, which, limit, NULL);
 }
 
-/* ---- the user; the calls for groups are the same ---- */
-
-static long get_id(void) {
-    return USER_ID;
-}
-
-static long get_three_ids(u32 *real, u32 *effective, u32 *saved) {
-    *real = USER_ID;
-    *effective = USER_ID;
-    *saved = USER_ID;
-    return 0;
-}
-
-static bool keeps_id(int id) {
-    return id == USER_ID || id == -1;
-}
-
-static long set_three_ids(int real, int effective, int saved) {
-    return keeps_id(real) && keeps_id(effective) && keeps_id(saved) ? 0 : -EPERM;
-}
-
-static long set_two_ids(int real, int effective) {
-    return set_three_ids(real, effective, USER_ID);
-}
-
-static long set_id(int id) {
-    return set_two_ids(id, id);
-}
-
-static long sys_capget(struct __user_cap_header_struct *head, struct __user_cap_data_struct *sets) {
-    if (head->version != _LINUX_CAPABILITY_VERSION_3) {
-        head->version = _LINUX_CAPABILITY_VERSION_3;
-        return sets ? -EINVAL : 0;
-    }
-    if (sets) {
-        memset(sets, 0, _LINUX_CAPABILITY_U32S_3 * sizeof *sets);
-    }
-    return 0;
-}
-
-static long sys_capset(UNUSED void *head, const struct __user_cap_data_struct *sets) {
-    return sets->effective | sets->permitted | sets->inheritable ? -EPERM : 0;
-}
-
 const Call machine_calls[] = {
     CALL(getrandom, sys_getrandom),
     CALL(uname, sys_uname, OUT(struct utsname)),
@@ -119,20 +74,5 @@ const Call machine_calls[] = {
     CALL(setrlimit, sys_setrlimit, VALUE, IN(struct rlimit)),
     CALL(prlimit64, sys_prlimit, VALUE, VALUE, IN_OR_NULL(struct rlimit),
          OUT_OR_NULL(struct rlimit)),
-    CALL(getuid, get_id),
-    CALL(geteuid, get_id),
-    CALL(getgid, get_id),
-    CALL(getegid, get_id),
-    CALL(getresuid, get_three_ids, OUT(u32), OUT(u32), OUT(u32)),
-    CALL(getresgid, get_three_ids, OUT(u32), OUT(u32), OUT(u32)),
-    CALL(getgroups, succeed), /* there are no others */
-    CALL(setuid, set_id),
-    CALL(setgid, set_id),
-    CALL(setreuid, set_two_ids),
-    CALL(setregid, set_two_ids),
-    CALL(setresuid, set_three_ids),
-    CALL(setresgid, set_three_ids),
-    CALL(capget, sys_capget, OUT(struct __user_cap_header_struct)),
-    CALL(capset, sys_capset, VALUE, IN(struct __user_cap_data_struct)),
     END_OF_CALLS,
 };

@@ -1,4 +1,5 @@
 /* The files that describe the machine. The real ones differ between machines, and between runs. */
+#include "container.h"
 #include "path_resolution.h"
 #include "sockets.h"
 #include <netinet/tcp.h>
@@ -104,7 +105,7 @@ static void print_sockets(int real, int family) {
         print_address(real, socket->peer.address, family);
         print_digits(real, states[socket->state], 2);
         print_to(real, " 00000000:00000000 00:00000000 00000000  %d        0 %d 1 0 100 0 0 10 0\n",
-                 (long)USER_ID, file->number);
+                 (long)self->ids.user[REAL], file->number);
     }
 }
 
@@ -152,6 +153,9 @@ static const struct {
 };
 
 long open_invented(const char *path) {
+    if (container.is_one && !starts_with(path, "/proc/") && !starts_with(path, "/sys/")) {
+        return -ENOENT; /* it has an /etc of its own */
+    }
     for (int i = 0; i < COUNT(invented_files); i++) {
         if (!same_text(path, invented_files[i].path)) {
             continue;

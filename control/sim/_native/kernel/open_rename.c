@@ -1,5 +1,6 @@
 /* The calls that open files and change names. */
 #include "calls.h"
+#include "container.h"
 #include "path_resolution.h"
 #include "watch.h"
 #include <linux/fs.h>
@@ -7,7 +8,7 @@
 
 /* Let a fault that waits see an operation on a name, and a faulty disk delay or fail it. */
 static long meet_disk_fault(const char *letter, const Place *place) {
-    if (!is_below(place->whole, setup.data)) {
+    if (!is_data_path(place->whole)) {
         return 0;
     }
     if (same_text(letter, DISK_NAME)) {
@@ -18,7 +19,8 @@ static long meet_disk_fault(const char *letter, const Place *place) {
 
 /* Return why a name cannot be made or removed, or 0. */
 static long refusal_to_change(const Place *place) {
-    return place->is_foreign ? -EROFS : meet_disk_fault(DISK_NAME, place);
+    long error = place->is_foreign ? -EROFS : refusal_of_folder(place);
+    return error ? error : meet_disk_fault(DISK_NAME, place);
 }
 
 static bool exists(const Place *place) {
@@ -29,7 +31,11 @@ static bool exists(const Place *place) {
 static long made(const Place *place, long outcome, u32 kind) {
     if (outcome >= 0) {
         struct stat status;
-        touch(inode_at(place->folder, place->path, &status));
+        Inode *inode = inode_at(place->folder, place->path, &status);
+        if (inode) {
+            touch(inode);
+            own_new_file(place, &status);
+        }
         notice_name(place, IN_CREATE | kind, 0);
     }
     return outcome;
@@ -46,7 +52,7 @@ static long adopt(long real, int flags) {
     Inode *inode = inode_of(status.st_dev, status.st_ino);
     if (S_ISFIFO(status.st_mode) && !(flags & O_PATH)) {
         HOST(close, real);
-        if (!is_in_place(inode)) {
+        if (!is_changeable(inode)) {
             give_up("opens a named pipe of this machine");
         }
         return open_fifo(inode, flags);
@@ -57,8 +63,8 @@ static long adopt(long real, int flags) {
     if (is_in_place(inode)) {
         char path[PATH_BYTES];
         path_of(real, path);
-        file->is_data = is_below(path, setup.data);
-        file->is_tracked = S_ISREG(status.st_mode);
+        file->is_data = is_data_path(path);
+        file->is_tracked = S_ISREG(status.st_mode) && (file->is_data || !container.is_one);
     }
     notice_file(file, IN_OPEN);
     if (flags & O_TRUNC && S_ISREG(status.st_mode) && status.st_size) {
@@ -73,7 +79,12 @@ static long open_real(const Place *place, int flags, int mode) {
     if (may_change && place->is_foreign) {
         return is_new || exists(place) ? -EROFS : -ENOENT;
     }
-    long error = may_change ? meet_disk_fault(is_new ? DISK_NAME : DISK_OPEN, place) : 0;
+    int wanted = ((flags & O_ACCMODE) == O_WRONLY ? 0 : R_OK) | (may_change ? W_OK : 0);
+    long error =
+        is_new ? refusal_of_folder(place) : refusal_of_access(place, flags & O_PATH ? 0 : wanted);
+    if (!error && may_change) {
+        error = meet_disk_fault(is_new ? DISK_NAME : DISK_OPEN, place);
+    }
     if (error) {
         return error;
     }
@@ -90,6 +101,9 @@ long open_path(int at, const char *path, int flags, int mode) {
     bool writes = flags & (O_ACCMODE | O_TRUNC);
     Place place;
     locate(&place, at, path, writes ? TO_CHANGE : TO_OPEN);
+    if (!(flags & O_NOFOLLOW)) {
+        follow_link_to_kernel(&place, writes ? TO_CHANGE : TO_OPEN);
+    }
     if (place.file) {
         return place.file->kind->type == S_IFSOCK ? -ENXIO : install_file(place.file, flags);
     }
@@ -117,7 +131,8 @@ static long sys_memfd_create(const char *name, int flags) {
 
 static long refusal_to_make(Place *place, int at, const char *path) {
     locate(place, at, path, TO_CHANGE);
-    return place->is_foreign && exists(place) ? -EEXIST : refusal_to_change(place);
+    bool is_refused = place->is_foreign || refusal_of_folder(place);
+    return is_refused && exists(place) ? -EEXIST : refusal_to_change(place);
 }
 
 static u32 kind_of(const struct stat *status) {
@@ -139,7 +154,8 @@ long make_node(int at, const char *path, int mode) {
 static long sys_symlinkat(const char *target, int at, const char *path) {
     Place place, aim;
     long error = refusal_to_make(&place, at, path);
-    if (*target == '/') { /* the host follows the link, also into the node's own /tmp */
+    if (*target == '/' &&
+        !container.is_one) { /* the host follows the link, also into the node's own /tmp */
         locate(&aim, AT_FDCWD, target, TO_LOOK);
         target = aim.is_foreign ? target : aim.path;
     }
@@ -162,7 +178,8 @@ static long sys_linkat(int at, const char *path, int new_at, const char *new_pat
 static long sys_unlinkat(int at, const char *path, int flags) {
     Place place;
     locate(&place, at, path, TO_CHANGE);
-    long error = place.is_foreign && !exists(&place) ? -ENOENT : refusal_to_change(&place);
+    bool is_refused = place.is_foreign || refusal_of_folder(&place);
+    long error = is_refused && !exists(&place) ? -ENOENT : refusal_to_change(&place);
     if (error) {
         return error;
     }
@@ -181,7 +198,10 @@ static long sys_renameat2(int at, const char *path, int new_at, const char *new_
     Place old, new;
     locate(&old, at, path, TO_CHANGE);
     locate(&new, new_at, new_path, TO_CHANGE);
-    long error = new.is_foreign ? -EROFS : refusal_to_change(&old);
+    long error = new.is_foreign ? -EROFS : refusal_of_folder(&new);
+    if (!error) {
+        error = refusal_to_change(&old);
+    }
     if (error) {
         return error;
     }
@@ -201,12 +221,19 @@ static long sys_renameat2(int at, const char *path, int new_at, const char *new_
 static long sys_fchmodat(int at, const char *path, int mode) {
     Place place;
     locate(&place, at, path, TO_CHANGE);
-    long error = refusal_to_change(&place);
+    follow_link_to_kernel(&place, TO_CHANGE);
+    if (place.file) {
+        return 0;
+    }
+    struct stat status;
+    long error = place.is_foreign ? -EROFS : meet_disk_fault(DISK_NAME, &place);
+    if (!error && container.is_one && !host_status(&place, 0, &status)) {
+        error = refusal_of_owner(place.folder, place.path, &status);
+    }
     if (!error) {
         error = HOST(fchmodat, place.folder, place.path, mode);
     }
     if (!error) {
-        struct stat status;
         notice_inode(inode_at(place.folder, place.path, &status), IN_ATTRIB);
         notice_name(&place, IN_ATTRIB | kind_of(&status), 0);
     }
@@ -217,7 +244,12 @@ static long sys_fchmod(File *file, int mode) {
     if (file->kind != &real_file) {
         return 0;
     }
-    long error = is_in_place(file->inode) ? HOST(fchmod, file->real, mode) : -EROFS;
+    struct stat status;
+    HOST(fstat, file->real, &status);
+    long error = is_changeable(file->inode) ? refusal_of_owner(file->real, "", &status) : -EROFS;
+    if (!error) {
+        error = HOST(fchmod, file->real, mode);
+    }
     if (!error) {
         notice_file(file, IN_ATTRIB);
     }
@@ -294,7 +326,8 @@ static long sys_readlink(const char *path, char *target, int room) {
 static long sys_chdir(const char *path) {
     Place place;
     locate(&place, AT_FDCWD, path, TO_OPEN);
-    return HOST(chdir, place.path);
+    long error = refusal_of_access(&place, X_OK);
+    return error ? error : HOST(chdir, place.path);
 }
 
 static long sys_fchdir(File *file) {

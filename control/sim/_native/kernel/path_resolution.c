@@ -3,13 +3,17 @@
  * The program sees the files of the host, but can change only those of the run. /proc, /sys and
  * most of /dev are hidden, because they differ between runs. The folders that anybody may write are
  * the node's own, and lie below a root in the run's folder. Programs may be installed in the host's
- * /tmp, and the run's folder is /dev/shm, so what the host has there shows through by its name. */
+ * /tmp, and the run's folder is /dev/shm, so what the host has there shows through by its name.
+ *
+ * A container has a real root of its own, so only /proc, /sys and /dev are special there. */
 #include "path_resolution.h"
 #include "calls.h"
+#include "container.h"
 
 #define NO_SUCH_PATH "/proc/self/hidden"
 #define LINKS_TO_HOST "/dev/shm/host" /* see ../links.py */
 #define OWN_ROOT_BYTES 128
+#define LINK_DEPTH_MAX 8
 
 static const char *const public_folders[] = {"/tmp", "/var/tmp", "/dev/shm"};
 
@@ -29,7 +33,21 @@ bool is_below(const char *path, const char *folder) {
            (!path[length] || path[length] == '/' || folder[length - 1] == '/');
 }
 
+bool is_data_path(const char *path) {
+    for (char **volume = container.volumes; *volume; volume++) {
+        if (is_below(path, *volume)) {
+            return true;
+        }
+    }
+    return !container.is_one && is_below(path, setup.data);
+}
+
 static bool is_foreign(const char *path) {
+    if (container.is_one) {
+        bool is_of_dev = starts_with(path, "/dev/") && !is_below(path, "/dev/shm");
+        return (is_of_dev && !same_text(path, "/dev/null")) || is_below(path, "/proc") ||
+               is_below(path, "/sys");
+    }
     return *path == '/' && !is_below(path, setup.place) && !same_text(path, "/dev/null");
 }
 
@@ -38,7 +56,8 @@ static bool is_hidden(const char *path) {
         return is_foreign(path) && !same_text(path, "/dev/zero") &&
                !same_text(path, "/dev/random") && !same_text(path, "/dev/urandom");
     }
-    return is_below(path, "/proc") || is_below(path, "/sys") || same_text(path, "/etc/localtime");
+    return is_below(path, "/proc") || is_below(path, "/sys") ||
+           (same_text(path, "/etc/localtime") && !container.is_one);
 }
 
 int host_folder(int at) {
@@ -50,8 +69,8 @@ int host_folder(int at) {
 }
 
 void path_of(int real, char path[PATH_BYTES]) {
-    char link[32];
-    format(link, sizeof link, "/proc/self/fd/%d", (long)real);
+    char link[64];
+    format(link, sizeof link, "%s/self/fd/%d", host_proc(), (long)real);
     long length = HOST(readlink, link, path, PATH_BYTES - 1);
     path[MAX(length, 0)] = 0;
 }
@@ -115,7 +134,8 @@ static bool shows_through(Place *place, const char *folder, Intent intent) {
 }
 
 static bool is_own(Place *place, Intent intent) {
-    if (is_below(place->whole, setup.home) && is_below(setup.home, setup.place)) {
+    if (container.is_one ||
+        (is_below(place->whole, setup.home) && is_below(setup.home, setup.place))) {
         return false; /* most paths are here, and need no look at the host */
     }
     for (int i = 0; i < COUNT(public_folders); i++) {
@@ -187,7 +207,8 @@ void locate(Place *place, int at, const char *path, Intent intent) {
     }
     bool begins_in_own_root = spell_out(place, path);
     follow_links(place);
-    place->is_foreign = is_foreign(place->whole) || is_below(place->whole, LINKS_TO_HOST);
+    place->is_foreign =
+        is_foreign(place->whole) || (is_below(place->whole, LINKS_TO_HOST) && !container.is_one);
     if (is_hidden(place->whole)) {
         place->path = NO_SUCH_PATH;
         locate_in_proc(place, intent);
@@ -200,5 +221,37 @@ void locate(Place *place, int at, const char *path, Intent intent) {
     if (place->path == place->moved && path[text_length(path) - 1] == '/') {
         long length = text_length(place->moved);
         format(place->moved + length, sizeof place->moved - length, "/");
+    }
+}
+
+void follow_link_to_kernel(Place *place, Intent intent) {
+    char whole[PATH_BYTES], target[PATH_BYTES];
+    if (!container.is_one || place->is_foreign || place->path == place->moved) {
+        return;
+    }
+    format(whole, sizeof whole, "%s", place->whole);
+    for (int depth = 0; depth < LINK_DEPTH_MAX; depth++) {
+        long length = HOST(readlink, whole, target, sizeof target - 1);
+        if (length < 0) {
+            return;
+        }
+        target[length] = 0;
+        if (*target == '/') {
+            *whole = 0;
+        }
+        append_names(whole, "..");
+        append_names(whole, target);
+        if (is_foreign(whole)) {
+            locate(place, AT_FDCWD, whole, intent);
+            place->path = place->path == whole ? place->whole : place->path;
+            return;
+        }
+    }
+}
+
+void locate_to_look(Place *place, int at, const char *path, int flags) {
+    locate(place, at, path, TO_LOOK);
+    if (!(flags & AT_SYMLINK_NOFOLLOW)) {
+        follow_link_to_kernel(place, TO_LOOK);
     }
 }

@@ -17,7 +17,13 @@ typedef struct {
 /* ---- path_resolution.c ---- */
 
 bool is_below(const char *path, const char *folder);
+/* Whether it is on the disk that can be faulty. */
+bool is_data_path(const char *path);
 void locate(Place *place, int at, const char *path, Intent intent);
+/* Images link their logs to /dev/stdout, for example, which only this kernel can follow. */
+void follow_link_to_kernel(Place *place, Intent intent);
+/* Do both, for a call that has flags such as AT_SYMLINK_NOFOLLOW. */
+void locate_to_look(Place *place, int at, const char *path, int flags);
 /* Let a place lie below the node's own root, and return its path there. */
 const char *move_to_own_root(Place *place, const char *path);
 /* The program's name for a path of the host. */
@@ -31,6 +37,20 @@ long make_node(int at, const char *path, int mode);
 Inode *inode_at(int folder, const char *path, struct stat *status);
 /* It is modified now; may be NULL. */
 void touch(Inode *inode);
+
+/* ---- stat.c and permissions.c; a refusal is an error, or 0 ---- */
+
+/* What the host says of a place. */
+long host_status(const Place *place, int flags, struct stat *status);
+/* `status` is the host's. With an empty path, `folder` is the real file itself. */
+Owner owner_of(int folder, const char *path, const struct stat *status);
+void own_new_file(const Place *place, const struct stat *status);
+/* `wanted` has R_OK, W_OK and X_OK. */
+long refusal_of_access(const Place *place, int wanted);
+/* To add a name to its folder, or to remove it. */
+long refusal_of_folder(const Place *place);
+/* To do what only the owner may. */
+long refusal_of_owner(int folder, const char *path, const struct stat *status);
 
 /* ---- proc.c and machine_files.c ---- */
 

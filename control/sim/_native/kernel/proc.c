@@ -3,13 +3,13 @@
  * A file is written when it is opened. A folder is a real one below the node's own root, whose
  * numbered entries are brought up to date when it is opened. */
 #include "calls.h"
+#include "container.h"
 #include "path_resolution.h"
 #include "sched.h"
 #include "signals.h"
 #include <dirent.h>
 
 #define TICK_NS (10 * MS)
-#define INIT_PID 1
 #define SHORT_PATH_BYTES 128
 
 /* ---- how processes began ---- */
@@ -119,10 +119,6 @@ static const char *state_of(const Subject *subject) {
                                     : "R (running)";
 }
 
-static long parent_of(const Process *process) {
-    return process->parent ? process->parent->pid : INIT_PID;
-}
-
 static void print_stat(int real, const Subject *subject) {
     enum {
         PARENT = 4,
@@ -156,12 +152,12 @@ static void print_stat(int real, const Subject *subject) {
 
 static void print_status(int real, const Subject *subject) {
     const Process *process = subject->process;
-    const long user = USER_ID;
+    const long user = process->ids.user[EFFECTIVE], group = process->ids.group[EFFECTIVE];
     print_to(real, "Name:\t%s\nState:\t%s\nTgid:\t%d\nPid:\t%d\nPPid:\t%d\nTracerPid:\t0\n",
              name_of(subject), state_of(subject), (long)process->pid, id_of(subject),
              parent_of(process));
     print_to(real, "Uid:\t%d\t%d\t%d\t%d\n", user, user, user, user);
-    print_to(real, "Gid:\t%d\t%d\t%d\t%d\n", user, user, user, user);
+    print_to(real, "Gid:\t%d\t%d\t%d\t%d\n", group, group, group, group);
     print_to(real, "VmPeak:\t0 kB\nVmSize:\t0 kB\nVmHWM:\t0 kB\nVmRSS:\t0 kB\nThreads:\t%d\n",
              count_threads(process));
     print_to(real, "voluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0\n");
@@ -186,18 +182,34 @@ static void print_maps(int real, UNUSED const Subject *subject) {
     print_to(real, "%x-%x rw-p 00000000 00:00 0 [stack]\n", STACK_TOP - STACK_BYTES, STACK_TOP);
 }
 
+/* Programs look for these to learn that they are in a container, and its limits. */
+static void print_control_group(int real, UNUSED const Subject *subject) {
+    print_to(real, "0::/\n");
+}
+
+static void print_mounts(int real, UNUSED const Subject *subject) {
+    print_to(real, "1 0 0:1 / / rw - overlay overlay rw\n");
+    for (long i = 0; container.volumes[i]; i++) {
+        print_to(real, "%d 1 0:1 / %s rw - ext4 /dev/labrys rw\n", i + 2, container.volumes[i]);
+    }
+}
+
 static const struct {
     const char *name;
     void (*print)(int real, const Subject *subject);
+    bool needs_container;
 } process_files[] = {
-    {"/cmdline", print_arguments}, {"/comm", print_name},        {"/maps", print_maps},
-    {"/stat", print_stat},         {"/statm", print_memory_use}, {"/status", print_status},
+    {"/cmdline", print_arguments, false},   {"/comm", print_name, false},
+    {"/maps", print_maps, false},           {"/stat", print_stat, false},
+    {"/statm", print_memory_use, false},    {"/status", print_status, false},
+    {"/cgroup", print_control_group, true}, {"/mountinfo", print_mounts, true},
 };
 
 long open_process_file(const char *path) {
     Subject subject = subject_of(path);
     for (int i = 0; i < COUNT(process_files) && subject.process; i++) {
-        if (same_text(subject.rest, process_files[i].name)) {
+        if (same_text(subject.rest, process_files[i].name) &&
+            (container.is_one || !process_files[i].needs_container)) {
             long real = HOST(memfd_create, "invented");
             process_files[i].print(real, &subject);
             HOST(lseek, real, 0, SEEK_SET);
@@ -323,10 +335,11 @@ static void locate_descriptor(Place *place, const Process *process, const char *
     long fd = skip_number(&rest);
     File *file = fd >= 0 && fd < FILES_MAX ? process->files[fd] : NULL;
     if (file && file->kind == &real_file) {
-        format(place->moved, sizeof place->moved, "/proc/self/fd/%d%s", (long)file->real, rest);
+        format(place->moved, sizeof place->moved, "%s/self/fd/%d%s", host_proc(), (long)file->real,
+               rest);
         place->path = place->moved;
         path_of(file->real, place->whole);
-        place->is_foreign = !is_in_place(file->inode) && !may_write(file);
+        place->is_foreign = !is_changeable(file->inode) && !may_write(file);
     } else if (file && !*rest) {
         int type = file->kind->type;
         lead_to(place, "/link", "%s:[%d]",
@@ -353,7 +366,8 @@ void locate_in_proc(Place *place, Intent intent) {
     if (same_text(rest, "/exe")) {
         lead_to(place, "/link", "%s", process->program);
     } else if (same_text(rest, "/cwd") && process == self) {
-        place->path = "/proc/self/cwd";
+        format(place->moved, sizeof place->moved, "%s/self/cwd", host_proc());
+        place->path = place->moved;
     } else if (starts_with(rest, "/fd/")) {
         locate_descriptor(place, process, rest + text_length("/fd"));
     } else if (!*rest || same_text(rest, "/fd") || same_text(rest, "/task")) {

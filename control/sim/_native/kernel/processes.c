@@ -4,6 +4,7 @@
  * shared; each process has its own table of simulated ones.
  */
 #include "calls.h"
+#include "container.h"
 #include "memory.h"
 #include "path_resolution.h"
 #include "sched.h"
@@ -17,7 +18,7 @@
 #define COMMON_FLAGS                                                                  \
     (CLONE_SETTLS | CLONE_PARENT_SETTID | CLONE_CHILD_SETTID | CLONE_CHILD_CLEARTID | \
      CLONE_SYSVSEM | CLONE_DETACHED)
-#define INIT_PID 1
+#define CONTAINER_FILES_MAX (1 << 20)
 #define LOAN_BYTES PAGE_BYTES
 
 Process *processes;
@@ -35,9 +36,17 @@ void create_first_process(void (*start)(void)) {
     for (int i = 0; i < RLIM_NLIMITS; i++) {
         self->limits[i] = (struct rlimit){RLIM_INFINITY, RLIM_INFINITY};
     }
-    self->limits[RLIMIT_NOFILE] = (struct rlimit){FILES_MAX, FILES_MAX};
+    /* Servers raise this limit as far as Docker lets them, but hardly open so many files. */
+    self->limits[RLIMIT_NOFILE] =
+        (struct rlimit){FILES_MAX, container.is_one ? CONTAINER_FILES_MAX : FILES_MAX};
     self->limits[RLIMIT_STACK] = (struct rlimit){STACK_BYTES, STACK_BYTES};
     self->limits[RLIMIT_CORE].rlim_cur = 0;
+    take_first_identity();
+}
+
+long parent_of(const Process *process) {
+    /* If there is a process 1, it adopts orphans, and only Docker's processes have no parent. */
+    return process->parent ? process->parent->pid : find_process(INIT_PID) ? 0 : INIT_PID;
 }
 
 Process *find_process(int pid) {
@@ -140,6 +149,13 @@ static void fork_process(Thread *thread, StackLoan *loan) {
     }
 }
 
+Process *start_process(void (*start)(void)) {
+    Thread *thread = new_thread(self, start);
+    child_tid_word = NULL;
+    fork_process(thread, NULL);
+    return thread->process;
+}
+
 static long sys_clone(u64 flags, u64 stack, u32 *parent_tid, u32 *child_tid, u64 thread_pointer) {
     u64 kind = flags & ~COMMON_FLAGS;
     bool is_thread = (kind & ~CSIGNAL) == THREAD_FLAGS;
@@ -191,7 +207,7 @@ static long sys_getpid(void) {
 }
 
 static long sys_getppid(void) {
-    return self->parent ? self->parent->pid : INIT_PID;
+    return parent_of(self);
 }
 
 static long sys_getpgrp(void) {
@@ -259,19 +275,22 @@ static long sys_prctl(int option, u64 value) {
     case PR_GET_DUMPABLE:
     case PR_GET_THP_DISABLE:
         return 1;
-    case PR_CAP_AMBIENT: /* there are no privileges to have, gain or lose */
+    case PR_CAP_AMBIENT: /* no program gains privileges */
     case PR_GET_NO_NEW_PRIVS:
     case PR_GET_SECUREBITS:
     case PR_SET_DUMPABLE:
-    case PR_SET_KEEPCAPS:
     case PR_SET_NO_NEW_PRIVS:
     case PR_SET_PTRACER:
     case PR_SET_THP_DISABLE:
     case PR_SET_TIMERSLACK:
         return 0;
+    case PR_CAPBSET_DROP:
     case PR_CAPBSET_READ:
+    case PR_GET_KEEPCAPS:
+    case PR_SET_KEEPCAPS:
+        return control_capabilities(option, value);
     case SET_VMA_NAME:
-        return -EINVAL; /* as on a Linux that was built without them */
+        return -EINVAL; /* as on a Linux that was built without it */
     default:
         return not_simulated(-EINVAL, "option", option);
     }

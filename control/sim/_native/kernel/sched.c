@@ -85,7 +85,8 @@ static bool is_meant(const Thread *thread, int which, int who) {
     if (which == PRIO_PROCESS) {
         return thread->tid == (who ? who : current->tid);
     }
-    return which == PRIO_PGRP ? is_selected(thread->process, -who, self) : !who || who == USER_ID;
+    return which == PRIO_PGRP ? is_selected(thread->process, -who, self)
+                              : !who || (u32)who == thread->process->ids.user[REAL];
 }
 
 static long sys_getpriority(u32 which, int who) {

@@ -106,11 +106,12 @@ static long sys_shmctl(int id, int command, struct shmid_ds *facts) {
         if (!can_write(facts, sizeof *facts)) {
             return -EFAULT;
         }
-        *facts =
-            (struct shmid_ds){.shm_perm = {.uid = USER_ID, .gid = USER_ID, .mode = segment->mode},
-                              .shm_segsz = segment->size,
-                              .shm_nattch = count_attachments(id),
-                              .shm_cpid = segment->creator};
+        *facts = (struct shmid_ds){.shm_perm = {.uid = self->ids.user[EFFECTIVE],
+                                                .gid = self->ids.group[EFFECTIVE],
+                                                .mode = segment->mode},
+                                   .shm_segsz = segment->size,
+                                   .shm_nattch = count_attachments(id),
+                                   .shm_cpid = segment->creator};
     } else {
         return not_simulated(-EINVAL, "command", command);
     }

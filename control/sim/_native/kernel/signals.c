@@ -3,6 +3,7 @@
 #include "signals.h"
 #include "calls.h"
 #include "clocks.h"
+#include "container.h"
 
 #define IGNORED_BY_DEFAULT \
     (SIGNAL_BIT(SIGCHLD) | SIGNAL_BIT(SIGURG) | SIGNAL_BIT(SIGWINCH) | SIGNAL_BIT(SIGCONT))
@@ -29,10 +30,12 @@ static int lowest_signal(u64 set) {
     return __builtin_ctzl(set) + 1;
 }
 
+/* Process 1 gets only the signals that it handles. */
 static bool is_ignored(const Process *process, int signal) {
     u64 handler = process->actions[signal].handler;
     return handler == HANDLER_IGNORE ||
-           (handler == HANDLER_DEFAULT && SIGNAL_BIT(signal) & IGNORED_BY_DEFAULT);
+           (handler == HANDLER_DEFAULT &&
+            (SIGNAL_BIT(signal) & IGNORED_BY_DEFAULT || process->pid == INIT_PID));
 }
 
 /* ---- what is pending ---- */
@@ -97,7 +100,7 @@ void post_signal(Process *process, Thread *thread, int signal, Cause cause) {
     info.si_signo = signal;
     info.si_code = cause.code;
     info.si_pid = cause.pid;
-    info.si_uid = cause.pid ? USER_ID : 0;
+    info.si_uid = cause.pid ? user_of(cause.pid) : 0;
     info.si_status = cause.status;
     queue_signal(process, thread, &info);
 }
@@ -366,7 +369,8 @@ static long send_signal(Process *process, Thread *thread, int signal) {
 static long sys_kill(int pid, int signal) {
     long outcome = -ESRCH;
     for (Process *process = processes; process; process = process->next) {
-        if (is_selected(process, pid, self) && !(pid == -1 && process == self)) {
+        if (is_selected(process, pid, self) &&
+            !(pid == -1 && (process == self || process->pid == INIT_PID))) {
             outcome = send_signal(process, NULL, signal);
         }
     }

@@ -1,5 +1,6 @@
 /* The addresses of sockets: how programs write them, and which socket has which. */
 #include "calls.h"
+#include "container.h"
 #include "path_resolution.h"
 #include "sockets.h"
 #include <linux/netlink.h>
@@ -119,8 +120,12 @@ static bool covers(const File *file, u32 own, u32 host) {
     return own == host || (own == ANY_HOST && !is_host_6(host));
 }
 
-bool is_reached_from_outside(const File *file, u32 host) {
-    return covers(file, host, setup.host);
+bool is_reached_by_others(const File *file, u32 host) {
+    return covers(file, host, setup.host) || (container.shares_network && !is_host_6(host));
+}
+
+u32 host_for_others(const File *file, u32 host) {
+    return covers(file, host, setup.host) ? ANY_HOST : host;
 }
 
 long route(const File *file, u32 *host) {
@@ -168,6 +173,9 @@ long find_receiver(const File *sender, Endpoint *endpoint, File **receiver) {
     if (error) {
         return error;
     }
+    if (container.shares_volumes && endpoint->inode && !endpoint->inode->has_owner) {
+        give_up("connects to %s, the socket of another container", endpoint->name);
+    }
     long count = 0;
     for (File *file = simulated_files; file; file = file->next) {
         if (!are_alike(file, sender) || !has_endpoint(file, endpoint) ||
@@ -181,6 +189,13 @@ long find_receiver(const File *sender, Endpoint *endpoint, File **receiver) {
         }
     }
     return count ? 0 : -ECONNREFUSED;
+}
+
+bool stays_within_node(const File *sender, Endpoint *target) {
+    u32 host = target->address.host;
+    File *receiver;
+    bool may_leave = container.shares_network && is_internet(sender) && !is_host_6(host);
+    return is_own_host(host) && !(may_leave && find_receiver(sender, target, &receiver));
 }
 
 /* ---- binding ---- */
@@ -259,8 +274,9 @@ static long claim_port(File *file, Address *address) {
     } else if (is_port_taken(file, *address)) {
         return -EADDRINUSE;
     }
-    if (file->kind == &datagram_socket && is_reached_from_outside(file, address->host)) {
-        request("take", "nn", new_link(file), (long)address->port);
+    if (file->kind == &datagram_socket && is_reached_by_others(file, address->host)) {
+        request("take", "nnh", new_link(file), (long)address->port,
+                (long)host_for_others(file, address->host));
     }
     return 0;
 }

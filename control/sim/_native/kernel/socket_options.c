@@ -287,7 +287,9 @@ static long sys_getsockopt(File *file, int level, int name, void *to, u32 *room)
     case SO_LINGER:
         return tell_option(to, room, &socket->linger, sizeof socket->linger);
     case SO_PEERCRED: {
-        struct ucred peer = {socket->peer_pid, USER_ID, USER_ID};
+        const Process *process = find_process(socket->peer_pid);
+        const Identity *ids = &(process ? process : self)->ids;
+        struct ucred peer = {socket->peer_pid, ids->user[EFFECTIVE], ids->group[EFFECTIVE]};
         return tell_option(to, room, &peer, sizeof peer);
     }
     case SO_RCVTIMEO:

@@ -89,9 +89,9 @@ static long sys_listen(File *file, u32 backlog) {
         return -EADDRINUSE;
     }
     socket->backlog = MIN(backlog, BACKLOG_MAX);
-    if (is_internet(file) && is_reached_from_outside(file, address.host)) {
+    if (is_internet(file) && is_reached_by_others(file, address.host)) {
         request("listen", "nnhnn", socket->link ? socket->link : new_link(file), (long)address.port,
-                (long)ANY_HOST, (long)socket->backlog, reuse_of(file));
+                (long)host_for_others(file, address.host), (long)socket->backlog, reuse_of(file));
     }
     socket->state = LISTENING;
     return 0;
@@ -206,7 +206,7 @@ static void begin_connect(File *file) {
     Address peer = socket->peer.address;
     socket->state = CONNECTING;
     socket->owes_connect_result = true;
-    if (!is_own_host(peer.host)) {
+    if (!stays_within_node(file, &socket->peer)) {
         request("connect", "nhnn", new_link(file), (long)peer.host, (long)peer.port,
                 (long)socket->local.address.port);
     } else {

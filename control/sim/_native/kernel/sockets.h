@@ -62,8 +62,12 @@ bool is_port_taken(const File *file, Address address);
 long find_receiver(const File *sender, Endpoint *endpoint, File **receiver);
 /* Turn what a program gives as a target into the host that it means; or return the error. */
 long route(const File *file, u32 *host);
-/* Whether other machines can reach a socket that is bound to this host. */
-bool is_reached_from_outside(const File *file, u32 host);
+/* Whether other machines, or containers in the same network, can reach a socket that is bound to
+ * this host; and at which address. */
+bool is_reached_by_others(const File *file, u32 host);
+u32 host_for_others(const File *file, u32 host);
+/* Whether labrys need not carry what goes there. */
+bool stays_within_node(const File *sender, Endpoint *target);
 /* Let labrys keep the port of an accepted twin that closes first (TIME_WAIT). */
 void keep_port(const File *file);
 /* The node's own address, as that host sees it. */

@@ -12,6 +12,7 @@
  * They cannot be told from work. So after seconds the thread is interrupted wherever it is, and the
  * run goes on, but is no longer decided by its seed. */
 #include "calls.h"
+#include "container.h"
 #include "signals.h"
 #include "traps.h"
 #include <fcntl.h>
@@ -74,7 +75,9 @@ static u64 hash_resident_pages(u64 hash, u64 start, u64 end) {
 
 static u64 hash_writable_memory(void) {
     static char maps[8 * MIB];
-    long real = HOST(open, "/proc/self/maps", O_RDONLY);
+    char path[64];
+    format(path, sizeof path, "%s/self/maps", host_proc());
+    long real = HOST(open, path, O_RDONLY);
     long size = 0;
     for (;;) {
         long more = HOST(read, real, maps + size, sizeof maps - size);

@@ -2,8 +2,8 @@
  * so it sees made-up ones. */
 #include "calls.h"
 #include "clocks.h"
+#include "container.h"
 #include "path_resolution.h"
-#include <dirent.h>
 #include <linux/magic.h>
 #include <sys/statfs.h>
 #include <utime.h>
@@ -16,7 +16,7 @@
 
 enum { DISK_DEVICE = 1, SIMULATED_DEVICE };
 
-static long host_status(const Place *place, int flags, struct stat *status) {
+long host_status(const Place *place, int flags, struct stat *status) {
     long invented = open_invented(place->whole);
     if (invented < 0) {
         return HOST(newfstatat, place->folder, place->path, status, flags);
@@ -38,14 +38,14 @@ long find_inode(int at, const char *path, int flags, Inode **inode) {
 
 /* ---- stat ---- */
 
-static long disguise(long error, struct stat *status) {
+static long disguise(long error, int folder, const char *path, struct stat *status) {
     if (error) {
         return error;
     }
     Inode *inode = inode_of(status->st_dev, status->st_ino);
+    Owner owner = owner_of(folder, path, status);
     /* Installed files keep their times: the caches of Python and Java depend on them. */
-    bool is_installed = !is_in_place(inode) && status->st_nlink && S_ISREG(status->st_mode);
-    if (!is_installed) {
+    if (!is_installed(inode, status)) {
         status->st_mtim = to_timespec(inode->modified_ns);
     }
     if (S_ISDIR(status->st_mode)) {
@@ -56,8 +56,8 @@ static long disguise(long error, struct stat *status) {
     status->st_ctim = status->st_mtim;
     status->st_dev = DISK_DEVICE;
     status->st_ino = inode->number;
-    status->st_uid = USER_ID;
-    status->st_gid = USER_ID;
+    status->st_uid = owner.user;
+    status->st_gid = owner.group;
     status->st_blksize = PAGE_BYTES;
     status->st_blocks = PAGE_UP(status->st_size) / BLOCK_BYTES;
     return 0;
@@ -65,14 +65,14 @@ static long disguise(long error, struct stat *status) {
 
 static long sys_fstat(File *file, struct stat *status) {
     if (file->kind == &real_file) {
-        return disguise(HOST(fstat, file->real, status), status);
+        return disguise(HOST(fstat, file->real, status), file->real, "", status);
     }
     *status = (struct stat){.st_dev = SIMULATED_DEVICE,
                             .st_ino = file->number,
                             .st_mode = file->kind->type | S_IRUSR | S_IWUSR,
                             .st_nlink = 1,
-                            .st_uid = USER_ID,
-                            .st_gid = USER_ID,
+                            .st_uid = self->ids.user[EFFECTIVE],
+                            .st_gid = self->ids.group[EFFECTIVE],
                             .st_blksize = PAGE_BYTES};
     return 0;
 }
@@ -85,10 +85,10 @@ static long sys_newfstatat(int at, const char *path, struct stat *status, int fl
         return -EFAULT;
     }
     Place place;
-    locate(&place, at, path, TO_LOOK);
+    locate_to_look(&place, at, path, flags);
     return place.file && !(flags & AT_SYMLINK_NOFOLLOW)
                ? sys_fstat(place.file, status)
-               : disguise(host_status(&place, flags, status), status);
+               : disguise(host_status(&place, flags, status), place.folder, place.path, status);
 }
 
 static long sys_stat(const char *path, struct stat *status) {
@@ -127,11 +127,12 @@ static long sys_statx(int at, const char *path, int flags, UNUSED u32 wanted, st
 
 static long sys_faccessat2(int at, const char *path, int mode, int flags) {
     Place place;
-    locate(&place, at, path, TO_LOOK);
+    locate_to_look(&place, at, path, flags);
     if (place.file || is_invented(place.whole)) {
         return mode & (place.file ? X_OK : ~R_OK) ? -EACCES : 0;
     }
-    return HOST(faccessat2, place.folder, place.path, mode, flags);
+    long error = HOST(faccessat2, place.folder, place.path, mode, flags);
+    return error ? error : refusal_of_access(&place, mode);
 }
 
 static long sys_faccessat(int at, const char *path, int mode) {
@@ -140,19 +141,6 @@ static long sys_faccessat(int at, const char *path, int mode) {
 
 static long sys_access(const char *path, int mode) {
     return sys_faccessat(AT_FDCWD, path, mode);
-}
-
-static long sys_getdents64(File *file, char *entries, u32 room) {
-    if (file->kind != &real_file) {
-        return -ENOTDIR;
-    }
-    long size = HOST(getdents64, file->real, entries, room);
-    for (long at = 0; at < size;) {
-        struct dirent64 *entry = (struct dirent64 *)(entries + at);
-        entry->d_ino = inode_of(file->inode->device, entry->d_ino)->number;
-        at += entry->d_reclen;
-    }
-    return size;
 }
 
 /* A half-empty ext4. */
@@ -184,7 +172,7 @@ static long sys_statfs(const char *path, struct statfs *disk) {
 static long sys_utimensat(int at, const char *path, const struct timespec times[2], int flags) {
     Inode *inode = NULL;
     long error = find_inode(at, path ? path : "", path ? flags : AT_EMPTY_PATH, &inode);
-    if (error || !is_in_place(inode)) {
+    if (error || !is_changeable(inode)) {
         return error ? error : -EROFS;
     }
     if (!times || times[1].tv_nsec == UTIME_NOW) {
@@ -206,20 +194,6 @@ static long sys_utime(const char *path, const struct utimbuf *times) {
     return sys_utimensat(AT_FDCWD, path, times ? exact : NULL, 0);
 }
 
-/* Start scripts that expect root give files away. That succeeds, but there is only one user. */
-static long sys_fchownat(int at, const char *path, UNUSED int user, UNUSED int group, int flags) {
-    Inode *inode;
-    return find_inode(at, path, flags, &inode);
-}
-
-static long sys_chown(const char *path) {
-    return sys_fchownat(AT_FDCWD, path, USER_ID, USER_ID, 0);
-}
-
-static long sys_lchown(const char *path) {
-    return sys_fchownat(AT_FDCWD, path, USER_ID, USER_ID, AT_SYMLINK_NOFOLLOW);
-}
-
 /* As a file system without extended attributes. */
 static long lack_attributes(void) {
     return -EOPNOTSUPP;
@@ -234,16 +208,11 @@ const Call status_calls[] = {
     CALL(access, sys_access, PATH),
     CALL(faccessat, sys_faccessat, VALUE, PATH),
     CALL(faccessat2, sys_faccessat2, VALUE, PATH),
-    CALL(getdents64, sys_getdents64, OPEN_FILE),
     CALL(statfs, sys_statfs, PATH, OUT(struct statfs)),
     CALL(fstatfs, sys_fstatfs, OPEN_FILE, OUT(struct statfs)),
     CALL(utime, sys_utime, PATH, IN_OR_NULL(struct utimbuf)),
     CALL(utimes, sys_utimes, PATH, IN_OR_NULL(struct timeval[2])),
     CALL(utimensat, sys_utimensat, VALUE, PATH_OR_NULL, IN_OR_NULL(struct timespec[2])),
-    CALL(chown, sys_chown, PATH),
-    CALL(lchown, sys_lchown, PATH),
-    CALL(fchown, succeed, OPEN_FILE),
-    CALL(fchownat, sys_fchownat, VALUE, PATH),
     CALL(getxattr, lack_attributes),
     CALL(lgetxattr, lack_attributes),
     CALL(fgetxattr, lack_attributes),

@@ -9,6 +9,7 @@
 #define PID_MAX 4194304 /* as in /proc/sys/kernel/pid_max; all ids are below it */
 #define SIGNAL_MAX 64
 #define ATTACHMENTS_MAX 64
+#define OTHER_GROUPS_MAX 64
 #define THREAD_NAME_BYTES 16
 #define KERNEL_STACK_BYTES 60000
 
@@ -34,6 +35,19 @@ typedef struct {
     u64 size;
 } Attachment;
 
+enum { REAL, EFFECTIVE, SAVED, ID_COUNT };
+
+typedef struct {
+    u32 user[ID_COUNT];
+    u32 group[ID_COUNT];
+    u32 others[OTHER_GROUPS_MAX];
+    int other_count;
+    u64 effective; /* these three are sets of capabilities */
+    u64 permitted;
+    u64 bounding;
+    bool keeps_capabilities;
+} Identity;
+
 typedef struct Process {
     struct Process *next;
     struct Process *parent;
@@ -46,6 +60,7 @@ typedef struct Process {
     struct StackLoan *loan; /* between vfork and exec */
     int status;             /* as wait4 tells it */
     int parent_death_signal;
+    Identity ids;
     u64 pending;
     Action actions[SIGNAL_MAX + 1];
     long alarm_ns; /* 0 for none */
@@ -140,7 +155,10 @@ void release_futexes(Thread *thread);
 /* ---- processes.c, exit_wait.c and exec.c ---- */
 
 void create_first_process(void (*start)(void));
-Process *find_process(int pid); /* 0 is this one */
+/* Start a child of this process that begins in the kernel. */
+Process *start_process(void (*start)(void));
+long parent_of(const Process *process); /* its pid */
+Process *find_process(int pid);         /* 0 is this one */
 /* Whether a pid, as kill and wait4 take it, means the process. */
 bool is_selected(const Process *process, int pid, const Process *caller);
 /* If this process comes from vfork, let its parent continue. */
@@ -149,3 +167,15 @@ void remove_other_threads(void);
 NORETURN void end_process(int status);
 /* Returns only an error. */
 long execute(const char *path, char **arguments, char **environment);
+
+/* ---- credentials.c ---- */
+
+void take_first_identity(void);
+/* Give this process what a new program gets. */
+void renew_capabilities(void);
+bool is_capable(int capability);
+bool is_in_group(u32 group);
+/* Of this process if that one is gone. */
+u32 user_of(int pid);
+/* The options of prctl for the bounding set and for keeping capabilities. */
+long control_capabilities(int option, u64 value);

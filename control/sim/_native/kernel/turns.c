@@ -4,6 +4,7 @@
  * its requests. Nothing else reaches the node, so the same frames give the same run. The digest
  * checks that: it covers every call, and differs long before a history does. */
 #include "turns.h"
+#include "container.h"
 #include "sockets.h"
 #include "stacks.h"
 #include "threads.h"
@@ -58,6 +59,7 @@ void receive_setup(void) {
     setup.traces = take_number();
     setup.announces_programs = take_number();
     setup.first_pid = take_number();
+    receive_container();
 }
 
 /* ---- events ---- */
@@ -77,6 +79,7 @@ static void on_inspect(void) {
 
 static void on_disk(void) {
     setup.has_disk_fault = take_number();
+    receive_container();
 }
 
 static void on_operated(void) {
@@ -96,6 +99,7 @@ static const struct {
     {"ended", on_ended}, {"broken", on_broken},     {"call", on_client_call},
     {"disk", on_disk},   {"report", on_report},     {"watch", on_watch},
     {"stall", on_stall}, {"inspect", on_inspect},   {"messages", on_messages},
+    {"check", on_check},
 };
 
 static void take_event(void) {
