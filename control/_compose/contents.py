@@ -28,6 +28,7 @@ from labrys.control.temporary import temporary_folder
 FOLDER_GIB_MAX: Final = 1
 FOLDER_FILES_MAX: Final = 100_000
 FILE_MIB_MAX: Final = 64
+_BUILT: Final = "labrys-built:"
 _YEAR_2000_S: Final = 946_684_800
 _OF_MACHINE: Final = ("/dev", "/proc", "/sys", "/run", "/var/run")
 _LEFT_OUT: Final = frozenset(
@@ -115,7 +116,7 @@ def built(service: str, build: Any, folder: Path) -> str:
     if isinstance(build, Mapping):
         build = {key: value for key, value in build.items() if key != "tags"}
     recipe = json.dumps([str(folder), build], sort_keys=True)
-    name = f"labrys-built:{hashlib.sha256(recipe.encode()).hexdigest()[:12]}"
+    name = f"{_BUILT}{hashlib.sha256(recipe.encode()).hexdigest()[:12]}"
 
     def call_compose() -> None:
         _say(f"building {service}")
@@ -154,7 +155,7 @@ def _entries_of(name: str, image_id: str, built_s: int) -> Iterator[trees.Entry]
     """Yield the files of an image, by way of a container that never starts."""
     from labrys.control.environments.docker import engine
 
-    _say(f"exporting {name}, only once")
+    _say(f"exporting {'the new image' if name.startswith(_BUILT) else name}, only once")
     labels = [f"--label={key}={value}" for key, value in engine.labels(trees.cache()).items()]
     create = ("create", "--pull=never", "--network=none", *labels, image_id, "unused")
     container = _answer(*create).strip()

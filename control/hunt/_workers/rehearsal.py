@@ -2,10 +2,12 @@
 
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator, Mapping
+from typing import Any
 
 import msgspec
 
+from labrys.control._compose import contents
 from labrys.control.hunt._search.first_run import first_spec
 from labrys.control.hunt._workers.own_errors import told_by_line
 from labrys.control.interruption import Interruption
@@ -30,6 +32,8 @@ class Rehearsal(msgspec.Struct, frozen=True):
     tested: Tested | None
     used: list[str]
     """The paths that it is known to have read or executed."""
+    contents: Mapping[Hashable, Any]
+    """What it has looked up for simulated containers."""
 
     def difference(self, wanted: "Rehearsal") -> str | None:
         """Say how this run on a worker differs from the run on the user's machine."""
@@ -65,6 +69,7 @@ def rehearse(spec: Spec) -> Rehearsal:
         client=versions.get("files of the client"),
         tested=record,
         used=sorted({*recorded, *mapped, *_read_by_python()}),
+        contents=dict(contents.known),
     )
 
 

@@ -16,6 +16,7 @@ from functools import partial
 from multiprocessing.connection import Connection, Pipe
 from typing import Any, TypeVar
 
+from labrys.control._compose import contents
 from labrys.control.errors import LabrysError, MachineError
 from labrys.control.forking import Died, _Pipe, _Raised
 from labrys.control.hunt._workers import mounts
@@ -118,6 +119,7 @@ def _move_in(own: OwnFiles, spec: Spec, stop: Callable[[], None], needs_mounts: 
         except OSError as error:
             raise _no_mounts(str(error)) from error
     os.chdir(own.cwd)
+    contents.known.update(own.rehearsal.contents)
     sys.path += [folder for folder in own.python_path if folder not in sys.path]
     os.environ["PATH"] = os.pathsep.join([*own.path, *os.get_exec_path()])
     # Only if necessary: `fetch` may compile a program that was sent, or needs tools.

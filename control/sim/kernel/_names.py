@@ -149,21 +149,33 @@ class Names:
         self._files = files
 
     def _restore(self, now: _Tree) -> None:
-        """Build the durable folders in place of the real ones."""
-        for name, inode in now[self._root].items():
-            (shutil.rmtree if inode in now else os.unlink)(self._folder / name)
-        waiting = [(self._root, self._folder)]
+        """Build the durable names in place of the real ones.
+
+        A folder that is where it belongs stays, since a container may have it mounted. One that
+        comes back gets the extended attributes of its parent, which have its owner in a container.
+        """
+        waiting = [(self._root, self._folder, now[self._root])]
         while waiting:
-            folder, path = waiting.pop()
-            for name, inode in sorted(self._durable.get(folder, {}).items()):
+            folder, path, there = waiting.pop()
+            durable = self._durable.get(folder, {})
+            for name, inode in there.items():
+                if inode not in now:
+                    os.unlink(path / name)
+                elif durable.get(name) != inode:
+                    shutil.rmtree(path / name)
+            for name, inode in sorted(durable.items()):
                 if inode in self._files:
                     os.link(self._kept / str(inode), path / name, follow_symlinks=False)
-                    continue
-                facts = self._folders[inode]
-                (path / name).mkdir()
-                (path / name).chmod(facts.st_mode)
-                os.chown(path / name, facts.st_uid, facts.st_gid)
-                waiting.append((inode, path / name))
+                elif there.get(name) == inode:
+                    waiting.append((inode, path / name, now[inode]))
+                else:
+                    facts = self._folders[inode]
+                    (path / name).mkdir()
+                    for attribute in (each for each in os.listxattr(path) if each[:5] == "user."):
+                        os.setxattr(path / name, attribute, os.getxattr(path, attribute))
+                    (path / name).chmod(facts.st_mode)
+                    os.chown(path / name, facts.st_uid, facts.st_gid)
+                    waiting.append((inode, path / name, {}))
 
 
 def _differences(one: _Tree, other: _Tree) -> set[tuple[int, str]]:
