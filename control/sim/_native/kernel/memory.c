@@ -1,10 +1,12 @@
 /* The calls for memory. The host does the work, but this kernel chooses each address. */
 #include "memory.h"
 #include "calls.h"
+#include "container.h"
 #include "disk.h"
 #include "traps.h"
 
 #define MAP_BYTES_MAX (64 * TIB)
+#define VAST_BYTES TIB
 #define HEAP_BYTES_MAX (64 * GIB)
 #define ANONYMOUS (MAP_PRIVATE | MAP_ANONYMOUS)
 
@@ -14,6 +16,71 @@ static bool reaches_kernel(u64 start, u64 size) {
 
 long map_zeros(u64 start, u64 size, int protection) {
     return HOST(mmap, start, size, protection, ANONYMOUS | MAP_FIXED | MAP_NORESERVE, -1);
+}
+
+const char *list_host_mappings(void) {
+    static char lines[8 * MIB];
+    char path[64];
+    format(path, sizeof path, "%s/self/maps", host_proc());
+    long real = HOST(open, path, O_RDONLY);
+    long size = 0;
+    for (long more; (more = HOST(read, real, lines + size, sizeof lines - size)) > 0;) {
+        size += more;
+    }
+    HOST(close, real);
+    if (!size || size == sizeof lines) {
+        return NULL;
+    }
+    lines[size] = 0;
+    return lines;
+}
+
+/* A line begins like "1000-3000 rw-p". */
+HostMapping take_host_mapping(const char **lines) {
+    HostMapping mapping = {.start = parse_number(lines, 16)};
+    ++*lines;
+    mapping.end = parse_number(lines, 16);
+    mapping.is_writable = starts_with(*lines, " rw");
+    while (*(*lines)++ != '\n') {
+        continue;
+    }
+    return mapping;
+}
+
+/* Return the highest address at which so many bytes are free, or 0. */
+static u64 highest_room(u64 size) {
+    u64 found = 0;
+    u64 free_from = MAPS_BOTTOM;
+    for (const char *lines = list_host_mappings(); lines && *lines;) {
+        HostMapping mapping = take_host_mapping(&lines);
+        u64 free_to = MIN(mapping.start, MAPS_TOP);
+        if (free_to >= free_from + size) {
+            found = free_to - size;
+        }
+        free_from = MAX(free_from, mapping.end);
+    }
+    return found;
+}
+
+/* Downwards from the last mapping, in ever larger steps over what is taken. That can miss a gap, so
+ * at the bottom the host's list decides. */
+static long map_anywhere(u64 size, int protection, int flags, int real, long offset) {
+    long outcome = -EEXIST;
+    u64 start = self->last_map;
+    u64 step = PAGE_UP(size);
+    for (u64 next = PAGE_BYTES; outcome == -EEXIST && start >= MAPS_BOTTOM + step; next *= 2) {
+        start -= step;
+        step = next;
+        outcome = HOST(mmap, start, size, protection, flags, real, offset);
+    }
+    if (outcome == -EEXIST) {
+        start = highest_room(PAGE_UP(size));
+        outcome = start ? HOST(mmap, start, size, protection, flags, real, offset) : -ENOMEM;
+    }
+    if (outcome >= 0) {
+        self->last_map = start;
+    }
+    return outcome;
 }
 
 long map_memory(u64 start, u64 size, int protection, int flags, int real, long offset) {
@@ -44,25 +111,7 @@ long map_memory(u64 start, u64 size, int protection, int flags, int real, long o
         }
         return outcome == -EEXIST ? -ENOMEM : outcome;
     }
-    /* Downwards from the last mapping, in ever larger steps over what is taken; once from the top.
-     */
-    bool has_wrapped = false;
-    u64 step = PAGE_UP(size);
-    for (u64 next_step = PAGE_BYTES; outcome == -EEXIST; next_step *= 2) {
-        if (self->last_map < MAPS_BOTTOM + step) {
-            if (has_wrapped) {
-                give_up("finds no room for %d bytes among its mappings", size);
-            }
-            has_wrapped = true;
-            self->last_map = MAPS_TOP;
-            step = PAGE_UP(size);
-            next_step = PAGE_BYTES;
-        }
-        self->last_map -= step;
-        step = next_step;
-        outcome = HOST(mmap, self->last_map, size, protection, flags, real, offset);
-    }
-    return outcome;
+    return outcome == -EEXIST ? map_anywhere(size, protection, flags, real, offset) : outcome;
 }
 
 void clear_address_space(void) {
@@ -105,10 +154,15 @@ static long sys_mmap(u64 start, u64 size, int protection, int flags, int fd, lon
 
 static long sys_munmap(u64 start, u64 size) {
     long outcome = reaches_kernel(start, size) ? -EINVAL : HOST(munmap, start, size);
-    if (!outcome) {
-        forget_mappings(start, size);
+    if (outcome) {
+        return outcome;
     }
-    return outcome;
+    forget_mappings(start, size);
+    /* Small mappings below a vast gap would cut the address space into pieces. */
+    if (size >= VAST_BYTES) {
+        self->last_map = MAX(self->last_map, MIN(PAGE_UP(start + size), MAPS_TOP));
+    }
+    return 0;
 }
 
 static long sys_mprotect(u64 start, u64 size, int protection) {
@@ -130,19 +184,16 @@ static long sys_mremap(u64 start, u64 size, u64 new_size, int flags, u64 target)
     if (self->mappings) {
         note_flush();
     }
-    bool needs_place = flags == MREMAP_MAYMOVE && new_size > size;
-    if (needs_place) {
-        long place = map_memory(0, new_size, PROT_NONE, ANONYMOUS, -1, 0);
-        if (place < 0) {
-            return place;
-        }
+    long place = 0;
+    if (flags == MREMAP_MAYMOVE && new_size > size) {
+        place = map_memory(0, new_size, PROT_NONE, ANONYMOUS, -1, 0);
         target = place;
-        flags |= MREMAP_FIXED;
+        flags = place < 0 ? 0 : flags | MREMAP_FIXED; /* it may still grow where it is */
     }
     long outcome = HOST(mremap, start, size, new_size, flags, target);
     if (outcome >= 0) {
         move_mapping(start, size, outcome, new_size);
-    } else if (needs_place) {
+    } else if (place > 0) {
         HOST(munmap, target, new_size);
     }
     return outcome;
@@ -155,7 +206,10 @@ static long sys_brk(u64 end) {
     u64 old_top = PAGE_UP(self->heap_end);
     u64 new_top = PAGE_UP(end);
     if (new_top > old_top) {
-        map_zeros(old_top, new_top - old_top, READ_WRITE);
+        if (map_memory(old_top, new_top - old_top, READ_WRITE, ANONYMOUS | MAP_FIXED_NOREPLACE, -1,
+                       0) < 0) {
+            return self->heap_end;
+        }
     } else if (new_top < old_top) {
         HOST(munmap, new_top, old_top - new_top);
     }

@@ -14,6 +14,16 @@ long map_memory(u64 start, u64 size, int protection, int flags, int real, long o
 /* Unmap everything but the kernel. */
 void clear_address_space(void);
 
+typedef struct {
+    u64 start;
+    u64 end;
+    bool is_writable;
+} HostMapping;
+
+/* Return a line for each mapping of this process, upwards; or NULL. The next call replaces them. */
+const char *list_host_mappings(void);
+HostMapping take_host_mapping(const char **lines);
+
 /* ---- shared_mmap.c: shared mappings of files whose changes labrys must know ---- */
 
 void track_mapping(struct File *file, u64 start, u64 size, int protection, long offset);

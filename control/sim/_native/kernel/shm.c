@@ -68,7 +68,7 @@ static long sys_shmat(int id, u64 start, int flags) {
         if (at >= 0) {
             self->attachments[i] = (Attachment){id, at, segment->size};
         }
-        return at;
+        return at == -EEXIST ? -EINVAL : at;
     }
     return not_simulated(-ENOMEM, "more attachments than", ATTACHMENTS_MAX);
 }

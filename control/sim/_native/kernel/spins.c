@@ -12,7 +12,7 @@
  * They cannot be told from work. So after seconds the thread is interrupted wherever it is, and the
  * run goes on, but is no longer decided by its seed. */
 #include "calls.h"
-#include "container.h"
+#include "memory.h"
 #include "signals.h"
 #include "traps.h"
 #include <fcntl.h>
@@ -74,33 +74,15 @@ static u64 hash_resident_pages(u64 hash, u64 start, u64 end) {
 }
 
 static u64 hash_writable_memory(void) {
-    static char maps[8 * MIB];
-    char path[64];
-    format(path, sizeof path, "%s/self/maps", host_proc());
-    long real = HOST(open, path, O_RDONLY);
-    long size = 0;
-    for (;;) {
-        long more = HOST(read, real, maps + size, sizeof maps - size);
-        if (more <= 0) {
-            break;
-        }
-        size += more;
-    }
-    HOST(close, real);
-    if (!size || size == sizeof maps) {
+    const char *lines = list_host_mappings();
+    if (!lines) {
         give_up("spins, and its memory cannot be listed");
     }
     u64 hash = 0;
-    /* A line begins like "1000-3000 rw-p". */
-    for (const char *at = maps; at < maps + size; at++) {
-        u64 start = parse_number(&at, 16);
-        at++;
-        u64 end = parse_number(&at, 16);
-        if (starts_with(at, " rw")) {
-            hash = hash_resident_pages(hash, start, MIN(end, VDSO));
-        }
-        while (*at != '\n') {
-            at++;
+    while (*lines) {
+        HostMapping mapping = take_host_mapping(&lines);
+        if (mapping.is_writable) {
+            hash = hash_resident_pages(hash, mapping.start, MIN(mapping.end, VDSO));
         }
     }
     return hash;

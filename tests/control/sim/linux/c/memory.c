@@ -231,3 +231,63 @@ CASE(compiler_gets_low_addresses_and_may_ask_for_keys) {
     SEE(one != other && ((unsigned long)one | (unsigned long)other) >> 31 == 0);
     TRY(pkey_alloc, 1, 0);
 }
+
+#define TIB (1L << 40)
+
+static long reserve(long size) {
+    return CALL(mmap, NULL, size, PROT_NONE, ANONYMOUS | MAP_NORESERVE, -1, 0L);
+}
+
+/* Take all gaps of this size; return the last one. */
+static long reserve_all(long size) {
+    long last = 0;
+    for (long at; (at = reserve(size)) > 0;) {
+        last = at;
+    }
+    return last;
+}
+
+CASE(map_that_does_not_fit) {
+    long last = reserve_all(10 * TIB);
+    SEE(reserve(10 * TIB));
+    char *page = map_pages(1, MAP_PRIVATE);
+    *page = 7;
+    TRY(mremap, page, PAGE, 10 * TIB, MREMAP_MAYMOVE);
+    SEE(*page);
+    int segment = shmget(IPC_PRIVATE, 10 * TIB, SHM_NORESERVE | 0600);
+    SEE(CALL(shmat, segment, NULL, 0) < 0);
+    shmctl(segment, IPC_RMID, NULL);
+    TRY(munmap, last, 10 * TIB);
+    SEE(reserve(10 * TIB) > 0);
+}
+
+CASE(map_finds_the_only_gap) {
+    long first = reserve(3 * TIB);
+    reserve_all(TIB);
+    TRY(munmap, first + TIB / 4, TIB / 2);
+    TRY(munmap, first + TIB / 4 * 3, TIB / 2);
+    SEE(reserve(TIB) == first + TIB / 4);
+}
+
+CASE(small_maps_leave_a_vast_gap_whole) {
+    for (long size = 10 * TIB; size <= 60 * TIB; size += 10 * TIB) {
+        long at = reserve(size);
+        TRY(munmap, at, size);
+        map_pages(1, MAP_PRIVATE);
+    }
+}
+
+CASE(heap_stops_at_a_map) {
+    long end = CALL(brk, 0L);
+    char *page = mmap((void *)((end + 99 * PAGE) & -PAGE), PAGE, RW, ANONYMOUS | MAP_FIXED, -1, 0);
+    *page = 7;
+    SEE(CALL(brk, end + 200 * PAGE) == end);
+    SEE(CALL(brk, end + 200 * TIB) == end);
+    SEE(*page);
+}
+
+CASE(segment_at_a_taken_address) {
+    int segment = shmget(IPC_PRIVATE, PAGE, 0600);
+    TRY(shmat, segment, map_pages(1, MAP_PRIVATE), 0);
+    shmctl(segment, IPC_RMID, NULL);
+}
