@@ -83,7 +83,7 @@ lint: $(VENV)/stamp lint-kernel
 # Users compile it without warnings: see build.py beside it.
 lint-kernel: $(VENV)/stamp
 	$(BIN)/clang-format --dry-run --Werror $(KERNEL)/*.[ch] \
-		tests/control/sim/native/probe.c $(wildcard tests/control/sim/linux/c/*.[ch])
+		tests/control/sim/native/probe.c $(wildcard tests/control/sim/linux/*.c tests/control/sim/linux/c/*.[ch])
 ifeq ($(shell uname -sm),Linux x86_64)
 	ls $(KERNEL)/*.c | xargs -n 1 -P $(CORES) \
 		$(CC) -Wall -Wextra -Werror -O1 -ffreestanding -fno-strict-aliasing -S -o /dev/null

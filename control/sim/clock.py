@@ -1,7 +1,7 @@
 """The clocks of a simulated machine: each has its own offset and a slightly different rate."""
 
 import random
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, World
@@ -33,6 +33,9 @@ class Clock:
         self.is_even = True
         """Whether its monotonic clock never skipped, and its rate was never off by more than
         `EVEN`."""
+        self._on_jump: Callable[[], None] | None = None
+        self._settings = 0
+        """How often a watcher or a fault was set; a strobe from before that is not reported."""
 
     def now_ns(self) -> int:
         """Return the time since the machine was booted."""
@@ -78,3 +81,22 @@ class Clock:
         self._wrong = dict(wrong)
         if wrong.get("skip_ns") or abs(wrong.get("mono_drift", 0.0)) > EVEN:
             self.is_even = False
+        self._settings += 1
+        self._report_jump(self._settings)
+
+    def _watch(self, on_jump: Callable[[], None]) -> None:
+        """Call a function whenever the wall clock may have jumped, in place of the earlier one."""
+        self._on_jump = on_jump
+        self._settings += 1
+        self._await_strobe()
+
+    def _report_jump(self, settings: int) -> None:
+        if self._on_jump is not None and settings == self._settings:
+            self._on_jump()
+            self._await_strobe()
+
+    def _await_strobe(self) -> None:
+        if half_ns := int(self._wrong.get("strobe_half_ns", 0)):
+            now_ns = self._world.now_ns
+            due_ns = now_ns + half_ns - (now_ns - self.set_at_ns) % half_ns
+            self._world.call_at(due_ns, self._report_jump, self._settings)

@@ -86,7 +86,7 @@ class NativeProcess(GuestProcess):
         if self._is_waiting:
             self.files = host.mapped_files(self._pid) if self._hashes_files else {}
             if not self._has_said_last:
-                self._ask_for_digest()
+                self._announce_kill()
         with suppress(ProcessLookupError):
             os.killpg(self._pid, signal.SIGKILL)
         super().kill()
@@ -137,17 +137,22 @@ class NativeProcess(GuestProcess):
 
     def _ask(self, question: str, answer: str) -> list[list[Any]]:
         """Send an event that is no turn; return the values of the requests that answer it."""
+        return [args for word, *args in self._answers_to(question) if word == answer]
+
+    def _answers_to(self, *event: Any) -> list[tuple[Any, ...]]:
         clock = self._machine.clock
-        news = clock.now_ns(), clock.wall_ms() * MS_NS, [(question,)]
+        news = clock.now_ns(), clock.wall_ms() * MS_NS, [event]
         with suppress(ConnectionError):  # something else has killed it
             self._tell(marshal.dumps(news, MARSHAL_VERSION))
             if frame := self._receive():
-                return [args for word, *args in marshal.loads(frame[1:])[1] if word == answer]
+                return list(marshal.loads(frame[1:])[1])
         return []
 
-    def _ask_for_digest(self) -> None:
-        for args in self._ask("report", "digest"):
-            self._on_digest(*args)
+    def _announce_kill(self) -> None:
+        """Take its last digest, and let the kernel mark the robust mutexes that it holds."""
+        for word, *args in self._answers_to("kill", int(not self._machine.has_no_power)):
+            if word in ("change", "digest"):
+                self._method(word)(*args)
 
     def _ask_for_threads(self) -> Iterable[Thread]:
         from labrys.control.sim._native.stacks.threads import Told, threads_of  # few runs need it

@@ -31,8 +31,34 @@ static long read_clock(int clock) {
     return is_time_of_day(clock) ? now_ns + wall_offset_ns : now_ns;
 }
 
-long deadline_at(int clock, const struct timespec *time) {
-    return deadline_after(time) - read_clock(clock);
+Deadline deadline_at(int clock, const struct timespec *time) {
+    static bool hears_of_jumps;
+    Deadline deadline = {time ? from_timespec(time) : NEVER, time && is_time_of_day(clock)};
+    if (deadline.is_time_of_day && !hears_of_jumps) {
+        hears_of_jumps = true;
+        request("follows_clock", "");
+    }
+    return deadline;
+}
+
+void follow_wall_clock(long step_ns, bool has_jumped) {
+    for (int i = 0; i < thread_count; i++) {
+        if (threads[i]->futex.word && threads[i]->futex.follows_wall_clock) {
+            threads[i]->until_ns -= step_ns;
+        }
+    }
+    for (File *file = simulated_files; file; file = file->next) {
+        if (file->follows_wall_clock && file->due_ns) {
+            file->due_ns = file->due_ns == step_ns ? 1 : file->due_ns - step_ns; /* 0 is never */
+            expect_timer(file->due_ns);
+        }
+        if (file->reports_jumps && has_jumped) {
+            file->is_canceled = true;
+            file->count++;
+            note_event(file);
+        }
+    }
+    has_news = true;
 }
 
 static long sys_clock_gettime(int clock, struct timespec *time) {
@@ -86,6 +112,20 @@ static long sys_getrusage(int who, struct rusage *usage) {
     return 0;
 }
 
+static bool has_wall_clock_moved(void *offset_ns) {
+    return *(long *)offset_ns != wall_offset_ns;
+}
+
+static long sleep_until(Deadline deadline) {
+    long outcome = 0;
+    while (!outcome) {
+        long offset_ns = wall_offset_ns;
+        outcome = await(deadline.is_time_of_day ? has_wall_clock_moved : NULL, &offset_ns,
+                        due_at(deadline));
+    }
+    return outcome;
+}
+
 static long sys_clock_nanosleep(int clock, int flags, struct timespec *time,
                                 struct timespec *left) {
     if (clock > CLOCK_TAI || !is_valid_time(time)) {
@@ -95,12 +135,13 @@ static long sys_clock_nanosleep(int clock, int flags, struct timespec *time,
         return not_simulated(-EINVAL, "clock", (u32)clock);
     }
     bool is_absolute = flags & TIMER_ABSTIME;
-    long until_ns = is_absolute ? deadline_at(clock, time) : deadline_after(time);
-    if (await(NULL, NULL, until_ns) != -EINTR) {
+    Deadline deadline =
+        is_absolute ? deadline_at(clock, time) : (Deadline){deadline_after(time), false};
+    if (sleep_until(deadline) != -EINTR) {
         return 0;
     }
     if (left && !is_absolute) {
-        *left = to_timespec(until_ns - now_ns);
+        *left = to_timespec(deadline.ns - now_ns);
     }
     return -EINTR;
 }

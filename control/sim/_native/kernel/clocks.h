@@ -41,7 +41,21 @@ static inline long with_slack(long until_ns) {
     return until_ns == NEVER ? NEVER : until_ns + setup.slack_ns;
 }
 
-long deadline_at(int clock, const struct timespec *time);
+/* A time on the monotonic clock, or a time of day. */
+typedef struct {
+    long ns;
+    bool is_time_of_day;
+} Deadline;
+
+Deadline deadline_at(int clock, const struct timespec *time);
+
+/* Return when it is due on the monotonic clock, unless the wall clock jumps before that. */
+static inline long due_at(Deadline deadline) {
+    return deadline.is_time_of_day ? deadline.ns - wall_offset_ns : deadline.ns;
+}
+
+/* Move all waits for a time of day, after the wall clock has jumped or drifted by this step. */
+void follow_wall_clock(long step_ns, bool has_jumped);
 /* Let alarms and files act whose time has come; return when the next one is due. */
 long fire_timers(void);
 /* Make sure that `fire_timers` looks at all timers at this time. */

@@ -107,11 +107,12 @@ long set_timer(File *file, bool is_absolute, struct itimerspec time, struct itim
     if (old) {
         read_timer(file, old);
     }
-    long due_ns =
-        is_absolute ? deadline_at(file->clock, &time.it_value) : deadline_after(&time.it_value);
+    Deadline deadline = is_absolute ? deadline_at(file->clock, &time.it_value)
+                                    : (Deadline){deadline_after(&time.it_value), false};
     file->count = 0;
+    file->follows_wall_clock = deadline.is_time_of_day;
     file->interval_ns = from_timespec(&time.it_interval);
-    file->due_ns = from_timespec(&time.it_value) ? MAX(due_ns, 1) : 0;
+    file->due_ns = from_timespec(&time.it_value) ? MAX(due_at(deadline), 1) : 0;
     expect_timer(file->due_ns);
     fire_timers();
     return 0;
@@ -122,8 +123,17 @@ static void expire_timer(File *file) {
     note_event(file);
 }
 
+static long read_expirations(File *file, Transfer *transfer) {
+    long outcome = read_count(file, transfer);
+    if (outcome > 0 && file->is_canceled) {
+        file->is_canceled = false;
+        return -ECANCELED;
+    }
+    return outcome;
+}
+
 static const FileKind timer_file = {
-    .readiness = timer_readiness, .read = read_count, .expire = expire_timer};
+    .readiness = timer_readiness, .read = read_expirations, .expire = expire_timer};
 
 static long sys_timerfd_create(int clock, int flags) {
     if (flags & ~USUAL_FLAGS ||
@@ -141,10 +151,19 @@ static long sys_timerfd_gettime(File *file, struct itimerspec *time) {
 
 static long sys_timerfd_settime(File *file, int flags, const struct itimerspec *time,
                                 struct itimerspec *old) {
-    if (flags & ~TFD_TIMER_ABSTIME) {
-        return not_simulated(-EINVAL, "flags", flags);
+    if (flags & ~(TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET) || file->kind != &timer_file) {
+        return -EINVAL;
     }
-    return file->kind == &timer_file ? set_timer(file, flags, *time, old) : -EINVAL;
+    bool is_armed = time->it_value.tv_sec || time->it_value.tv_nsec;
+    long error = set_timer(file, flags & TFD_TIMER_ABSTIME, *time, old);
+    if (error) {
+        return error;
+    }
+    /* Linux reports a jump that no read has reported, but sets the timer all the same. */
+    bool was_canceled = file->is_canceled;
+    file->is_canceled = false;
+    file->reports_jumps = file->follows_wall_clock && flags & TFD_TIMER_CANCEL_ON_SET;
+    return was_canceled && file->reports_jumps && is_armed ? -ECANCELED : 0;
 }
 
 /* ---- signalfd: it has the signals of whoever reads it ---- */

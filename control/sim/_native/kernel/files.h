@@ -105,6 +105,9 @@ struct File {
     bool is_semaphore; /* of an eventfd */
     int clock;         /* of a timerfd */
     long interval_ns;
+    bool follows_wall_clock; /* `due_ns` stands for a time of day */
+    bool reports_jumps;      /* of the wall clock, by ECANCELED */
+    bool is_canceled;
     u64 signals;           /* of a signalfd */
     struct Watch *watches; /* of an epoll */
     Socket socket;

@@ -15,7 +15,7 @@ typedef struct Lock {
     long end;
 } Lock;
 
-typedef struct {
+typedef struct LockWish {
     Inode *inode;
     Lock lock;
 } LockWish;
@@ -24,15 +24,42 @@ static bool do_locks_meet(const Lock *one, const Lock *other) {
     return one->is_flock == other->is_flock && one->start < other->end && other->start < one->end;
 }
 
-static const Lock *find_obstacle(const LockWish *wish) {
-    for (const Lock *held = wish->inode->locks; held && wish->lock.type != F_UNLCK;
-         held = held->next) {
+static const Lock *next_obstacle(const LockWish *wish, const Lock *held) {
+    for (; held && wish->lock.type != F_UNLCK; held = held->next) {
         if (held->owner != wish->lock.owner && do_locks_meet(held, &wish->lock) &&
             (held->type == F_WRLCK || wish->lock.type == F_WRLCK)) {
             return held;
         }
     }
     return NULL;
+}
+
+static const Lock *find_obstacle(const LockWish *wish) {
+    return next_obstacle(wish, wish->inode->locks);
+}
+
+/* Whether this process would wait, by way of other processes, for itself. As on Linux, locks that
+ * belong to an open file do not count. */
+static bool would_deadlock(const LockWish *own) {
+    static const LockWish *awaited[THREADS_MAX];
+    static bool is_listed[THREADS_MAX];
+    memset(is_listed, 0, thread_count);
+    awaited[0] = own;
+    for (int done = 0, count = 1; done < count; done++) {
+        const LockWish *wish = awaited[done];
+        for (const Lock *held = find_obstacle(wish); held; held = next_obstacle(wish, held->next)) {
+            if (held->owner == self) {
+                return true;
+            }
+            for (int i = 0; i < thread_count; i++) {
+                if (threads[i]->process == held->owner && threads[i]->lock_wish && !is_listed[i]) {
+                    is_listed[i] = true;
+                    awaited[count++] = threads[i]->lock_wish;
+                }
+            }
+        }
+    }
+    return false;
 }
 
 static bool is_lock_free(void *wish) {
@@ -76,7 +103,14 @@ void release_locks(Inode *inode, const void *owner) {
 }
 
 static long acquire(LockWish *wish, bool waits) {
+    if (waits && wish->lock.owner == self) {
+        if (would_deadlock(wish)) {
+            return -EDEADLK;
+        }
+        current->lock_wish = wish;
+    }
     long error = await(is_lock_free, wish, waits ? NEVER : 0);
+    current->lock_wish = NULL;
     if (error) {
         return error == -ETIMEDOUT ? -EAGAIN : RESTART;
     }

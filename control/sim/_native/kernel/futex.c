@@ -1,16 +1,36 @@
 /* Futexes. There are no queues: a thread that waits notes the word and its place in the order. */
 #include "calls.h"
 #include "clocks.h"
+#include "memory.h"
 #include "signals.h"
 #include <linux/futex.h>
 
-static u64 wait_count;
+#ifndef FUTEX_LOCK_PI2 /* the headers are older than Linux 5.14 */
+#define FUTEX_LOCK_PI2 13
+#endif
 
-static Thread *longest_waiter(u32 *word, u32 bits) {
+static u64 wait_count;
+/* As on real nodes, a power failure stops the disk with the data, and then kills the processes. */
+static bool has_lost_power;
+
+static SharedByte shared_word(const u32 *word, bool is_shared) {
+    return is_shared ? shared_byte_at(word) : (SharedByte){0, 0};
+}
+
+static bool awaits_word(const Thread *thread, const u32 *word, SharedByte shared) {
+    if (thread->process == self && thread->futex.word == word) {
+        return true;
+    }
+    return shared.object && thread->futex.shared.object == shared.object &&
+           thread->futex.shared.offset == shared.offset;
+}
+
+static Thread *longest_waiter(const u32 *word, SharedByte shared, u32 bits) {
     Thread *found = NULL;
     for (int i = 0; i < thread_count; i++) {
         Thread *thread = threads[i];
-        if (thread->futex.word != word || thread->process != self || !(thread->futex.bits & bits)) {
+        if (!thread->futex.word || !awaits_word(thread, word, shared) ||
+            !(thread->futex.bits & bits)) {
             continue;
         }
         if (!found || thread->futex.order < found->futex.order) {
@@ -20,50 +40,43 @@ static Thread *longest_waiter(u32 *word, u32 bits) {
     return found;
 }
 
-/* Another process may have the word at another address, but at the same place in its page. All
- * that may be meant are woken: a futex is allowed to wake for no reason. */
-static long wake_other_processes(u32 *word) {
-    long woken = 0;
-    for (int i = 0; i < thread_count; i++) {
-        Thread *thread = threads[i];
-        if (thread->process != self && thread->futex.word && thread->futex.is_shared &&
-            ((u64)thread->futex.word - (u64)word) % PAGE_BYTES == 0) {
-            wake(thread, 0);
-            woken++;
-        }
-    }
-    return woken;
-}
-
 static long wake_futex(u32 *word, long most, u32 bits, bool is_shared) {
+    SharedByte shared = shared_word(word, is_shared);
     long woken = 0;
     for (; woken < most; woken++) {
-        Thread *thread = longest_waiter(word, bits);
+        Thread *thread = longest_waiter(word, shared, bits);
         if (!thread) {
             break;
         }
         wake(thread, 0);
     }
-    if (is_shared) {
-        woken += wake_other_processes(word);
-    }
-    return MIN(woken, most);
+    return woken;
 }
 
 static long requeue_futex(u32 *word, int most_woken, int most_moved, u32 *target, bool is_shared) {
+    /* Where a thread of another process has the target is not known. */
+    static u32 elsewhere;
     long count = wake_futex(word, most_woken, FUTEX_BITSET_MATCH_ANY, is_shared);
-    for (int moved = 0; moved < most_moved && target != word; moved++) {
-        Thread *thread = longest_waiter(word, FUTEX_BITSET_MATCH_ANY);
+    SharedByte from = shared_word(word, is_shared);
+    SharedByte to = shared_word(target, is_shared);
+    bool is_same = target == word || (to.object && same_bytes(&from, &to, sizeof to));
+    for (int moved = 0; moved < most_moved && !is_same; moved++) {
+        Thread *thread = longest_waiter(word, from, FUTEX_BITSET_MATCH_ANY);
         if (!thread) {
             break;
         }
-        thread->futex.word = target;
+        thread->futex.word = thread->process == self ? target : &elsewhere;
+        thread->futex.shared = to;
+        if (thread->process != self && !to.object) {
+            wake(thread, 0);
+        }
         count++;
     }
     return count;
 }
 
-static long await_futex(u32 *word, u32 expected, u32 bits, bool is_shared, long until_ns) {
+static long await_futex(u32 *word, u32 expected, u32 bits, bool is_shared, Deadline deadline) {
+    long until_ns = due_at(deadline);
     if (!can_read(word, sizeof *word)) {
         return -EFAULT;
     }
@@ -76,8 +89,9 @@ static long await_futex(u32 *word, u32 expected, u32 bits, bool is_shared, long 
     if (!deliverable_signals(current)) {
         current->futex.word = word;
         current->futex.bits = bits;
-        current->futex.is_shared = is_shared;
+        current->futex.shared = shared_word(word, is_shared);
         current->futex.order = wait_count++;
+        current->futex.follows_wall_clock = deadline.is_time_of_day;
         current->yields = 0;
         long outcome = suspend(NULL, NULL, with_slack(until_ns), true);
         if (outcome != -EINTR) {
@@ -130,7 +144,7 @@ static long wake_two(u32 *word, int most, u32 *second, int second_most, u32 enco
 /* ---- locks whose word is the id of their owner; priorities have no effect, so none is inherited
  * ---- */
 
-static long lock_futex(u32 *word, bool is_shared, bool may_wait, long until_ns) {
+static long lock_futex(u32 *word, bool is_shared, bool may_wait, Deadline deadline) {
     if (!can_write(word, sizeof *word)) {
         return -EFAULT;
     }
@@ -143,7 +157,7 @@ static long lock_futex(u32 *word, bool is_shared, bool may_wait, long until_ns) 
             return -EAGAIN;
         }
         *word |= FUTEX_WAITERS;
-        long error = await_futex(word, *word, FUTEX_BITSET_MATCH_ANY, is_shared, until_ns);
+        long error = await_futex(word, *word, FUTEX_BITSET_MATCH_ANY, is_shared, deadline);
         if (error) {
             return error == -ETIMEDOUT ? error : RESTART_ALWAYS;
         }
@@ -177,6 +191,8 @@ static long sys_futex(u32 *word, int operation, u32 value, struct timespec *limi
     bool is_shared = !(operation & FUTEX_PRIVATE_FLAG);
     bool has_bits = command == FUTEX_WAIT_BITSET || command == FUTEX_WAKE_BITSET;
     u32 bits = has_bits ? third : FUTEX_BITSET_MATCH_ANY;
+    int clock = operation & FUTEX_CLOCK_REALTIME || command == FUTEX_LOCK_PI ? CLOCK_REALTIME
+                                                                             : CLOCK_MONOTONIC;
     if ((u64)word % sizeof *word || !bits) {
         return -EINVAL;
     }
@@ -189,9 +205,9 @@ static long sys_futex(u32 *word, int operation, u32 value, struct timespec *limi
         if (check_limit(limit)) {
             return check_limit(limit);
         }
-        int clock = operation & FUTEX_CLOCK_REALTIME ? CLOCK_REALTIME : CLOCK_MONOTONIC;
-        long until_ns = has_bits && limit ? deadline_at(clock, limit) : deadline_after(limit);
-        return await_futex(word, value, bits, is_shared, until_ns);
+        Deadline deadline =
+            has_bits ? deadline_at(clock, limit) : (Deadline){deadline_after(limit), false};
+        return await_futex(word, value, bits, is_shared, deadline);
     }
     case FUTEX_CMP_REQUEUE:
     case FUTEX_REQUEUE:
@@ -202,13 +218,13 @@ static long sys_futex(u32 *word, int operation, u32 value, struct timespec *limi
     case FUTEX_WAKE_OP:
         return wake_two(word, value, target, (long)limit, third, is_shared);
     case FUTEX_LOCK_PI:
+    case FUTEX_LOCK_PI2:
         if (check_limit(limit)) {
             return check_limit(limit);
         }
-        return lock_futex(word, is_shared, true,
-                          limit ? deadline_at(CLOCK_REALTIME, limit) : NEVER);
+        return lock_futex(word, is_shared, true, deadline_at(clock, limit));
     case FUTEX_TRYLOCK_PI:
-        return lock_futex(word, is_shared, false, NEVER);
+        return lock_futex(word, is_shared, false, deadline_at(clock, NULL));
     case FUTEX_UNLOCK_PI:
         return unlock_futex(word, is_shared);
     default:
@@ -221,23 +237,54 @@ static struct robust_list *without_mark(struct robust_list *entry) {
     return (struct robust_list *)((u64)entry & ~1UL);
 }
 
+static void release_robust_mutex(const Thread *thread, struct robust_list *entry, long offset) {
+    u32 *word = (u32 *)((char *)without_mark(entry) + offset);
+    if ((u64)word % sizeof *word || !can_read(word, sizeof *word) ||
+        (has_lost_power && is_in_data_file(word))) {
+        return;
+    }
+    u32 owner = *word & FUTEX_TID_MASK;
+    if (owner == (u32)thread->tid && can_write(word, sizeof *word)) {
+        *word = (*word & FUTEX_WAITERS) | FUTEX_OWNER_DIED;
+    } else if (owner) {
+        return;
+    }
+    /* If there was no owner, the thread was about to wake a waiter, or was itself the woken one. */
+    wake_futex(word, 1, FUTEX_BITSET_MATCH_ANY, true);
+}
+
 static void release_robust_mutexes(Thread *thread) {
     struct robust_list_head *head = thread->robust_list;
     if (!head || !can_read(head, sizeof *head)) {
         return;
     }
+    struct robust_list *pending = head->list_op_pending; /* it is being locked or unlocked */
     struct robust_list *entry = without_mark(head->list.next);
     for (int i = 0; i < ROBUST_LIST_LIMIT && entry != &head->list; i++) {
-        u32 *word = (u32 *)((char *)entry + head->futex_offset);
-        if (!can_read(entry, sizeof *entry) || !can_write(word, sizeof *word)) {
-            return;
+        if (!can_read(entry, sizeof *entry)) {
+            break;
         }
-        if ((*word & FUTEX_TID_MASK) == (u32)thread->tid) {
-            *word = (*word & FUTEX_WAITERS) | FUTEX_OWNER_DIED;
-            wake_futex(word, 1, FUTEX_BITSET_MATCH_ANY, true);
+        if (entry != without_mark(pending)) {
+            release_robust_mutex(thread, entry, head->futex_offset);
         }
         entry = without_mark(entry->next);
     }
+    if (pending) {
+        release_robust_mutex(thread, pending, head->futex_offset);
+    }
+}
+
+static void release_robust_mutexes_of_process(void) {
+    for (int i = 0; i < thread_count; i++) {
+        if (threads[i]->process == self) {
+            release_robust_mutexes(threads[i]);
+        }
+    }
+}
+
+void abandon_robust_mutexes(bool has_power) {
+    has_lost_power = !has_power;
+    in_each_process(release_robust_mutexes_of_process);
 }
 
 void release_futexes(Thread *thread) {

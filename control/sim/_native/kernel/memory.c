@@ -125,7 +125,11 @@ void clear_address_space(void) {
 
 static long sys_mmap(u64 start, u64 size, int protection, int flags, int fd, long offset) {
     if (flags & MAP_ANONYMOUS) {
-        return map_memory(start, size, protection, flags, -1, 0);
+        long at = map_memory(start, size, protection, flags, -1, 0);
+        if (at >= 0 && flags & MAP_SHARED) {
+            track_mapping(NULL, (SharedByte){new_shared_object(), 0}, at, size, protection);
+        }
+        return at;
     }
     File *file = file_at(fd);
     if (!file) {
@@ -142,9 +146,8 @@ static long sys_mmap(u64 start, u64 size, int protection, int flags, int fd, lon
         return at;
     }
     if (flags & MAP_SHARED) {
-        if (file->is_tracked && may_write(file)) {
-            track_mapping(file, at, size, protection, offset);
-        }
+        File *changed = file->is_tracked && may_write(file) ? file : NULL;
+        track_mapping(changed, (SharedByte){(u64)file->inode, offset}, at, size, protection);
     } else if (protection & PROT_EXEC) {
         long content_size = MAX(size_of(file) - offset, 0);
         disarm_random_instructions(at, MIN(size, (u64)content_size), protection);
@@ -181,7 +184,7 @@ static long sys_mremap(u64 start, u64 size, u64 new_size, int flags, u64 target)
         return -EINVAL;
     }
     /* The host can move only a range whose pages all have the same protection. */
-    if (self->mappings) {
+    if (lowest_mapping(0, VDSO)) {
         note_flush();
     }
     long place = 0;

@@ -24,10 +24,16 @@ typedef struct {
 const char *list_host_mappings(void);
 HostMapping take_host_mapping(const char **lines);
 
-/* ---- shared_mmap.c: shared mappings of files whose changes labrys must know ---- */
+/* ---- shared_mmap.c: shared mappings, and among them those whose changes labrys must know ---- */
 
-void track_mapping(struct File *file, u64 start, u64 size, int protection, long offset);
-struct Mapping *lowest_mapping(u64 start, u64 size); /* in this range, or NULL */
+/* Return a number for shared memory that is not a file. That of a file is the address of its inode.
+ */
+u64 new_shared_object(void);
+/* `file` is NULL unless labrys must know the changes. */
+void track_mapping(struct File *file, SharedByte first, u64 start, u64 size, int protection);
+SharedByte shared_byte_at(const void *address);
+bool is_in_data_file(const void *address);
+struct Mapping *lowest_mapping(u64 start, u64 size); /* in this range and with a file; or NULL */
 void forget_mappings(u64 start, u64 size);
 /* After the host has given the program's protection to a range. */
 void reprotect_mappings(u64 start, u64 size, int protection);

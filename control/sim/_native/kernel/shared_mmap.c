@@ -6,13 +6,16 @@
  *
  * Invariant: a page is really writable only if its old bytes were told after the last flush began.
  * Only a process itself can protect its pages, so it does that before it runs again. The cost is
- * one fault and one page for each page that is written between two flushes. */
+ * one fault and one page for each page that is written between two flushes.
+ *
+ * Other shared mappings are listed too, without a file, so that a futex is known at any address. */
 #include "disk.h"
 #include "memory.h"
 
 typedef struct Mapping {
     struct Mapping *next;
-    File *file;
+    File *file; /* or NULL */
+    u64 object;
     u64 start;
     u64 end;
     long offset;    /* of `start` in the file */
@@ -20,10 +23,14 @@ typedef struct Mapping {
     bool has_writable_pages;
 } Mapping;
 
+static u64 object_count;
 static long flush_count;
 static PRIVATE long known_flush_count;
 
 static void protect_mapping(Mapping *mapping) {
+    if (!mapping->file) {
+        return;
+    }
     int protection = mapping->protection & PROT_WRITE
                          ? (mapping->protection & ~PROT_WRITE) | PROT_READ
                          : mapping->protection;
@@ -31,9 +38,21 @@ static void protect_mapping(Mapping *mapping) {
     mapping->has_writable_pages = false;
 }
 
+static void keep_file_of(const Mapping *mapping) {
+    if (mapping->file) {
+        mapping->file->uses++;
+    }
+}
+
+static void drop_file_of(const Mapping *mapping) {
+    if (mapping->file) {
+        drop_file(mapping->file);
+    }
+}
+
 static Mapping *add_mapping(Process *process, Mapping like) {
     Mapping *mapping = copy_of(&like, sizeof like);
-    mapping->file->uses++;
+    keep_file_of(mapping);
     mapping->next = process->mappings;
     process->mappings = mapping;
     return mapping;
@@ -47,6 +66,21 @@ static Mapping *mapping_at(u64 address) {
     return mapping;
 }
 
+u64 new_shared_object(void) {
+    return ++object_count;
+}
+
+SharedByte shared_byte_at(const void *address) {
+    const Mapping *mapping = mapping_at((u64)address);
+    return mapping ? (SharedByte){mapping->object, mapping->offset + (u64)address - mapping->start}
+                   : (SharedByte){0, 0};
+}
+
+bool is_in_data_file(const void *address) {
+    const Mapping *mapping = mapping_at((u64)address);
+    return mapping && mapping->file && mapping->file->is_data;
+}
+
 static bool overlaps(const Mapping *mapping, u64 start, u64 size) {
     return mapping->start < start + size && start < mapping->end;
 }
@@ -54,7 +88,8 @@ static bool overlaps(const Mapping *mapping, u64 start, u64 size) {
 Mapping *lowest_mapping(u64 start, u64 size) {
     Mapping *lowest = NULL;
     for (Mapping *mapping = self->mappings; mapping; mapping = mapping->next) {
-        if (overlaps(mapping, start, size) && (!lowest || mapping->start < lowest->start)) {
+        if (mapping->file && overlaps(mapping, start, size) &&
+            (!lowest || mapping->start < lowest->start)) {
             lowest = mapping;
         }
     }
@@ -73,11 +108,12 @@ static void split_at(u64 address) {
     lower->end = address;
 }
 
-void track_mapping(File *file, u64 start, u64 size, int protection, long offset) {
+void track_mapping(File *file, SharedByte first, u64 start, u64 size, int protection) {
     Mapping like = {.file = file,
+                    .object = first.object,
                     .start = start,
                     .end = PAGE_UP(start + size),
-                    .offset = offset,
+                    .offset = first.offset,
                     .protection = protection};
     protect_mapping(add_mapping(self, like));
 }
@@ -89,7 +125,7 @@ void forget_mappings(u64 start, u64 size) {
         Mapping *mapping = *at;
         if (overlaps(mapping, start, size)) {
             *at = mapping->next;
-            drop_file(mapping->file);
+            drop_file_of(mapping);
             release(mapping);
         } else {
             at = &mapping->next;
@@ -115,11 +151,12 @@ void move_mapping(u64 start, u64 size, u64 new_start, u64 new_size) {
         return;
     }
     Mapping old = *found;
-    old.file->uses++;
+    SharedByte first = shared_byte_at((void *)start);
+    keep_file_of(&old);
     forget_mappings(start, size);
     forget_mappings(new_start, new_size);
-    track_mapping(old.file, new_start, new_size, old.protection, old.offset + start - old.start);
-    drop_file(old.file);
+    track_mapping(old.file, first, new_start, new_size, old.protection);
+    drop_file_of(&old);
 }
 
 void inherit_mappings(Process *child) {
@@ -150,7 +187,7 @@ void note_flush(void) {
 
 bool admit_write(u64 address) {
     Mapping *mapping = mapping_at(address);
-    if (!mapping || !(mapping->protection & PROT_WRITE)) {
+    if (!mapping || !mapping->file || !(mapping->protection & PROT_WRITE)) {
         return false;
     }
     u64 page = PAGE_DOWN(address);
@@ -172,7 +209,7 @@ bool admit_write(u64 address) {
 
 void admit_writes(u64 start, u64 size) {
     for (Mapping *mapping = self->mappings; mapping; mapping = mapping->next) {
-        u64 end = MIN(start + size, mapping->end);
+        u64 end = mapping->file ? MIN(start + size, mapping->end) : 0;
         for (u64 at = MAX(start, mapping->start); at < end; at = PAGE_DOWN(at) + PAGE_BYTES) {
             probe_write((void *)at);
         }

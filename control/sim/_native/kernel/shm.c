@@ -12,6 +12,7 @@ typedef struct {
     int mode;
     int creator;
     u64 size; /* 0 if the id is unused */
+    u64 object;
 } Segment;
 
 static Segment segments[SEGMENTS_MAX];
@@ -46,7 +47,8 @@ static long sys_shmget(int key, u64 size, int flags) {
         return real;
     }
     HOST(ftruncate, real, PAGE_UP(size));
-    segments[unused] = (Segment){key, real, flags & PERMISSION_BITS, self->pid, size};
+    segments[unused] =
+        (Segment){key, real, flags & PERMISSION_BITS, self->pid, size, new_shared_object()};
     return unused;
 }
 
@@ -67,6 +69,7 @@ static long sys_shmat(int id, u64 start, int flags) {
                              MAP_SHARED | (start ? MAP_FIXED_NOREPLACE : 0), segment->real, 0);
         if (at >= 0) {
             self->attachments[i] = (Attachment){id, at, segment->size};
+            track_mapping(NULL, (SharedByte){segment->object, 0}, at, segment->size, protection);
         }
         return at == -EEXIST ? -EINVAL : at;
     }
@@ -77,6 +80,7 @@ static long sys_shmdt(u64 start) {
     for (int i = 0; i < ATTACHMENTS_MAX; i++) {
         if (self->attachments[i].size && self->attachments[i].start == start) {
             HOST(munmap, start, self->attachments[i].size);
+            forget_mappings(start, self->attachments[i].size);
             self->attachments[i].size = 0;
             return 0;
         }

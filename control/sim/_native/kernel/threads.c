@@ -41,6 +41,8 @@ bool has_news;
 static PRIVATE u64 scheduler_sp;
 static int last_tid;
 static Thread *ended_thread; /* its stack is in use until the scheduler runs */
+static void (*errand)(void); /* if set, a process that gets the baton calls this and returns it */
+static Process *errand_sender;
 static long stalled_until_ns;
 static long polls_left = POLLS_AT_FIRST;
 
@@ -142,7 +144,7 @@ static Thread *pick_thread(void) {
     }
 }
 
-void await_baton(void) {
+static void take_baton(void) {
     /* The holder may be killed together with labrys, and then ends no other process. */
     static const struct timespec patience = {.tv_sec = 1};
     while (!__atomic_exchange_n(&self->baton, 0, __ATOMIC_ACQUIRE)) {
@@ -153,11 +155,36 @@ void await_baton(void) {
     catch_up_with_flushes();
 }
 
-static void pass_baton(Process *next) {
-    bool has_ended = self->is_zombie;
-    /* From here on, shared memory belongs to the next process. */
+/* From here on, shared memory belongs to the next process. */
+static void give_baton(Process *next) {
     __atomic_store_n(&next->baton, 1, __ATOMIC_RELEASE);
     HOST(futex, &next->baton, FUTEX_WAKE, 1);
+}
+
+void await_baton(void) {
+    for (take_baton(); errand; take_baton()) {
+        errand();
+        give_baton(errand_sender);
+    }
+}
+
+void in_each_process(void (*function)(void)) {
+    errand = function;
+    errand_sender = self;
+    for (Process *process = processes; process; process = process->next) {
+        if (process == self) {
+            function();
+        } else if (!process->is_zombie && process->real_pid > 0) {
+            give_baton(process);
+            take_baton();
+        }
+    }
+    errand = NULL;
+}
+
+static void pass_baton(Process *next) {
+    bool has_ended = self->is_zombie;
+    give_baton(next);
     if (has_ended) {
         HOST(exit_group, 0);
     }

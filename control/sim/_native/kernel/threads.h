@@ -48,6 +48,12 @@ typedef struct {
     bool keeps_capabilities;
 } Identity;
 
+/* A byte of shared memory, wherever it is mapped. The object is 0 for private memory. */
+typedef struct {
+    u64 object;
+    long offset;
+} SharedByte;
+
 typedef struct Process {
     struct Process *next;
     struct Process *parent;
@@ -102,9 +108,11 @@ typedef struct Thread {
     struct {
         u32 *word;
         u32 bits;
-        bool is_shared;
+        SharedByte shared;
         u64 order;
+        bool follows_wall_clock;
     } futex;
+    struct LockWish *lock_wish; /* while it waits for a lock on a file */
     u32 *tid_to_clear;
     struct robust_list_head *robust_list;
 
@@ -135,6 +143,8 @@ Thread *find_thread(int tid);
 void remove_thread(Thread *thread);
 NORETURN void run_threads(void);
 void await_baton(void);
+/* Call a function in each real process of the node, one after the other. It must not wait. */
+void in_each_process(void (*function)(void));
 void reschedule(void);
 void maybe_preempt(void);
 void wake(Thread *thread, long outcome);
@@ -151,6 +161,8 @@ void note_event_loop_waits(void);
 
 /* Wake those who wait for the end of a thread, or for a robust mutex that it holds. */
 void release_futexes(Thread *thread);
+/* The whole node ends: mark its robust mutexes, which may lie in files, as Linux would. */
+void abandon_robust_mutexes(bool has_power);
 
 /* ---- processes.c, exit_wait.c and exec.c ---- */
 

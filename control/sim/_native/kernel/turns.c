@@ -4,6 +4,7 @@
  * its requests. Nothing else reaches the node, so the same frames give the same run. The digest
  * checks that: it covers every call, and differs long before a history does. */
 #include "turns.h"
+#include "clocks.h"
 #include "container.h"
 #include "sockets.h"
 #include "stacks.h"
@@ -24,6 +25,7 @@ long busy_ns;
 
 static u64 digest;
 static long digested_calls;
+static bool has_clock_jumped;
 static void (*answer_question)(void);
 
 static void set_clocks(long mono_ns, long wall_ns) {
@@ -32,7 +34,9 @@ static void set_clocks(long mono_ns, long wall_ns) {
     long step_ns = wall_ns - mono_ns - wall_offset_ns;
     if (MAX(step_ns, -step_ns) > WALL_TOLERANCE_NS) {
         wall_offset_ns += step_ns;
+        follow_wall_clock(step_ns, has_clock_jumped);
     }
+    has_clock_jumped = false;
 }
 
 void receive_setup(void) {
@@ -73,6 +77,15 @@ static void on_report(void) {
     answer_question = request_digest;
 }
 
+static void on_kill(void) {
+    abandon_robust_mutexes(take_number());
+    answer_question = request_digest;
+}
+
+static void on_clock(void) {
+    has_clock_jumped = true;
+}
+
 static void on_inspect(void) {
     answer_question = describe_threads;
 }
@@ -99,7 +112,7 @@ static const struct {
     {"ended", on_ended}, {"broken", on_broken},     {"call", on_client_call},
     {"disk", on_disk},   {"report", on_report},     {"watch", on_watch},
     {"stall", on_stall}, {"inspect", on_inspect},   {"messages", on_messages},
-    {"check", on_check},
+    {"check", on_check}, {"kill", on_kill},         {"clock", on_clock},
 };
 
 static void take_event(void) {
@@ -160,6 +173,7 @@ static NORETURN void await_kill(void) {
 }
 
 void report_exit(long code) {
+    abandon_robust_mutexes(true);
     request_digest();
     request("exit", "n", code);
     await_kill();

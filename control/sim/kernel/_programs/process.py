@@ -387,6 +387,10 @@ class GuestProcess(ABC):
     def _on_answer(self, call: int, answer: bytes) -> None:
         self._machine.take_answer(call, answer)
 
+    def _on_follows_clock(self) -> None:
+        """It waits for times of day, so it needs a turn when the wall clock jumps."""
+        self._machine.clock._watch(lambda: self.add_event("clock"))
+
     def _on_passed(self, place: int, words: str) -> None:
         if self._observer is not None:
             self._observer.has_passed(self, place, words)

@@ -69,10 +69,6 @@ REFUSED = {
 DIFFERENT = {
     "python": {},
     "cpython": {},
-    "c": {
-        "A futex that is not marked private is shared by its address, so a wake may be spurious.": {
-            "threads.private_futex_stays_in_its_process": "1 | 0",
-        },
-    },
+    "c": {},
 }
 """By the reason: each case with what it sees instead."""

@@ -186,6 +186,54 @@ CASE(part_of_a_lock_is_released) {
     }));
 }
 
+static long lock_byte(int file, int command, long at) {
+    return CALL(fcntl, file, command, &(struct flock){F_WRLCK, SEEK_SET, at, 1, 0});
+}
+
+/* Each process holds a byte and then waits for that of the next; return how many get EDEADLK. */
+static int deadlocks_among(int count, int is_circle) {
+    int file = file_with("file", ""), children[count], found = 0;
+    Pipe locked = new_pipe();
+    for (int i = 0; i < count; i++) {
+        children[i] = CHILD({
+            lock_byte(file, F_SETLK, i);
+            close(locked.writer);
+            CALL(read, locked.reader, &(char){0}, 1);
+            settle();
+            _exit(-lock_byte(file, F_SETLKW, is_circle ? (i + 1) % count : i + 1));
+        });
+    }
+    close(locked.writer);
+    for (int i = 0; i < count; i++) {
+        found += end_of(children[i]) == EDEADLK;
+    }
+    return found;
+}
+
+CASE(locks_in_a_circle_are_refused) {
+    SEE(deadlocks_among(2, 1));
+    SEE(deadlocks_among(4, 1));
+    SEE(deadlocks_among(4, 0));
+}
+
+CASE(locks_of_open_files_wait_in_a_circle) {
+    int file = file_with("file", "");
+    Pipe locked = new_pipe();
+    lock_byte(file, F_OFD_SETLK, 0);
+    int child = CHILD({
+        int own = open("file", O_RDWR);
+        lock_byte(own, F_OFD_SETLK, 1);
+        close(locked.writer);
+        lock_byte(own, F_OFD_SETLKW, 0);
+    });
+    close(locked.writer);
+    CALL(read, locked.reader, &(char){0}, 1);
+    settle();
+    keep_interrupting(0);
+    SEE(lock_byte(file, F_OFD_SETLKW, 1));
+    kill(child, SIGKILL);
+}
+
 CASE(asynchronous_write_and_flush) {
     aio_context_t context = 0;
     struct io_event results[2];

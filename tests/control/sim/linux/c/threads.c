@@ -241,3 +241,88 @@ CASE(robust_list_is_told) {
     TRY(get_robust_list, 0, &head, &size);
     SEE(head == &own ? size : 0);
 }
+
+static void *wait_on_shared_word(void *address) {
+    return (void *)CALL(futex, address, FUTEX_WAIT, 0, LONG);
+}
+
+/* Wake one waiter as soon as it waits, and see that it is the only one. */
+static void wake_when_it_waits(int *address) {
+    long woken = 0;
+    for (int i = 0; i < 3000 && !woken; i++, usleep(1000)) {
+        woken = CALL(futex, address, FUTEX_WAKE, 9);
+    }
+    SEE(woken);
+}
+
+static void see_wake_between(int *one, int *other) {
+    pthread_t waiter = in_thread(wait_on_shared_word, one);
+    wake_when_it_waits(other);
+    SEE(result_of(waiter));
+}
+
+CASE(futex_is_woken_through_a_second_mapping) {
+    int file = file_with("file", ""), memory = memfd_create("memory", 0);
+    int segment = shmget(IPC_PRIVATE, PAGE, 0600);
+    CALL(ftruncate, file, 2 * PAGE);
+    CALL(ftruncate, memory, PAGE);
+    int *both = mmap(NULL, 2 * PAGE, RW, MAP_SHARED, file, 0);
+    int *second = mmap(NULL, PAGE, PROT_READ, MAP_SHARED, open("file", O_RDONLY), PAGE);
+    see_wake_between(second + 1, both + PAGE / sizeof(int) + 1);
+    see_wake_between(mmap(NULL, PAGE, RW, MAP_SHARED, memory, 0),
+                     mmap(NULL, PAGE, RW, MAP_SHARED, memory, 0));
+    see_wake_between(shmat(segment, NULL, 0), shmat(segment, NULL, 0));
+    shmctl(segment, IPC_RMID, NULL);
+}
+
+CASE(futex_in_another_page_is_another_one) {
+    int *pages = map_pages(2, MAP_SHARED), *unrelated = map_pages(1, MAP_SHARED);
+    int child = CHILD(_exit(-(long)wait_on_shared_word(pages)));
+    settle();
+    TRY(futex, pages + PAGE / sizeof(int), FUTEX_WAKE, 9);
+    TRY(futex, unrelated, FUTEX_WAKE, 9);
+    TRY(futex, pages, FUTEX_WAKE_PRIVATE, 9);
+    wake_when_it_waits(pages);
+    SEE(end_of(child));
+}
+
+CASE(waiter_of_another_process_is_requeued) {
+    int *words = map_pages(1, MAP_SHARED);
+    int child = CHILD(_exit(-(long)wait_on_shared_word(words)));
+    while (!CALL(futex, words, FUTEX_CMP_REQUEUE, 0, 9L, words + 1, 0)) {
+        usleep(1000);
+    }
+    TRY(futex, words, FUTEX_WAKE, 9);
+    TRY(futex, words + 1, FUTEX_WAKE, 9);
+    SEE(end_of(child));
+}
+
+static void end_while_locking(int *address, int value) {
+    static struct robust_list_head head = {.list = {&head.list}};
+    head.list_op_pending = (struct robust_list *)address;
+    CALL(set_robust_list, &head, sizeof head);
+    *address = value;
+}
+
+CASE(robust_mutex_that_is_not_listed_yet) {
+    int *address = map_pages(1, MAP_SHARED);
+    end_of(CHILD(end_while_locking(address, gettid())));
+    SEE(*address == FUTEX_OWNER_DIED);
+    end_of(CHILD(end_while_locking(address, getppid())));
+    SEE(*address == getpid());
+    /* One that ends between the unlock and the wake must not leave a waiter asleep. */
+    *address = 0;
+    pthread_t waiter = in_thread(wait_on_shared_word, address);
+    void *result = (void *)1;
+    for (int i = 0; i < 100 && pthread_tryjoin_np(waiter, &result); i++, settle()) {
+        end_of(CHILD(end_while_locking(address, 0)));
+    }
+    SEE(result);
+}
+
+CASE(mutex_that_inherits_priority_waits_by_the_monotonic_clock) {
+    pthread_mutex_t *mutex = new_mutex(pthread_mutexattr_setprotocol, PTHREAD_PRIO_INHERIT);
+    pthread_mutex_lock(mutex);
+    SEE(-end_of(CHILD(
+        _exit(pthread_mutex_clocklock(mutex, CLOCK_MONOTONIC, in_a_moment(CLOCK_MONOTONIC))))));
+}

@@ -180,3 +180,14 @@ CASE(timer_counts_what_its_thread_has_missed) {
     TRY(timer_delete, timer);
     TRY(timer_delete, timer);
 }
+
+CASE(timerfd_that_reports_jumps_expires_without_one) {
+    int timer = timerfd_create(CLOCK_REALTIME, 0),
+        flags = TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET;
+    long due_ns = now_ns(CLOCK_REALTIME) + 20 * MS, count = 0;
+    struct itimerspec time = {.it_value = {due_ns / SECOND, due_ns % SECOND}};
+    TRY(timerfd_settime, timer, flags, &time, NULL);
+    TRY(read, timer, &count, sizeof count);
+    SEE(count);
+    TRY(timerfd_settime, timer, 4, &time, NULL);
+}
