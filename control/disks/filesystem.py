@@ -247,14 +247,16 @@ class FileSystem:
         return bytes(self._file(request.number).content[offset : offset + size])
 
     def _write(self, request: Request) -> bytes:
-        _, offset, size, _, _, flags, _ = wire.WRITE_IN.unpack_from(request.body)
+        _, offset, size, origin, _, flags, _ = wire.WRITE_IN.unpack_from(request.body)
         data = request.body[wire.WRITE_IN.size : wire.WRITE_IN.size + size]
         self.counts["writes"] += 1
         file = self._file(request.number)
+        if origin & wire.WRITE_CACHE:
+            self._volume._fill(file, offset, offset + size)
         written = self._volume.write(file, offset, data)
         self.counts["short"] += written < size
         if flags & os.O_DSYNC and not self._lies():
-            self._volume.sync_file(file)
+            self._volume.sync_file(file, (offset, offset + written))
         return wire.WRITE_OUT.pack(written, 0)
 
     def _fsync(self, request: Request) -> bytes:
@@ -280,7 +282,7 @@ class FileSystem:
         file = self._file(request.number)
         if mode not in (0, FALLOC_KEEP_SIZE):
             raise OSError(errno.EOPNOTSUPP, os.strerror(errno.EOPNOTSUPP))
-        self._volume.reserve(file, offset + length)
+        self._volume.reserve(file, length, offset)
         if mode == 0 and offset + length > len(file.content):
             self._volume.resize(file, offset + length)
         return b""

@@ -20,6 +20,9 @@ are counted separately.
 The kernel writes unflushed changes back after some time (`Volume.writeback_s`). This is computed
 when it matters: before a file changes again, and at a power failure.
 
+A write with O_DSYNC flushes only its own pages, and the size that is needed to read them
+(`File.sync_pages`).
+
 A failed flush loses its data: Linux keeps the pages and marks them clean. So programs still read
 the new content, the next flush succeeds, and the disk has the old content (`File.fail_to_sync`).
 
@@ -39,6 +42,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from labrys.control.disks import losses
+from labrys.control.disks.room import Room
 
 SECTOR_BYTES = 512
 PAGE_BYTES = 4096
@@ -89,14 +93,15 @@ class File(Node):
         self.synced_size = 0
         self._cut_size: int | None = None
         """The smallest size below the flushed one to which it was truncated since."""
+        self._set_size: int | None = None
+        """The size to which it was last truncated or extended since the flush."""
         self.saved: dict[int, bytes] = {}
         """By number: the flushed content of sectors below the flushed size that have changed
         since."""
         self.lost: dict[int, bytes] = {}
         """By number: the durable content of sectors whose flush failed, until they are written
         again."""
-        self.reserved_bytes = 0
-        """Up to which size space is reserved; see fallocate(2)."""
+        self._room = Room()
         self.dirty_since_ns = 0
         """When it first changed after the last flush; 0: it has not."""
         self.was_flushed = False
@@ -115,7 +120,12 @@ class File(Node):
     @property
     def room_bytes(self) -> int:
         """Return the space that it takes on the disk, including reserved space."""
-        return max(len(self.content), self.reserved_bytes)
+        return self._room.taken_bytes(len(self.content))
+
+    @property
+    def reserved_bytes(self) -> int:
+        """Up to which size space is reserved; see fallocate(2)."""
+        return self._room.reserved_end
 
     def save(self, low: int, high: int) -> None:
         """Save the durable sectors with the bytes from `low` to `high`."""
@@ -129,17 +139,64 @@ class File(Node):
         """Make the content durable."""
         self.saved.clear()
         self.synced_size = len(self.content)
-        self._cut_size = None
+        self._cut_size = self._set_size = None
         self.dirty_since_ns = 0
+
+    def sync_pages(self, low: int, high: int) -> None:
+        """Make only the pages with these bytes durable, and all truncations and extensions."""
+        low, high = self._pages(low, high)
+        self._sync_set_size()
+        self._grow_synced_size(high, flushed_from=low)
+        for sector in _sectors(low, high):
+            self.saved.pop(sector, None)
+        if not self.is_dirty:
+            self.dirty_since_ns = 0
 
     def fail_to_sync(self) -> None:
         """Lose the data of a failed flush: it can still be read, but counts as written."""
-        for sector in _sectors(self.synced_size, len(self.content)):
-            start = sector * SECTOR_BYTES
-            self.lost.setdefault(sector, bytes(self.content[start : self.synced_size]))
+        self._lose(self.synced_size, len(self.content))
         self.lost |= self.saved
         self.saved.clear()
         self.dirty_since_ns = 0
+
+    def fail_to_sync_pages(self, low: int, high: int) -> None:
+        """Lose only the data of the pages with these bytes."""
+        low, high = self._pages(low, high)
+        self._lose(max(low, self.synced_size), high)
+        for sector in _sectors(low, high):
+            if sector in self.saved:
+                self.lost[sector] = self.saved.pop(sector)
+
+    def _pages(self, low: int, high: int) -> tuple[int, int]:
+        """Return the part of the content that is in the pages with these bytes; (0, 0): none."""
+        start, end = low - low % PAGE_BYTES, min(high + -high % PAGE_BYTES, len(self.content))
+        return (start, end) if low < high and start < end else (0, 0)
+
+    def _lose(self, low: int, high: int) -> None:
+        for sector in _sectors(low, high):
+            start = sector * SECTOR_BYTES
+            self.lost.setdefault(sector, bytes(self.content[start : self.synced_size]))
+
+    def _sync_set_size(self) -> None:
+        if self._cut_size is not None:
+            self.synced_size = cut = self._cut_size
+            self.saved = {
+                sector: old[: cut - sector * SECTOR_BYTES]
+                for sector, old in self.saved.items()
+                if sector * SECTOR_BYTES < cut
+            }
+        if self._set_size is not None:
+            self._grow_synced_size(self._set_size, flushed_from=self._set_size)
+        self._cut_size = self._set_size = None
+
+    def _grow_synced_size(self, size: int, flushed_from: int) -> None:
+        """Extend the durable content with zeros; the caller flushes what follows `flushed_from`."""
+        before, self.synced_size = self.synced_size, max(self.synced_size, size)
+        end = min(size, flushed_from)
+        if self.content.count(0, before, end) < end - before:
+            for sector in _sectors(before, end):
+                start = sector * SECTOR_BYTES
+                self.saved.setdefault(sector, bytes(self.content[start:before]))
 
     def rewrite(self, low: int, high: int) -> None:
         """Let the next flush write the pages with these bytes, which an earlier flush lost."""
@@ -175,7 +232,8 @@ class File(Node):
         found.extend(bytes(self.synced_size - len(found)))
         for sector, old in self.saved.items():
             start = sector * SECTOR_BYTES
-            found[start : start + len(old)] = old
+            there = min(SECTOR_BYTES, self.synced_size - start)
+            found[start : start + there] = old[:there].ljust(there, b"\0")
         return found
 
 
@@ -359,15 +417,18 @@ class Volume:
         content = file.content
         before = len(content)
         end = offset + len(data)
-        had = file.room_bytes
-        if end > had and file.links:
-            room = self.capacity_bytes - self.used_bytes
-            if end - had > room:
-                end = max(had + room, min(end, had))
-                if end <= offset:
-                    raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-                data = data[: end - offset]
-            self.used_bytes += max(0, end - had)
+        if file.links and data:
+            end = file._room.fitting_end(before, offset, end, self.capacity_bytes - self.used_bytes)
+            if end <= offset:
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+            self._require_memory(offset - before)
+            data = data[: end - offset]
+            # Only the pages of the write change, and a hole may begin in the last page before it.
+            low, high = min(offset, before), end + PAGE_BYTES
+            low -= low % PAGE_BYTES
+            self.used_bytes += file._room.missing_bytes(before, low, high)
+            file._room.write(before, offset, end)
+            self.used_bytes -= file._room.missing_bytes(max(before, end), low, high)
         self._begin_change(file, offset, end)
         if offset < file.synced_size:
             file.save(offset, min(end, file.synced_size))
@@ -378,11 +439,11 @@ class Volume:
         return len(data)
 
     def resize(self, file: File, size: int) -> None:
-        """Truncate the file, or extend it with zeros."""
+        """Truncate the file, or extend it with a hole."""
         before, had = len(file.content), file.room_bytes
         if size > before:
-            if file.links and self.used_bytes + size - had > self.capacity_bytes:
-                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+            if file.links:
+                self._require_memory(size - before)
             self._begin_change(file, before, size)
             file.content.extend(bytes(size - before))
         elif size < before:
@@ -391,25 +452,35 @@ class Volume:
                 file.save(size, min(before, file.synced_size))
                 file._cut_size = size if file._cut_size is None else min(size, file._cut_size)
             del file.content[size:]
-            file.reserved_bytes = min(file.reserved_bytes, size)
+        file._set_size = size
+        file._room.resize(before, size)
         if file.links:
             self.used_bytes += file.room_bytes - had
         file.modified_ns = time.time_ns()
 
-    def reserve(self, file: File, size: int) -> None:
-        """Reserve space for `size` bytes; raises ENOSPC if there is not enough."""
-        more = size - file.room_bytes
-        if more <= 0:
+    def reserve(self, file: File, size: int, offset: int = 0) -> None:
+        """Reserve space for `size` bytes from `offset` on; raises ENOSPC if there is not enough."""
+        if not file.links:
             return
-        if file.links:
-            if self.used_bytes + more > self.capacity_bytes:
-                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-            self.used_bytes += more
-        file.reserved_bytes = size
+        more, had = file._room.missing_bytes(file.size, offset, offset + size), file.room_bytes
+        if more and self.used_bytes + more > self.capacity_bytes:
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        file._room.reserve(offset, offset + size)
+        self.used_bytes += file.room_bytes - had
 
-    def sync_file(self, file: File) -> None:
-        """Make the content durable, and with a journal also all names."""
-        file.sync()
+    def _fill(self, file: File, low: int, high: int) -> None:
+        """Give room to mapped pages, even on a full disk: Linux does that before they change."""
+        had = file.room_bytes
+        file._room.write(file.size, low, high)
+        if file.links:
+            self.used_bytes += file.room_bytes - had
+
+    def sync_file(self, file: File, part: tuple[int, int] | None = None) -> None:
+        """Make the content durable, or only the pages of a part; with a journal also all names."""
+        if part is None:
+            file.sync()
+        else:
+            file.sync_pages(*part)
         file.was_flushed = True
         if self.names == JOURNAL:
             self._sync_names()
@@ -487,7 +558,9 @@ class Volume:
                 content, lost_bytes, is_torn = surviving(old, unsynced, rng)
                 new.content = content
                 new.sync()
-                self.used_bytes += len(content)
+                new._room = old._room
+                new._room.fill_holes()
+                self.used_bytes += new.room_bytes
                 facts["lost_bytes"] += lost_bytes
                 facts["torn_files"] += is_torn
                 if lost_bytes and not old.was_flushed:
@@ -534,6 +607,14 @@ class Volume:
         """Return a new number, so that nobody gets the new file by an old reference."""
         self._last_number += 1
         return self._last_number
+
+    def _require_memory(self, hole_bytes: int) -> None:
+        """A hole takes no room on the disk, but it takes memory here."""
+        if (
+            hole_bytes > 0
+            and hole_bytes + sum(each.size for each in _files(self.root)) > CAPACITY_BYTES
+        ):
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     def _add(self, directory: Directory, name: bytes, node: Node) -> None:
         _check_length(name)

@@ -7,6 +7,8 @@ The idea. Each change is noted with the bytes that it replaced, and a flush forg
 before it. At a power failure the rest is undone in a copy of the part of the file that has changed,
 and then done again on a `volume.File`, which decides.
 
+A flush of some pages, as by O_DSYNC, is noted among the changes as long as other pages are dirty.
+
 What a failed flush has lost depends on all later writes and flushes. So from then on nothing is
 forgotten, and flushes are noted among the changes.
 """
@@ -21,6 +23,8 @@ from typing import Final, NamedTuple
 
 from labrys.control.disks import losses, volume
 
+Part = tuple[int, int]
+"""The start and the end of some bytes of a file."""
 _NUMBER: Final = attrgetter("number")
 
 
@@ -42,6 +46,7 @@ class _Flush(NamedTuple):
     number: int
     """Of the last change before it began."""
     has_failed: bool
+    part: Part | None
 
 
 class _Write(NamedTuple):
@@ -57,6 +62,8 @@ class Changes:
         self.has_failed = False
         """Whether a flush has failed."""
         self._steps: list[Change | _Flush] = []
+        self._dirty: dict[int, int] = {}
+        """By each page that waits for a flush: the number of the last write to it."""
 
     def __bool__(self) -> bool:
         return bool(self._steps)
@@ -64,7 +71,7 @@ class Changes:
     @property
     def is_dirty(self) -> bool:
         """Whether a flush would have something to write."""
-        return bool(self._steps) and isinstance(self._steps[-1], Change)
+        return bool(self._dirty) or (bool(self._steps) and isinstance(self._steps[-1], Change))
 
     @property
     def flushed_size(self) -> int:
@@ -74,15 +81,22 @@ class Changes:
     def add(self, change: Change) -> None:
         """Note a change."""
         self._steps.append(change)
+        for page in _pages(change.at, change.at + change.written):
+            self._dirty[page] = change.number
 
-    def flush(self, last: int, *, fails: bool) -> None:
-        """Make the changes up to this number durable, or lose them."""
+    def flush(self, last: int, *, fails: bool, part: Part | None = None) -> None:
+        """Make the changes up to this number durable, or lose them; with a `part`, in its pages."""
+        for page in list(self._dirty) if part is None else _pages(*part):
+            if self._dirty.get(page, 0) <= last:
+                self._dirty.pop(page, None)
         covered = bisect_right(self._steps, last, key=_NUMBER)
         self.has_failed |= fails and covered > 0
-        if self.has_failed:
-            insort_right(self._steps, _Flush(last, fails), key=_NUMBER)
+        if self.has_failed or (covered and part is not None and self._dirty):
+            insort_right(self._steps, _Flush(last, fails, part), key=_NUMBER)
         else:
             del self._steps[:covered]
+            while self._steps and isinstance(self._steps[0], _Flush):
+                del self._steps[0]
 
     def fingerprint(self, path: Path) -> tuple[int, int]:
         """Return what differs once somebody else has touched the part that has changed."""
@@ -138,7 +152,11 @@ class Changes:
         file.sync()
         for again in reversed(undone):
             if isinstance(again, _Flush):
-                (file.fail_to_sync if again.has_failed else file.sync)()
+                if again.part is None:
+                    (file.fail_to_sync if again.has_failed else file.sync)()
+                else:
+                    flush = file.fail_to_sync_pages if again.has_failed else file.sync_pages
+                    flush(*sizes.part_inside(again.part))
             elif again.data:
                 disk.write(file, again.at, again.data)
             else:
@@ -158,6 +176,15 @@ class _Sizes:
         pages = bisect_right(self._larger, size)
         return min(size, self._high) - self.low + pages * volume.PAGE_BYTES
 
+    def part_inside(self, part: Part) -> Part:
+        return max(part[0], self.low) - self.low, min(part[1], self._high) - self.low
+
     def outside(self, size: int) -> int:
         pages = (size + self.low - self._high) // volume.PAGE_BYTES
         return self._larger[pages - 1] if pages > 0 else min(size + self.low, self._high)
+
+
+def _pages(low: int, high: int) -> range:
+    return (
+        range(low // volume.PAGE_BYTES, -(-high // volume.PAGE_BYTES)) if high > low else range(0)
+    )

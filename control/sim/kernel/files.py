@@ -19,7 +19,8 @@ from typing import Any
 
 from labrys.control.disks import losses as _losses
 from labrys.control.disks import volume
-from labrys.control.sim.kernel._changes import Change, Changes
+from labrys.control.disks.room import Room
+from labrys.control.sim.kernel._changes import Change, Changes, Part
 from labrys.control.sim.kernel._names import Names
 
 
@@ -37,6 +38,10 @@ class Files:
         """By inode."""
         self._compared: dict[int, bytes] | None = None
         """By inode: the content at the last comparison; None if the guest reports changes."""
+        self._set_sizes: dict[int, int] = {}
+        """By inode: the size that a program has set since the last comparison."""
+        self._rooms: defaultdict[int, Room] = defaultdict(Room)
+        """By inode."""
         self._left: dict[int, tuple[int, int]] | None = {}
         """By inode: the fingerprints of changed files as a program left them; None: it runs."""
         self._rule: str | None = None
@@ -53,6 +58,7 @@ class Files:
             path.write_bytes(content)
             inode = path.stat().st_ino
             self._changes.pop(inode, None)
+            self._rooms.pop(inode, None)
             if self._compared is not None:
                 self._compared[inode] = content
 
@@ -91,6 +97,8 @@ class Files:
                 facts["lost_bytes"] += lost_bytes
                 facts["torn_files"] += is_torn
         self._changes.clear()
+        for room in self._rooms.values():
+            room.fill_holes()
         return facts | _losses.listed([_losses.seen_from(str(self._home), one) for one in losses])
 
     # ---- for the machine and its process ------------------------------------------------------
@@ -131,6 +139,16 @@ class Files:
         self._last += 1
         self._changes[inode].add(Change(self._last, size, at, written, old))
 
+    def _note_set_size(self, inode: int, size: int) -> None:
+        """Note a truncation or an extension, which a comparison cannot tell from a write."""
+        if self._compared is not None:
+            self._set_sizes[inode] = size
+
+    def _taken_bytes(self, folder: Path | None) -> int:
+        """Return how much room the files below a folder take, or those below the home."""
+        sizes = {inode: path.stat().st_size for inode, path in _files(folder or self._home)}
+        return sum(self._rooms[inode].taken_bytes(size) for inode, size in sizes.items())
+
     def _compare(self, inode: int, now: bytes) -> None:
         """Note the changes that have led to this content."""
         assert self._compared is not None, "the guest reports its changes"
@@ -144,13 +162,20 @@ class Files:
                 sector = old[low : low + volume.SECTOR_BYTES]
                 if not now.startswith(sector, low):
                     self._change(inode, size, low, len(sector), sector)
+        if size < (set_size := min(self._set_sizes.pop(inode, 0), len(now))):
+            self._change(inode, size, set_size, 0, b"")
+            if written := len(now[size:set_size].rstrip(b"\0")):
+                self._change(inode, set_size, size, written, bytes(written))
+            size = set_size
         if len(now) > size:
             self._change(inode, size, size, len(now) - size, b"")
 
-    def _end_flush(self, inode: int, last: int, *, fails: bool = False) -> None:
+    def _end_flush(
+        self, inode: int, last: int, *, fails: bool = False, part: Part | None = None
+    ) -> None:
         """End a flush of a file or folder that began after the change with this number."""
         if inode in self._changes and (fails or not self.ignores_flushes):
-            self._changes[inode].flush(last, fails=fails)
+            self._changes[inode].flush(last, fails=fails, part=part)
         if self._names is not None and not fails:
             self._names.flush(inode)
 

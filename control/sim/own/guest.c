@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
@@ -41,7 +42,8 @@ struct {
     int64_t asks;   /* whether the disk under the data is faulty */
     char data[256]; /* the folder of the data */
     int64_t tells;  /* whether a flush has failed, so that labrys has to know of each write */
-    int64_t (*operate)(char kind, int64_t file, int64_t more, int64_t at); /* in guest/_disk.py */
+    /* In guest/_disk.py. `more` is the size of the file; for a flush, whether a fault can hit it. */
+    int64_t (*operate)(char kind, int64_t file, int64_t more, int64_t low, int64_t high);
 } labrys_sim = {1000000000000LL, 946684800000000000LL, 88172645463325252ULL, -1, 0, "", 0, NULL};
 
 static int64_t cpu_ns; /* only readings take time of the CPU */
@@ -137,12 +139,14 @@ int fcntl64(int file, int what, ...) {
 }
 
 /* Let labrys carry out an operation; return its answer, or -1 with an error. */
-static int64_t ask(char kind, int64_t file, int64_t more) {
-    int64_t answer = labrys_sim.operate(kind, file, more, 0);
+static int64_t ask_about(char kind, int64_t file, int64_t more, int64_t low, int64_t high) {
+    int64_t answer = labrys_sim.operate(kind, file, more, low, high);
     if (answer >= 0) return answer;
     errno = -answer;
     return -1;
 }
+
+static int64_t ask(char kind, int64_t file) { return ask_about(kind, file, 0, 0, 0); }
 
 /* Fork a process each time that labrys asks for one at `door`, and return in it the file by which it
  * talks to labrys. The interpreter that calls this stands still until its end, so all processes begin
@@ -198,7 +202,7 @@ static int is_data_file(int file) {
 }
 
 static int may_read(int file) {
-    return !labrys_sim.asks || !is_data_file(file) || ask('R', file, 0) >= 0;
+    return !labrys_sim.asks || !is_data_file(file) || ask('R', file) >= 0;
 }
 
 /* The same for a path that may be relative to an open folder. */
@@ -207,36 +211,32 @@ static int is_data_at(int folder, const char *path) {
 }
 
 static int may_name(int folder, const char *path) {
-    return !labrys_sim.asks || !is_data_at(folder, path) || ask('N', -1, 0) >= 0;
+    return !labrys_sim.asks || !is_data_at(folder, path) || ask('N', -1) >= 0;
 }
 
 /* Return how much of a write fits on the disk, or -1. */
 static ssize_t admitted(int file, size_t size, off_t at) {
     struct stat facts;
     if (!labrys_sim.asks || !size || !is_data_file(file) || fstat(file, &facts)) return size;
-    if (at < 0) at = fcntl(file, F_GETFL) & O_APPEND ? facts.st_size : lseek(file, 0, SEEK_CUR);
-    int64_t growth = at + (off_t)size - facts.st_size;
-    if (growth < 0) growth = 0;
-    int64_t room = ask('W', file, growth);
-    if (room < 0) return -1;
-    if ((size -= growth - room)) return size;
-    errno = ENOSPC;
-    return -1;
+    if (fcntl(file, F_GETFL) & O_APPEND) at = facts.st_size;
+    if (at < 0) at = lseek(file, 0, SEEK_CUR);
+    return ask_about('W', file, facts.st_size, at, at + size);
 }
 
-static int flush(int file) {
+/* Flush the pages with the bytes from `low` to `high`; without any, the whole file. */
+static int flush(int file, off_t low, off_t high) {
     struct stat facts;
     if (labrys_sim.kernel < 0) return 0;
     if (fstat(file, &facts)) return -1;
     if (!S_ISREG(facts.st_mode) && !S_ISDIR(facts.st_mode)) return 0;
-    if (ask('F', file, labrys_sim.asks && is_data_file(file)) >= 0) return 0;
+    if (ask_about('F', file, labrys_sim.asks && is_data_file(file), low, high) >= 0) return 0;
     labrys_sim.tells = 1;
     return -1;
 }
 
-int fsync(int file) { return flush(file); }
-int fdatasync(int file) { return flush(file); }
-int syncfs(int file) { return labrys_sim.kernel < 0 ? 0 : ask('S', file, 0); }
+int fsync(int file) { return flush(file, 0, 0); }
+int fdatasync(int file) { return flush(file, 0, 0); }
+int syncfs(int file) { return labrys_sim.kernel < 0 ? 0 : ask('S', file); }
 void sync(void) { syncfs(-1); }
 
 ssize_t read(int file, void *into, size_t size) {
@@ -271,7 +271,7 @@ static int or_own_tmp(const char *path, int result) {
     size_t start = !strncmp(path, "/tmp/", 5) ? 5 : !strncmp(path, "/var/tmp/", 9) ? 9 : 0;
     if (!start) return result;
     snprintf(first, sizeof first, "%.*s", (int)(start + strcspn(path + start, "/")), path);
-    if (stat(first, &facts) || !S_ISDIR(facts.st_mode)) ask('T', -1, 0);
+    if (stat(first, &facts) || !S_ISDIR(facts.st_mode)) ask('T', -1);
     errno = EROFS;
     return result;
 }
@@ -319,34 +319,38 @@ int unlink(const char *path) { return unlinkat(AT_FDCWD, path, 0); }
 int rmdir(const char *path) { return unlinkat(AT_FDCWD, path, AT_REMOVEDIR); }
 int mkdir(const char *path, mode_t mode) { return mkdirat(AT_FDCWD, path, mode); }
 
-/* A file that was opened with O_SYNC or O_DSYNC has flushed each write when it returns. */
-static ssize_t settled(int file, ssize_t written, off_t at) {
-    date(file);
-    if (written <= 0 || file == labrys_sim.kernel) return written;
+/* Every write comes here; `at` is negative where the file itself knows the place. With O_SYNC or
+ * O_DSYNC, or if the caller says that it `flushes`, the written pages are durable afterwards. */
+static ssize_t write_at(int file, const void *data, size_t size, off64_t at, int flushes) {
+    struct stat before;
+    if (file == labrys_sim.kernel || fstat(file, &before) || !S_ISREG(before.st_mode))
+        return at < 0 ? syscall(SYS_write, file, data, size) : syscall(SYS_pwrite64, file, data, size, at);
+    ssize_t written = admitted(file, size, at);
+    if (written < 0) return -1;
+    if (labrys_sim.asks) fstat(file, &before); /* other threads may have written meanwhile */
     int flags = syscall(SYS_fcntl, file, F_GETFL);
-    if (labrys_sim.tells && is_data_file(file))
-        labrys_sim.operate('C', file, written, at < 0 ? lseek(file, 0, SEEK_CUR) - written : at);
-    return flags >= 0 && flags & O_DSYNC && flush(file) ? -1 : written;
+    off64_t low = flags & O_APPEND ? before.st_size : at < 0 ? lseek(file, 0, SEEK_CUR) : at;
+    written = at < 0 ? syscall(SYS_write, file, data, written) : syscall(SYS_pwrite64, file, data, written, at);
+    date(file);
+    if (written <= 0) return written;
+    if (labrys_sim.tells && is_data_file(file)) ask_about('C', file, before.st_size, low, low + written);
+    return (flushes || flags & O_DSYNC) && flush(file, low, low + written) ? -1 : written;
 }
 
-ssize_t write(int file, const void *data, size_t size) {
-    ssize_t room = admitted(file, size, -1);
-    return room < 0 ? -1 : settled(file, syscall(SYS_write, file, data, room), -1);
-}
+ssize_t write(int file, const void *data, size_t size) { return write_at(file, data, size, -1, 0); }
 
 ssize_t pwrite64(int file, const void *data, size_t size, off64_t at) {
-    ssize_t room = admitted(file, size, at);
-    return room < 0 ? -1 : settled(file, syscall(SYS_pwrite64, file, data, room, at), at);
+    return at < 0 ? syscall(SYS_pwrite64, file, data, size, at) : write_at(file, data, size, at, 0);
 }
 
-/* Write several pieces as one; `at` is negative where the file itself knows the place. */
-static ssize_t write_pieces(int file, const struct iovec *pieces, int count, off64_t at) {
+/* Write several pieces as one. */
+ssize_t pwritev64v2(int file, const struct iovec *pieces, int count, off64_t at, int flags) {
     size_t size = 0;
     for (int i = 0; i < count; i++) size += pieces[i].iov_len;
     char *whole = malloc(size + 1), *end = whole;
     if (!whole) return -1;
     for (int i = 0; i < count; i++) end = mempcpy(end, pieces[i].iov_base, pieces[i].iov_len);
-    ssize_t written = at < 0 ? write(file, whole, size) : pwrite64(file, whole, size, at);
+    ssize_t written = write_at(file, whole, size, at, flags & (RWF_DSYNC | RWF_SYNC));
     int error = errno;
     free(whole);
     errno = error;
@@ -354,16 +358,11 @@ static ssize_t write_pieces(int file, const struct iovec *pieces, int count, off
 }
 
 ssize_t writev(int file, const struct iovec *pieces, int count) {
-    return write_pieces(file, pieces, count, -1);
+    return pwritev64v2(file, pieces, count, -1, 0);
 }
 
 ssize_t pwritev64(int file, const struct iovec *pieces, int count, off64_t at) {
-    return write_pieces(file, pieces, count, at);
-}
-
-ssize_t pwritev64v2(int file, const struct iovec *pieces, int count, off64_t at, int flags) {
-    ssize_t written = write_pieces(file, pieces, count, at);
-    return written > 0 && flags & (RWF_DSYNC | RWF_SYNC) && flush(file) ? -1 : written;
+    return pwritev64v2(file, pieces, count, at, 0);
 }
 
 /* A copy between files is a read and a write like any other. */
@@ -384,44 +383,66 @@ ssize_t sendfile64(int to, int from, off64_t *from_at, size_t most) {
     return copy_file_range(from, from_at, to, NULL, most, 0);
 }
 
-/* Flush the file that is mapped there. */
+/* Flush the pages of files that are mapped there as shared memory. */
 int msync(void *start, size_t size, int flags) {
-    char line[PATH_MAX + 128], path[PATH_MAX];
-    unsigned long from, to, place = (unsigned long)start;
+    char line[PATH_MAX + 128], path[PATH_MAX], sharing;
+    unsigned long from, to, offset, low = (unsigned long)start, high = low + size;
     int error = syscall(SYS_msync, start, size, flags);
-    if (error || !(flags & MS_SYNC) || labrys_sim.kernel < 0) return error;
+    if (error || !size || !(flags & MS_SYNC) || labrys_sim.kernel < 0) return error;
     FILE *maps = fopen("/proc/self/maps", "r");
-    while (maps && fgets(line, sizeof line, maps)) {
-        int is_file = sscanf(line, "%lx-%lx %*s %*s %*s %*s %4095[^\n]", &from, &to, path) == 3;
-        if (!is_file || place < from || place >= to || path[0] != '/') continue;
+    while (!error && maps && fgets(line, sizeof line, maps)) {
+        int count = sscanf(line, "%lx-%lx %*3c%c %lx %*s %*s %4095[^\n]", &from, &to, &sharing, &offset, path);
+        if (count != 5 || high <= from || low >= to || sharing != 's' || path[0] != '/') continue;
         int file = syscall(SYS_openat, AT_FDCWD, path, O_RDONLY);
         if (file >= 0) {
             date(file);
-            error = flush(file);
+            error = flush(file, offset + MAX(low, from) - from, offset + MIN(high, to) - from);
             syscall(SYS_close, file);
         }
-        break;
     }
     if (maps) fclose(maps);
     return error;
 }
 
+/* Return the size of a regular file that is open for writing, or -1 for anything else. */
+static off64_t size_to_change(int file) {
+    struct stat facts;
+    if (labrys_sim.kernel < 0 || fstat(file, &facts) || !S_ISREG(facts.st_mode)) return -1;
+    return syscall(SYS_fcntl, file, F_GETFL) & O_ACCMODE ? facts.st_size : -1;
+}
+
 int ftruncate64(int file, off64_t size) {
+    off64_t before = size_to_change(file);
+    if (before >= 0 && labrys_sim.asks && is_data_file(file) && ask('Z', file) < 0) return -1;
     int error = syscall(SYS_ftruncate, file, size);
     date(file);
+    if (!error && before >= 0) ask_about('z', file, before, 0, size);
     return error;
 }
 
 int truncate64(const char *path, off64_t size) {
-    int error = syscall(SYS_truncate, path, size);
-    if (!error) date_at(AT_FDCWD, path);
+    int file = syscall(SYS_openat, AT_FDCWD, path, O_WRONLY | O_NONBLOCK);
+    if (file < 0) return -1;
+    int error = ftruncate64(file, size);
+    syscall(SYS_close, file);
     return error;
 }
 
-int posix_fallocate64(int file, off64_t at, off64_t size) {
-    if (syscall(SYS_fallocate, file, 0, at, size)) return errno;
+int fallocate64(int file, int mode, off64_t at, off64_t size) {
+    off64_t before = at >= 0 && size > 0 && size <= INT64_MAX - at ? size_to_change(file) : -1;
+    int punches = mode & FALLOC_FL_PUNCH_HOLE;
+    if (before >= 0 && labrys_sim.asks && is_data_file(file) &&
+        ask_about(punches ? 'Z' : 'A', file, before, at, at + size) < 0)
+        return -1;
+    if (syscall(SYS_fallocate, file, mode, at, size)) return -1;
     date(file);
-    return 0;
+    if (before < 0) return 0;
+    if (!(mode & FALLOC_FL_KEEP_SIZE) && at + size > before) ask_about('z', file, before, 0, at + size);
+    return ask_about(punches ? 'p' : 'a', file, before, at, at + size);
+}
+
+int posix_fallocate64(int file, off64_t at, off64_t size) {
+    return fallocate64(file, 0, at, size) ? errno : 0;
 }
 
 int utimensat(int folder, const char *path, const struct timespec times[2], int flags) {
@@ -440,9 +461,10 @@ static int open_at(int folder, const char *path, int flags, va_list more) {
     int is_new = flags & O_CREAT && fstatat(folder, path, &facts, 0);
     if (is_new && !may_name(folder, path)) return -1;
     int may_fail = !is_new && flags & O_ACCMODE && labrys_sim.asks && is_data_at(folder, path);
-    if (may_fail && ask('O', -1, 0) < 0) return -1;
+    if (may_fail && ask('O', -1) < 0) return -1;
     int file = or_own_tmp(path, syscall(SYS_openat, folder, path, flags, mode));
     if (file >= 0 && (is_new || flags & O_TRUNC)) date(file);
+    if (file >= 0 && !is_new && flags & O_TRUNC && !size_to_change(file)) ask('z', file);
     return is_new ? named(folder, path, file) : file;
 }
 
@@ -473,4 +495,5 @@ ALSO(pwritev, pwritev64);
 ALSO(ftruncate, ftruncate64);
 ALSO(truncate, truncate64);
 ALSO(sendfile, sendfile64);
+ALSO(fallocate, fallocate64);
 ALSO(posix_fallocate, posix_fallocate64);

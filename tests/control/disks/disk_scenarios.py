@@ -54,6 +54,15 @@ time.sleep(1000)
 """
 
 
+_WRITE_THROUGH = """
+import os, sys
+file = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT, 0o644)
+os.pwrite(file, b"lost", 0)
+os.pwrite(os.open(sys.argv[1], os.O_RDWR | os.O_DSYNC), b"one,", 4096)
+os.pwritev(file, [b"two"], 8192, os.RWF_DSYNC)
+"""
+
+
 class Appenders(Sleepers):
     """A system whose database does nothing but append."""
 
@@ -208,6 +217,18 @@ echo x >unflushed
         left = check(self.node, "reading", self.env.run(self.node, script))
         power.undo()
         return {"errors": applied.errors, "bit": applied.bit, "left": left}
+
+    def without_power_after_synchronous_writes(self) -> dict[str, Any]:
+        """A write with O_DSYNC or RWF_DSYNC makes only its own page durable."""
+        power = Power(self.env, self.system, PowerOptions())
+        power.set_up()
+        path = shlex.quote(f"{self.system.data_dir(self.node)}/file")
+        script = f"{self.env.python(self.node)} -c {shlex.quote(_WRITE_THROUGH)} {path}"
+        check(self.node, "writing", self.env.run(self.node, script))
+        power.apply(Planned((self.node,), {"unsynced": "lose", "seed": "s"}))
+        left = check(self.node, "reading", self.env.run(self.node, f"tr -d '\\0' <{path}"))
+        power.undo()
+        return {"left": left}
 
     def killed_in_the_middle_of_a_write(self) -> dict[str, Any]:
         """What was being written when the power went may be there, though nobody was told."""

@@ -158,6 +158,10 @@ class TestInNamespaces:
         (found,) = inside(tmp_path, "tell(play.without_power_and_with_a_mapped_file())")
         assert found == {"errors": {}, "bit": True, "left": "flushed"}
 
+    def test_a_synchronous_write_flushes_only_its_page(self, tmp_path: Path) -> None:
+        found = inside(tmp_path, "tell(play.without_power_after_synchronous_writes())")
+        assert found == [{"left": "one,two"}]
+
     def test_what_was_being_written_when_the_power_went_may_be_there(self, tmp_path: Path) -> None:
         found = inside(tmp_path, "tell(play.killed_in_the_middle_of_a_write())")
         assert found == [{"lines more than told": 1}]

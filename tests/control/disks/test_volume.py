@@ -1,6 +1,7 @@
 """The disk that forgets: what was flushed survives a power failure, the rest as it is told."""
 
 import errno
+import random
 import time
 from typing import Any
 
@@ -14,6 +15,7 @@ from labrys.control.disks.volume import (
     HOLES,
     KEEP,
     LOSE,
+    PAGE_BYTES,
     POSIX,
     SECTOR_BYTES,
     TEAR,
@@ -102,7 +104,7 @@ def contents(volume: Volume) -> dict[bytes, bytes]:
 def test_what_was_not_flushed_is_lost_and_nothing_else(steps: list[tuple[Any, ...]]) -> None:
     plain = Plain().played(steps)
     assert contents(plain.volume) == {name: bytes(f.content) for name, f in plain.now.items()}
-    assert plain.volume.used_bytes == sum(len(file.content) for file in plain.now.values())
+    assert plain.volume.used_bytes == sum(file.room_bytes for file in plain.now.values())
     plain.volume.power_failure(LOSE, "seed")
     expected = {name: plain.durable[file] for name, file in plain.durable_names.items()}
     assert contents(plain.volume) == expected
@@ -301,8 +303,11 @@ def test_full_disk_takes_what_there_is_room_for_and_then_nothing() -> None:
         volume.write(file, 1000, b"z")
     assert refused.value.errno == errno.ENOSPC
     assert volume.write(file, 0, b"over") == 4, "what is there can be written again"
+    volume.resize(file, 3 * PAGE_BYTES)
     with pytest.raises(OSError, match="No space left"):
-        volume.resize(file, 1001)
+        volume.write(file, PAGE_BYTES, b"into a hole")
+    with pytest.raises(OSError, match="No space left"):
+        volume.resize(file, 2 * CAPACITY_BYTES)
     volume.resize(file, 0)
     assert volume.write(file, 0, b"y" * 600) == 600
 
@@ -422,3 +427,46 @@ def test_reserved_room_is_there_on_a_full_disk():
         volume.reserve(file, 1001)
     volume.unlink(volume.root, b"log")
     assert volume.used_bytes == 0
+
+
+def test_only_the_reserved_range_has_room():
+    volume = Volume()
+    file = written(volume, b"log", b"")
+    volume.reserve(file, PAGE_BYTES, offset=2 * PAGE_BYTES)
+    volume.resize(file, 4 * PAGE_BYTES)
+    volume.capacity_bytes = volume.used_bytes
+    assert volume.write(file, 2 * PAGE_BYTES, bytes(2 * PAGE_BYTES)) == PAGE_BYTES
+    with pytest.raises(OSError, match="No space left"):
+        volume.write(file, 0, b"a")
+
+
+def test_flushes_of_pages_and_room_agree_with_a_plain_model():
+    for seed in range(300):
+        rng, volume = random.Random(seed), Volume()
+        file = written(volume, b"log", b"")
+        volume.sync_all()
+        durable, sizes = bytearray(), []
+        for _ in range(rng.randrange(1, 12)):
+            at, count = rng.randrange(16_000), rng.randrange(1, 5000)
+            match rng.choice(("write", "write", "resize", "reserve", "pages", "pages", "all")):
+                case "write":
+                    volume.write(file, at, rng.randbytes(count))
+                case "resize":
+                    volume.resize(file, at)
+                    sizes.append(at)
+                case "reserve":
+                    volume.reserve(file, count, at)
+                case "pages":
+                    volume.sync_file(file, (at, at + count))
+                    while sizes:
+                        durable = durable[: sizes[0]].ljust(sizes.pop(0), b"\0")
+                    low, high = at - at % PAGE_BYTES, at + count + -(at + count) % PAGE_BYTES
+                    if pages := file.content[low:high]:
+                        durable = durable.ljust(low, b"\0")
+                        durable[low : low + len(pages)] = pages
+                case _:
+                    volume.sync_file(file)
+                    durable, sizes = file.content[:], []
+            assert volume.used_bytes == file.room_bytes, seed
+        volume.power_failure(LOSE, "seed")
+        assert contents(volume) == {b"log": durable}, seed

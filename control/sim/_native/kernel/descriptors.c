@@ -7,7 +7,7 @@
 #include <sys/ioctl.h>
 
 #define ONLY_FOR_OPENING (O_CLOEXEC | O_CREAT | O_EXCL | O_NOCTTY | O_TRUNC)
-#define CHANGEABLE_FLAGS (O_NONBLOCK | O_APPEND | O_ASYNC)
+#define CHANGEABLE_FLAGS (O_NONBLOCK | O_APPEND | O_ASYNC | O_DIRECT)
 #define RANGE_CLOSES_ON_EXEC 4
 
 File *simulated_files;

@@ -5,7 +5,7 @@
  * cost follows the writes, not the size of the file.
  *
  * Invariants: nothing changes a tracked file without a `change` before it, with no wait between the
- * two. Every way to flush ends in `flush_file` or `sync`: one that did nothing would invent lost
+ * two. Every way to flush ends in `flush_pages` or `sync`: one that did nothing would invent lost
  * data. Where the host keeps holes is never visible. */
 #include "disk.h"
 #include "calls.h"
@@ -14,15 +14,22 @@
 #include "watch.h"
 
 #define ZEROS_BYTES (64 * KIB)
+#define SECTOR_BYTES 512
+#define FREE_BYTES (128 * GIB) /* as statfs tells */
 
-long operate_disk(const char *letter, const File *file, long growth) {
-    request("operate", "ntnnn", (long)current->tid, letter, file ? file->inode->real_number : 0,
-            growth, (long)(!file || file->is_data));
+long operate_disk(const char *letter, const File *file, long start, long end) {
+    request("operate", "ntnnnnn", (long)current->tid, letter, file ? file->inode->real_number : 0,
+            (long)(!file || file->is_data), start < end ? size_of(file) : 0, start, end);
     return suspend(NULL, NULL, NEVER, false);
 }
 
 static bool meets_fault(const File *file) {
     return setup.has_disk_fault && file->is_data && file->is_tracked;
+}
+
+static long meet_fault(const char *letter, const File *file, long start, long end) {
+    long outcome = meets_fault(file) ? operate_disk(letter, file, start, end) : 0;
+    return MIN(outcome, 0);
 }
 
 long size_of(const File *file) {
@@ -50,6 +57,13 @@ static void tell_change(File *file, long offset, long written, long end) {
     file->inode->modified_ns = now_ns + wall_offset_ns;
 }
 
+/* labrys sees in each change which bytes get or lose room on the disk, except for fallocate. */
+static void tell_room(const File *file, const char *what, long start, long end) {
+    if (file->is_data && file->is_tracked) {
+        request("file_room", "ntnnn", file->inode->real_number, what, size_of(file), start, end);
+    }
+}
+
 void tell_write(File *file, long offset, long size) {
     tell_change(file, offset, size, offset + size);
     report_write(file);
@@ -70,16 +84,26 @@ static long end_of_data(const File *file) {
     return end;
 }
 
-long truncate_file(File *file, long size) {
+static long set_size(File *file, long size) {
     if (file->is_tracked) {
-        report_operation("truncate", file);
         tell_change(file, size, 0, end_of_data(file));
     }
     notice_file(file, IN_MODIFY);
     return HOST(ftruncate, file->real, size);
 }
 
+long truncate_file(File *file, long size) {
+    if (file->is_tracked) {
+        report_operation("truncate", file);
+    }
+    return set_size(file, size);
+}
+
 long flush_file(File *file) {
+    return flush_pages(file, 0, 0); /* without any bytes, labrys flushes all */
+}
+
+long flush_pages(File *file, long start, long end) {
     if (file->kind != &real_file) {
         return -EINVAL;
     }
@@ -91,16 +115,40 @@ long flush_file(File *file) {
     }
     report_operation("flush", file);
     note_flush();
-    long outcome = operate_disk(DISK_FLUSH, file, 0);
+    long outcome = operate_disk(DISK_FLUSH, file, start, end);
     return MIN(outcome, 0);
 }
 
 /* ---- reading and writing ---- */
 
+/* For O_DIRECT, as on ext4 and XFS. The parts of sendfile.c lie in the kernel, and always pass. */
+static bool is_aligned(const Transfer *transfer, long offset) {
+    u64 bits = offset;
+    for (long i = 0; i < transfer->part_count; i++) {
+        const struct iovec *part = &transfer->parts[i];
+        if ((u64)part->iov_base >= ARENA && (u64)part->iov_base < KERNEL_END) {
+            return true;
+        }
+        bits |= part->iov_len ? (u64)part->iov_base | part->iov_len : 0;
+    }
+    return bits % SECTOR_BYTES == 0;
+}
+
+static long offset_of_transfer(const File *file, const Transfer *transfer) {
+    return transfer->offset == AT_POSITION ? HOST(lseek, file->real, 0, SEEK_CUR)
+                                           : transfer->offset;
+}
+
 static long read_real(File *file, Transfer *transfer) {
-    long outcome = meets_fault(file) ? operate_disk(DISK_READ, file, 0) : 0;
-    if (outcome < 0) {
-        return outcome;
+    if (file->flags & O_DIRECT && file->is_tracked && transfer->size) {
+        long offset = offset_of_transfer(file, transfer);
+        if (offset < size_of(file) && !is_aligned(transfer, offset)) {
+            return -EINVAL;
+        }
+    }
+    long error = meet_fault(DISK_READ, file, 0, 0);
+    if (error) {
+        return error;
     }
     for (long i = 0; i < transfer->part_count; i++) {
         admit_writes((u64)transfer->parts[i].iov_base, transfer->parts[i].iov_len);
@@ -109,27 +157,28 @@ static long read_real(File *file, Transfer *transfer) {
 }
 
 static long write_offset(const File *file, const Transfer *transfer) {
-    if (file->flags & O_APPEND) {
-        return size_of(file);
-    }
-    return transfer->offset == AT_POSITION ? HOST(lseek, file->real, 0, SEEK_CUR)
-                                           : transfer->offset;
+    return file->flags & O_APPEND ? size_of(file) : offset_of_transfer(file, transfer);
 }
 
 /* Return how many bytes a faulty disk takes, or its error. */
 static long admitted_size(File *file, const Transfer *transfer) {
-    long growth = MAX(write_offset(file, transfer) + transfer->size - size_of(file), 0);
-    long room = operate_disk(DISK_WRITE, file, growth);
-    if (room < 0) {
-        return room;
+    long offset = write_offset(file, transfer);
+    long size = operate_disk(DISK_WRITE, file, offset, offset + transfer->size);
+    if (size > 0 && size < transfer->size && file->flags & O_DIRECT) {
+        return size < SECTOR_BYTES ? -ENOSPC : size - size % SECTOR_BYTES;
     }
-    long size = transfer->size - MAX(growth - room, 0);
-    return size > 0 ? size : -ENOSPC;
+    return size;
 }
 
 static long write_real(File *file, Transfer *transfer) {
     if (!file->is_tracked || !transfer->size) {
         return HOST(pwritev2, file->real, transfer->parts, transfer->part_count, transfer->offset);
+    }
+    if (file->flags & O_DIRECT && !is_aligned(transfer, write_offset(file, transfer))) {
+        return -EINVAL;
+    }
+    if (transfer->offset > INT64_MAX - transfer->size) {
+        return -EINVAL;
     }
     report_operation("write", file);
     long size = meets_fault(file) ? admitted_size(file, transfer) : transfer->size;
@@ -137,7 +186,8 @@ static long write_real(File *file, Transfer *transfer) {
         return size;
     }
     /* The offset only now: other threads may have written meanwhile. */
-    tell_write(file, write_offset(file, transfer), size);
+    long offset = write_offset(file, transfer);
+    tell_write(file, offset, size);
     long done;
     if (size == transfer->size) {
         done = HOST(pwritev2, file->real, transfer->parts, transfer->part_count, transfer->offset);
@@ -148,7 +198,8 @@ static long write_real(File *file, Transfer *transfer) {
                    : -EFAULT;
         release(start.iov_base);
     }
-    long error = done > 0 && file->flags & O_DSYNC ? flush_file(file) : 0;
+    bool flushes = file->flags & O_DSYNC || transfer->flags & FLUSHES_PAGES;
+    long error = done > 0 && flushes ? flush_pages(file, offset, offset + done) : 0;
     return error ? error : done;
 }
 
@@ -176,8 +227,11 @@ static long sys_lseek(File *file, long offset, int whence) {
 }
 
 static long sys_ftruncate(File *file, long size) {
-    return size < 0 || file->kind != &real_file || !may_write(file) ? -EINVAL
-                                                                    : truncate_file(file, size);
+    if (size < 0 || file->kind != &real_file || !may_write(file)) {
+        return -EINVAL;
+    }
+    long error = meet_fault(DISK_RESIZE, file, 0, 0);
+    return error ? error : truncate_file(file, size);
 }
 
 static long sys_truncate(const char *path, long size) {
@@ -199,7 +253,32 @@ static long zero_range(File *file, long offset, long end) {
                 end - offset);
 }
 
-/* Space is reserved as a hole: logs reserve far more than they use. */
+static long punch_hole(File *file, long offset, long end) {
+    long error = meet_fault(DISK_RESIZE, file, 0, 0);
+    if (!error) {
+        error = zero_range(file, offset, end);
+        tell_room(file, "punch", offset, end);
+    }
+    return error;
+}
+
+/* For the host, reserved space is a hole: logs reserve far more than they use. */
+static long reserve_room(File *file, int mode, long offset, long end) {
+    long error = end - offset > FREE_BYTES ? -ENOSPC : meet_fault(DISK_RESERVE, file, offset, end);
+    if (error) {
+        return error;
+    }
+    tell_room(file, "reserve", offset, end);
+    if (mode & FALLOC_FL_ZERO_RANGE) {
+        error = zero_range(file, offset, end);
+    }
+    if (error || mode & FALLOC_FL_KEEP_SIZE || end <= size_of(file)) {
+        return error;
+    }
+    report_operation("truncate", file);
+    return end > size_of(file) ? set_size(file, end) : 0; /* another thread may have extended it */
+}
+
 static long sys_fallocate(File *file, int mode, long offset, long size) {
     if (offset < 0 || size <= 0) {
         return -EINVAL;
@@ -210,13 +289,16 @@ static long sys_fallocate(File *file, int mode, long offset, long size) {
     if (file->kind != &real_file) {
         return -ESPIPE;
     }
-    if (mode == (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE)) {
-        return zero_range(file, offset, offset + size);
+    if (offset > INT64_MAX - size) {
+        return -EFBIG;
     }
-    if (mode & ~FALLOC_FL_KEEP_SIZE) {
+    if (mode == (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE)) {
+        return punch_hole(file, offset, offset + size);
+    }
+    if (mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_ZERO_RANGE)) {
         return -EOPNOTSUPP; /* as on tmpfs and many others */
     }
-    return mode || offset + size <= size_of(file) ? 0 : truncate_file(file, offset + size);
+    return reserve_room(file, mode, offset, offset + size);
 }
 
 static long sys_sync(void) {

@@ -22,6 +22,8 @@ typedef struct Inode {
 /* The operations for which labrys is asked; the letters are those of kernel/disk_condition.py. */
 #define DISK_FLUSH "F"
 #define DISK_WRITE "W"
+#define DISK_RESERVE "A"
+#define DISK_RESIZE "Z"
 #define DISK_READ "R"
 #define DISK_NAME "N"
 #define DISK_OPEN "O"
@@ -30,13 +32,18 @@ extern const FileKind real_file;
 
 /* ---- disk.c ---- */
 
-/* Let labrys decide how an operation ends, and when; only this thread waits. `file` may be NULL. */
-long operate_disk(const char *letter, const File *file, long growth);
+/* Let labrys decide how an operation on some bytes ends, and when; only this thread waits. Return
+ * how many of them fit, or an error. `file` may be NULL. */
+long operate_disk(const char *letter, const File *file, long start, long end);
 long size_of(const File *file);
 /* Tell labrys the bytes that a write is about to replace. */
 void tell_write(File *file, long offset, long size);
 long truncate_file(File *file, long size);
 long flush_file(File *file);
+/* Flush only the pages with the bytes from `start` to `end`. */
+long flush_pages(File *file, long start, long end);
+/* In the flags of a transfer: as if the file had O_DSYNC. No flag for messages has this bit. */
+#define FLUSHES_PAGES (1 << 20)
 
 /* ---- path_resolution.c and open_rename.c ---- */
 

@@ -14,7 +14,7 @@ static long meet_disk_fault(const char *letter, const Place *place) {
     if (same_text(letter, DISK_NAME)) {
         report_naming();
     }
-    return setup.has_disk_fault ? operate_disk(letter, NULL, 0) : 0;
+    return setup.has_disk_fault ? operate_disk(letter, NULL, 0, 0) : 0;
 }
 
 /* Return why a name cannot be made or removed, or 0. */

@@ -152,11 +152,8 @@ long transfer_with_flags(Direction direction, File *file, const struct iovec *pa
     if (flags & ~(flushing | RWF_HIPRI)) {
         return not_simulated(-EOPNOTSUPP, "flags", flags);
     }
-    long done = transfer_parts(direction, file, parts, count, offset, 0);
-    long error = done > 0 && direction == WRITING && flags & flushing && file->is_tracked
-                     ? flush_file(file)
-                     : 0;
-    return error ? error : done;
+    bool flushes = flags & flushing && file->is_tracked;
+    return transfer_parts(direction, file, parts, count, offset, flushes ? FLUSHES_PAGES : 0);
 }
 
 static long transfer_vector(Direction direction, File *file, const struct iovec *parts, int count,

@@ -223,8 +223,10 @@ long flush_mappings(u64 start, u64 size) {
         if (!lowest) {
             break;
         }
-        at = lowest->end;
-        long error = flush_file(lowest->file);
+        long to_offset = lowest->offset - lowest->start;
+        long from = MAX(at, lowest->start);
+        at = MIN(lowest->end, PAGE_UP(start + size));
+        long error = flush_pages(lowest->file, from + to_offset, at + to_offset);
         if (error) {
             return error;
         }

@@ -51,7 +51,7 @@ _CODES: Final = 256
 _SENDS: Final = ("send", "send_datagram")
 _MESSAGES: Final = frozenset({*_SENDS, "received", "messages"})
 """The requests and events that carry data."""
-_DONE_ALREADY: Final = ("change", "sync", "digest")
+_DONE_ALREADY: Final = ("change", "file_room", "sync", "digest")
 """Requests that tell what has happened, so a program that is stopped cannot take them back."""
 
 
@@ -405,6 +405,21 @@ class GuestProcess(ABC):
 
     def _on_change(self, inode: int, size: int, at: int, written: int, old: bytes) -> None:
         self._machine.files._change(inode, size, at, written, old)
+        self._on_file_room(inode, "write" if written else "resize", size, at, at + written)
+
+    def _on_file_room(self, inode: int, what: str, size: int, low: int, high: int) -> None:
+        """Note a change of the room of a data file that had this size; see `Room`."""
+        room = self._machine.files._rooms[inode]
+        match what:
+            case "write":
+                room.write(size, low, high)
+            case "resize":
+                room.resize(size, high)
+                self._machine.files._note_set_size(inode, high)
+            case "reserve":
+                room.reserve(low, high)
+            case _:
+                room.punch(size, low, high)
 
     def _on_wrote(self, inode: int, path: bytes) -> None:
         self._machine.unflushed.wrote(inode, _name(path))
@@ -427,13 +442,17 @@ class GuestProcess(ABC):
         if not self._machine.files.ignores_flushes:
             self._machine.files.flush_all()
 
-    def _on_operate(self, thread: int, letter: str, inode: int, more: int, is_data: int) -> None:
+    def _on_operate(
+        self, thread: int, letter: str, inode: int, is_data: int, size: int, low: int, high: int
+    ) -> None:
         """Carry out an operation of the disk; the event `operated` tells the thread its outcome.
 
-        `more` is by how much a write lets the file grow.
+        It concerns the bytes from `low` to `high` of a file with this size. A flush without any
+        bytes covers the whole file. The outcome of a write is the number of bytes that fit.
         """
         files, condition = self._machine.files, self._machine.condition
         operation, last = OPERATIONS[letter], files._last
+        part = (low, high) if low < high else None
         last_write = self._machine.unflushed.number
         traced = self._traced if operation == FLUSH else None
         if traced is not None:
@@ -443,8 +462,9 @@ class GuestProcess(ABC):
             if self._stalled_flushes is not None:
                 self._stalled_flushes.append(flushed)
             elif self.is_alive:
-                self._machine.unflushed.flushed(inode, last_write)
-                files._end_flush(inode, last)
+                files._end_flush(inode, last, part=part)
+                if part is None or files.ignores_flushes or not files._is_dirty(inode):
+                    self._machine.unflushed.flushed(inode, last_write)
                 if traced is not None:
                     traced.flush(inode, "ends")
                 self.add_event("operated", thread, 0)
@@ -465,18 +485,23 @@ class GuestProcess(ABC):
             try:
                 if operation == FLUSH and files._is_dirty(inode):
                     condition.meet_flush_of(inode)
-                finish(condition.admit(operation, more))
+                if letter == "W":
+                    finish(condition._admit_write(files._rooms[inode], size, low, high))
+                elif letter == "A":
+                    finish(condition._admit_reservation(files._rooms[inode], size, low, high))
+                else:
+                    finish(condition.admit(operation, 0))
             except Crash:
                 pass  # nobody waits for the outcome
             except OSError as error:
                 if operation == FLUSH and error.errno == EIO:
-                    files._end_flush(inode, last, fails=True)
+                    files._end_flush(inode, last, fails=True, part=part)
                 finish(-(error.errno or EIO))
 
         if condition is not None and is_data:
             self._world.spawn(meet_fault)  # it may take long
         else:
-            finish(more)
+            finish(high - low)
 
     # ---- what differs between guests ----------------------------------------------------------
 

@@ -20,6 +20,8 @@ _HOLD_NO_LOCK: Final = ("fsync", "fdatasync", "write", "writev", "pwrite", "pwri
 """Functions of `os` that may flush."""
 _VERBS: Final = {b"W": "write", b"F": "flush"}
 """By the letters of `guest.c` for operations on an open file."""
+_ROOM: Final = {b"z": "resize", b"a": "reserve", b"p": "punch"}
+"""By the letters for changes that have happened."""
 _NAMINGS: Final = {
     **{"os.rename": "rename", "os.remove": "remove", "os.rmdir": "remove"},
     **{"os.mkdir": "create", "open": "create"},
@@ -60,20 +62,25 @@ class _LetsOthersRun:
             _in_os.discard(thread)
 
 
-def _operate(letter: bytes, file: int, more: int, at: int) -> int:
+def _operate(letter: bytes, file: int, more: int, low: int, high: int) -> int:
     """Return the answer of labrys; see `OwnProcess._on_disk`."""
     if letter == b"T":
         escapes.prefer_native("writes to /tmp instead of its TMPDIR")
         return 0
+    if letter in _ROOM:
+        kernel.requests.append(("file_room", _fstat(file).st_ino, _ROOM[letter], more, low, high))
+        return 0
     if letter == b"C":
-        kernel.requests.append(("wrote", _fstat(file).st_ino, _path(file)))
+        inode = _fstat(file).st_ino
+        kernel.requests.append(("file_room", inode, "write", more, low, high))
+        kernel.requests.append(("wrote", inode, _path(file)))
         if not _State.has_failed:
             return 0
     elif _State.is_watched and (operation := _operation(letter, file, more)):
         _ask("operation", *operation)
-    if letter in b"RWNO" and not _State.is_faulty:
-        return more  # a sound disk admits all of it
-    answer = _ask("disk", letter.decode(), file, more, at)
+    if letter in b"RWNOAZ" and not _State.is_faulty:
+        return high - low  # a sound disk admits all of it
+    answer = _ask("disk", letter.decode(), file, more, low, high)
     if letter in b"FS" and threads.get_ident() not in _in_os and threads.others_are_due():
         escapes.prefer_native("flushes in C code while another thread could run")
     _State.has_failed |= letter == b"F" and answer < 0
@@ -82,6 +89,8 @@ def _operate(letter: bytes, file: int, more: int, at: int) -> int:
 
 def _operation(letter: bytes, file: int, more: int) -> tuple[str, bytes] | None:
     """Return verb and path of a change or flush of the data."""
+    if letter in b"AZ":
+        return None
     if letter == b"W" or (letter == b"F" and more):
         return _VERBS[letter], _path(file)
     (verb, path, truncates), _State.naming = _State.naming or ("change", b"a name", False), None
@@ -138,7 +147,7 @@ def _has_operated(thread: int, answer: int) -> None:
         _waits.pop(thread).end()
 
 
-_callback = ctypes.CFUNCTYPE(ctypes.c_int64, ctypes.c_char, *[ctypes.c_int64] * 3)(_operate)
+_callback = ctypes.CFUNCTYPE(ctypes.c_int64, ctypes.c_char, *[ctypes.c_int64] * 4)(_operate)
 
 
 def begin(wish: dict[str, Any]) -> None:

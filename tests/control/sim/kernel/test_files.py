@@ -17,7 +17,7 @@ def home(tmp_path):
 @pytest.mark.parametrize("compares", [False, True])
 @pytest.mark.parametrize("unsynced", [volume.LOSE, volume.KEEP])
 def test_a_file_survives_as_on_the_disk_of_real_nodes(tmp_path, compares, unsynced):
-    for seed in range(60):
+    for seed in range(150):
         rng, home = random.Random(seed), tmp_path / str(seed)
         files, path, disk = Files(home), home / "log", volume.Volume()
         model = disk.create(disk.root, b"log", 0o600, 0, 0)
@@ -28,14 +28,29 @@ def test_a_file_survives_as_on_the_disk_of_real_nodes(tmp_path, compares, unsync
         inode = path.stat().st_ino
         for _ in range(rng.randrange(1, 10)):
             old, at = bytes(model.content), rng.randrange(12_000)
-            match rng.choice(("write", "write", "resize", "flush", "fail")):
+            match rng.choice(
+                ("write", "write", "resize", "flush", "fail", "pages", "dsync", "lost")
+            ):
                 case "write":
                     size = disk.write(model, at, rng.randbytes(rng.randrange(1, 3000)))
                     change = at, size, old[at : at + size]
                 case "resize":
                     disk.resize(model, at := at * rng.choice((1, 9)))
                     change = at, 0, old[at:].rstrip(b"\0")
-                case "fail" if compares:  # a comparison cannot see all that a write touches
+                # A comparison cannot see all that a write touches, nor each truncation.
+                case "fail" | "pages" | "dsync" | "lost" if compares:
+                    continue
+                case "pages":
+                    model.sync_pages(*(part := (at * 2, at * 2 + 5000)))
+                    files._end_flush(inode, files._last, part=part)
+                    continue
+                case "dsync" | "lost" as kind:
+                    size = disk.write(model, at, rng.randbytes(rng.randrange(1, 3000)))
+                    path.write_bytes(model.content)
+                    files._change(inode, len(old), at, size, old[at : at + size])
+                    part = at, at + size
+                    (model.fail_to_sync_pages if kind == "lost" else model.sync_pages)(*part)
+                    files._end_flush(inode, files._last, fails=kind == "lost", part=part)
                     continue
                 case kind:
                     (model.fail_to_sync if kind == "fail" else model.sync)()

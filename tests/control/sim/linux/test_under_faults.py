@@ -128,3 +128,18 @@ def test_a_timerfd_can_report_each_jump(
     node.machine.clock.set(wrong)
     node.sleep(12)
     assert node.output() == [*seen, "ok"]
+
+
+# ---- files; `test_disk.py` has the rest -------------------------------------------------------
+
+
+def test_an_asynchronous_write_flushes_only_its_page(node: Node) -> None:
+    node.machine.files.upload({"data/file": bytes(2 * volume.PAGE_BYTES)})
+    node.run("submit")
+    node.lose_power(volume.LOSE)
+    assert (node.machine.home / "data/file").read_bytes()[:: volume.PAGE_BYTES] == b"\0b"
+
+
+def test_direct_transfers_must_be_aligned_as_on_ext4(node: Node) -> None:
+    node.run("direct")
+    assert node.output() == ["ok", *["EINVAL"] * 5, "ok", "ok", "ok", "EINVAL"]
