@@ -5,7 +5,7 @@
 #include "disk.h"
 #include "traps.h"
 
-#define MAP_BYTES_MAX (64 * TIB)
+#define MAP_BYTES_MAX (MAPS_TOP - MAPS_BOTTOM)
 #define VAST_BYTES TIB
 #define HEAP_BYTES_MAX (64 * GIB)
 #define ANONYMOUS (MAP_PRIVATE | MAP_ANONYMOUS)
@@ -47,14 +47,18 @@ HostMapping take_host_mapping(const char **lines) {
     return mapping;
 }
 
-/* Return the highest address at which so many bytes are free, or 0. */
-static u64 highest_room(u64 size) {
+/* Return an address at which so many bytes are free, or 0. Vast mappings get the lowest and others
+ * the highest one, so that small mappings do not cut the address space into pieces. */
+static u64 free_address(u64 size) {
     u64 found = 0;
     u64 free_from = MAPS_BOTTOM;
     for (const char *lines = list_host_mappings(); lines && *lines;) {
         HostMapping mapping = take_host_mapping(&lines);
         u64 free_to = MIN(mapping.start, MAPS_TOP);
         if (free_to >= free_from + size) {
+            if (size >= VAST_BYTES) {
+                return free_from;
+            }
             found = free_to - size;
         }
         free_from = MAX(free_from, mapping.end);
@@ -65,8 +69,9 @@ static u64 highest_room(u64 size) {
 /* Downwards from the last mapping, in ever larger steps over what is taken. That can miss a gap, so
  * at the bottom the host's list decides. */
 static long map_anywhere(u64 size, int protection, int flags, int real, long offset) {
+    bool is_vast = size >= VAST_BYTES;
     long outcome = -EEXIST;
-    u64 start = self->last_map;
+    u64 start = is_vast ? MAPS_BOTTOM : self->last_map;
     u64 step = PAGE_UP(size);
     for (u64 next = PAGE_BYTES; outcome == -EEXIST && start >= MAPS_BOTTOM + step; next *= 2) {
         start -= step;
@@ -74,10 +79,10 @@ static long map_anywhere(u64 size, int protection, int flags, int real, long off
         outcome = HOST(mmap, start, size, protection, flags, real, offset);
     }
     if (outcome == -EEXIST) {
-        start = highest_room(PAGE_UP(size));
+        start = free_address(PAGE_UP(size));
         outcome = start ? HOST(mmap, start, size, protection, flags, real, offset) : -ENOMEM;
     }
-    if (outcome >= 0) {
+    if (outcome >= 0 && !is_vast) {
         self->last_map = start;
     }
     return outcome;
@@ -157,15 +162,10 @@ static long sys_mmap(u64 start, u64 size, int protection, int flags, int fd, lon
 
 static long sys_munmap(u64 start, u64 size) {
     long outcome = reaches_kernel(start, size) ? -EINVAL : HOST(munmap, start, size);
-    if (outcome) {
-        return outcome;
+    if (!outcome) {
+        forget_mappings(start, size);
     }
-    forget_mappings(start, size);
-    /* Small mappings below a vast gap would cut the address space into pieces. */
-    if (size >= VAST_BYTES) {
-        self->last_map = MAX(self->last_map, MIN(PAGE_UP(start + size), MAPS_TOP));
-    }
-    return 0;
+    return outcome;
 }
 
 static long sys_mprotect(u64 start, u64 size, int protection) {
