@@ -92,7 +92,6 @@ static void on_inspect(void) {
 
 static void on_disk(void) {
     setup.has_disk_fault = take_number();
-    receive_container();
 }
 
 static void on_operated(void) {
