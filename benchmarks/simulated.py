@@ -38,6 +38,8 @@ _SEEDS_FOR_A_FLAW: Final = 10
 def _pairs(options: argparse.Namespace) -> bool:
     fields = {"env": "sim", "system": options.system, "seed": options.seed}
     fields["system_options"] = dict(each.split("=", 1) for each in options.system_option)
+    given = {"compose": options.compose, "services": options.services}
+    fields |= {name: value for name, value in given.items() if value}
     if options.time_limit is not None:
         fields["time_limit"] = options.time_limit
     trial = trial_of_any(fields, partial(vary, asked_for=frozenset(fields)))
@@ -110,6 +112,8 @@ def main() -> int:
     pairs = commands.add_parser("pairs")
     pairs.add_argument("system", help="a name or a file")
     pairs.add_argument("--system-option", action="append", default=[], metavar="NAME=VALUE")
+    pairs.add_argument("--compose", action="append", metavar="FILE")
+    pairs.add_argument("--services", nargs="+")
     pairs.add_argument("--seeds", type=int, default=20)
     pairs.add_argument("--seed", type=int, default=1, help="the first one")
     pairs.add_argument("--time-limit", type=float, help="default: as the hunt draws it")

@@ -45,6 +45,7 @@ _has_command_begun = False
 class Image(msgspec.Struct, frozen=True):
     """An exported image."""
 
+    name: str
     tree: str
     digest: str
     """What a run records, as for real containers: what `docker pull` takes, or else its id."""
@@ -148,7 +149,7 @@ def _exported(name: str, may_pull: bool) -> Image:
     tree = f"image-{facts['Id'].partition(':')[2][:24]}"
     trees.store(tree, lambda: _entries_of(name, facts["Id"], built_s))
     digest = min(facts.get("RepoDigests") or [facts["Id"]]).rpartition("@")[2]
-    return Image(tree, digest, built_s, facts.get("Config") or {})
+    return Image(name, tree, digest, built_s, facts.get("Config") or {})
 
 
 def _entries_of(name: str, image_id: str, built_s: int) -> Iterator[trees.Entry]:

@@ -31,13 +31,13 @@ _REPEATED: Final = {
 
 
 def service_for(
-    node: str, options: Sequence[str], argv: Sequence[str], data_dir: str | None
+    node: str, options: Sequence[str], argv: Sequence[str], volumes: Sequence[str]
 ) -> Service:
     """Return the container of a node; `argv` begins with the image. Raises UsageError.
 
-    Its `data_dir` is a volume, unless something else is mounted there.
+    It gets new `volumes` at these paths, unless its options mount something else there.
     """
-    given: dict[str, Any] = {"volumes": [_escaped(data_dir)] if data_dir else []}
+    given: dict[str, Any] = {"volumes": [*map(_escaped, volumes)]}
     for flag, value in _flags(node, options):
         if flag in _REPEATED:
             given.setdefault(_REPEATED[flag], []).append(value)

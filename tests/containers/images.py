@@ -45,6 +45,16 @@ def python(folder: Path) -> Iterator[str]:
     yield from image_of(folder, "COPY . /usr/lib/python3/dist-packages/")
 
 
+def built_from(base: str) -> list[str]:
+    """Return the images that the simulation has built on top of another."""
+
+    def layers(name: str) -> set[str]:
+        return {*docker("inspect", "-f", '{{join .RootFS.Layers " "}}', name).split()}
+
+    names = docker("images", "--format", "{{.Repository}}:{{.Tag}}", "labrys-built").split()
+    return [name for name in names if layers(name) >= layers(base)]
+
+
 def image_of(folder: Path, *lines: str) -> Iterator[str]:
     """Add these lines of a Dockerfile to the node image."""
     tag = f"labrys-test-roles:{token_hex(4)}"

@@ -1,5 +1,6 @@
-"""Compose files run as they are. Each folder of `shapes` has one, with its flags in the first line.
+"""Compose files run as they are, on real containers and in the simulation.
 
+Each folder of `shapes` has one, with its flags in the first line.
 Those named `like-...` have the form of what such a database publishes. Except for etcd, they run
 `shapes/store.py`, which serves only if it finds the peers and settings that the file gives it.
 """
@@ -13,10 +14,12 @@ from secrets import token_hex
 
 import pytest
 from tests.containers.compose_command import needed
+from tests.containers.engine import simulate_containers
 from tests.containers.own_cluster import docker
 from tests.whole_runs import eventually
 
 import labrys
+from labrys.control._compose import contents
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis.network.iptables import IptablesNet
 from labrys.control.nemesis.network.net import Delay, Drop, Flap, Lose
@@ -42,8 +45,15 @@ def shapes(image: str) -> Iterator[str]:
     docker("rmi", "-f", tag)
 
 
+@pytest.fixture(params=["docker", "sim"])
+def env(request, monkeypatch, tmp_path_factory) -> str:
+    if request.param == "sim":
+        simulate_containers(monkeypatch, tmp_path_factory)
+    return request.param
+
+
 @contextmanager
-def started(shape: str, tmp_path: Path):
+def started(shape: str, tmp_path: Path, env: str = "docker"):
     file = next((SHAPES / shape).glob("*compose.y*ml"))
     words = file.read_text().partition("\n")[0].split()[1:]
     flags = {
@@ -52,7 +62,9 @@ def started(shape: str, tmp_path: Path):
     flags["compose"] = [str(file), *(str(file.parent / more) for more in flags.get("compose", ()))]
     flags["ports"] = [*map(int, flags.get("ports", ()))]
     (system,) = flags.pop("system", [str(SHAPES / "system.py")])
-    with labrys.cluster(runs_dir=tmp_path, system=system, op_timeout=30, **flags) as cluster:
+    with labrys.cluster(
+        runs_dir=tmp_path, system=system, op_timeout=30, env=env, **flags
+    ) as cluster:
         yield cluster
     mine = ("--filter", f"label=labrys.run={cluster.run.path}", "-q")
     assert docker("ps", "-a", *mine) == docker("network", "ls", *mine) == ""
@@ -73,27 +85,33 @@ def assert_survives(cluster):
     cluster.partition([first])
     dropped = "iptables-save -c -t filter | grep -q '^.[1-9].* -A LABRYS -s'"
     env = env_of(cluster)
-    eventually(lambda: any(env.run(n, dropped).code == 0 for n in env.nodes), "packets are dropped")
+    if env.name == "sim":
+        cluster.sleep(2)
+        assert env.network.cut_counts
+    else:
+        eventually(lambda: any(env.run(n, dropped).code == 0 for n in env.nodes), "drops are seen")
     cluster.heal()
     assert cluster.client(last).get("x") == 1
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("shape", [s for s in ALL if s not in ("like-etcd", "stack", "dying")])
-def test_a_shape_runs_with_partition_and_kill(shapes, shape, tmp_path):
-    with started(shape, tmp_path) as cluster:
+def test_a_shape_runs_with_partition_and_kill(shapes, shape, env, tmp_path):
+    with started(shape, tmp_path, env) as cluster:
         assert_survives(cluster)
+    assert cluster.run.read_results()["verdict"] == "valid"
     if shape == "built":
-        docker("rmi", "built-a", "built-b")
+        built = [key[1] for key in contents.known if key[0] == "built"]
+        docker("rmi", *(built if env == "sim" else ["built-a", "built-b"]))
 
 
 @pytest.mark.nightly
-def test_etcd_hands_over_whatever_its_members_are_called(shapes, image, tmp_path):
+def test_etcd_hands_over_whatever_its_members_are_called(shapes, image, env, tmp_path):
     shutil.copy(packages.conda("etcd=3.4.16", "") / "bin/etcd", tmp_path)
     (tmp_path / "Dockerfile").write_text(f"FROM {image}\nCOPY etcd /\n")
     docker("build", "-q", "-t", f"{shapes}-etcd", str(tmp_path))
     try:
-        with started("like-etcd", tmp_path) as cluster:
+        with started("like-etcd", tmp_path, env) as cluster:
             assert_survives(cluster)
             follower = next(node for node in cluster.nodes if node != cluster.leader())
             cluster._nodes.stage.system.transfer_leadership(follower, 60)
@@ -128,6 +146,16 @@ def test_a_stack_with_everything_at_once(shapes, tmp_path, monkeypatch):
     said = cluster.run.log.read_text()
     assert "is taken, so app:1 does not publish it" in said
     assert "ended with exit code" not in said  # what labrys kills or restarts has not died
+
+
+def test_the_same_stack_in_the_simulation(shapes, tmp_path, monkeypatch, tmp_path_factory):
+    simulate_containers(monkeypatch, tmp_path_factory)
+    monkeypatch.setenv("TAKEN", "1")
+    with started("stack", tmp_path, "sim") as cluster:
+        assert cluster.spec.services == ["app:1", "app:2", "db"]
+        assert_survives(cluster)  # the nodes need the agent that shares the network of app:1
+    assert cluster.run.read_results()["verdict"] == "valid"
+    assert (cluster.run.path / "services/agent/log").exists()
 
 
 def _number(env, node):
@@ -182,20 +210,21 @@ def test_a_reset_covers_every_network(shapes, tmp_path):
     ],
 )
 def test_a_container_that_fails_at_the_start_is_named(
-    shapes, variable, value, told, tmp_path, monkeypatch
+    shapes, variable, value, told, env, tmp_path, monkeypatch
 ):
     monkeypatch.setenv(variable, value)
-    with pytest.raises(ClusterError, match=told), started("dying", tmp_path):
+    with pytest.raises(ClusterError, match=told), started("dying", tmp_path, env):
         pytest.fail("it has started")
 
 
 @pytest.mark.nightly
-def test_a_container_that_is_no_node_is_named_when_it_dies(shapes, tmp_path, monkeypatch):
+def test_a_container_that_is_no_node_is_named_when_it_dies(shapes, env, tmp_path, monkeypatch):
     waits = "until grep -qs poison /data/db; do sleep 0.1; done"
     monkeypatch.setenv("CACHE", f"{waits}; echo poisoned; exit 5")
-    with started("dying", tmp_path) as cluster:
+    with started("dying", tmp_path, env) as cluster:
         told = "cache: its container ended with exit code 5\n  cache logged\n    poisoned\n"
         cluster.client("n1").put("x", "poison")
+        cluster.sleep(1)
         eventually(lambda: told in cluster.run.log.read_text(), "its end is told")
     assert "poisoned" in (cluster.run.path / "services/cache/log").read_text()
 

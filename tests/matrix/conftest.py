@@ -6,7 +6,7 @@ from pathlib import Path
 from secrets import token_hex
 
 import pytest
-from tests.containers.engine import node_image
+from tests.containers.engine import node_image, simulate_containers
 from tests.containers.own_cluster import docker as docker_command
 from tests.containers.sshd import Hosts
 
@@ -71,6 +71,26 @@ def in_compose(store_image, flaw, tmp_path):
     file = tmp_path / "compose.yaml"
     file.write_text(json.dumps({"services": services}))
     return {"compose": str(file), "services": list(NODES)}
+
+
+@pytest.fixture
+def in_sim_containers(monkeypatch, tmp_path_factory):
+    simulate_containers(monkeypatch, tmp_path_factory)
+    return {"env": "sim"}
+
+
+@pytest.fixture
+def in_sim_image(in_image, in_sim_containers):
+    return in_image | in_sim_containers
+
+
+@pytest.fixture
+def in_sim_compose(in_compose, in_sim_containers):
+    model = json.loads((file := Path(in_compose["compose"])).read_text())
+    for service in model["services"].values():
+        service["volumes"] = ["/tmp"]
+    file.write_text(json.dumps(model))
+    return in_compose | in_sim_containers
 
 
 @pytest.fixture

@@ -58,7 +58,7 @@ EVIDENCE = {
     "no recovery": r"What n1 waits for\n1 thread .*(sleeps|waits).*\n.*listens on no port",
 }
 """What stands beside the findings."""
-SIMULATED = ("sim", "native")
+SIMULATED = ("sim", "native", "sim_image", "sim_compose")
 PLACES = ("netns", "docker", "image", "compose", "ssh", *SIMULATED)
 LOCAL = "local"
 """The place of programs without a network."""
@@ -74,6 +74,9 @@ SAMPLE = {
     ("lost write", "docker", "suite"),
     ("no flush", "netns", "mark"),
     ("no flush", "native", "test"),
+    ("no flush", "sim_compose", "suite"),
+    ("no flaw, power", "sim_compose", "mark"),
+    ("false assertion", "sim_image", "test"),
     ("crash", "netns", "check"),
     ("false assertion", "sim", "hunt"),
     ("false assertion", "image", "fixture"),
@@ -96,8 +99,6 @@ SAMPLE = {
 
 def refusal(row, place, start):
     """Return words of the error with which a cell is refused before the start, or None."""
-    if start == "hunt" and place == "compose":
-        return "a hunt makes its own nodes"
     if ROWS[row].fault is not KILL and start == "fixture":
         return "unknown option 'fault_plan'"
     if ROWS[row].fault is POWER and place == "compose":
@@ -141,7 +142,12 @@ def printed(outcomes):
 def marks_of(place):
     """Return the marks for a test in this place."""
     # Only two groups have containers, because more of them at once would starve each other.
-    lane = {"image": "docker", "ssh": "compose"}.get(place, place)
+    lane = {
+        "image": "docker",
+        "ssh": "compose",
+        "sim_image": "docker",
+        "sim_compose": "compose",
+    }.get(place, place)
     marks = [pytest.mark.xdist_group(f"matrix in {lane}")]
     if lane in ("docker", "compose"):
         return [*marks, pytest.mark.docker, pytest.mark.timeout(1800)]  # it may build the image

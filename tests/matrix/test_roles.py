@@ -45,7 +45,7 @@ CELLS = [
     *product(
         ["cache when cut off", "no cache"], ["netns", "sim"], ["suite", "hunt", "mark", "check"]
     ),
-    *product(["books twice", "books once"], ["compose", "netns", "sim"], ["test"]),
+    *product(["books twice", "books once"], ["compose", "sim_compose", "netns", "sim"], ["test"]),
 ]
 SAMPLE = [
     ("cache when cut off", "sim", "test"),
@@ -119,17 +119,21 @@ def test_an_application_that_does_not_start_without_its_database_is_valid(place,
 @pytest.fixture
 def tiers(row, place, request, tmp_path):
     fields = {"system": str(TIERS / "system.py"), "fault_plan": [CUT, KILL]}
-    if place not in ("compose", "image"):
+    if not place.endswith(("compose", "image")):
         return fields | request.getfixturevalue(f"in_{place}")
+    fields |= request.getfixturevalue("in_sim_containers") if place in table.SIMULATED else {}
     image = request.getfixturevalue("tier_image")
-    if place == "image":
+    if place.endswith("image"):
         source = (TIERS / "system.py").read_text().replace('self.python(node), "tier.py", ', "")
+        source += '\nStore.docker_options = lambda self, node: ["-w", self.home(node)]'
         (tmp_path / "system.py").write_text(f"{source}\nTiers.image = Store.image = {image!r}\n")
         return fields | {"system": str(tmp_path / "system.py")}
     compose_command.needed()
     usual = {"image": image, "dns": ["127.0.0.1"]}  # a dead name is not looked up outside
     app = {**usual, "command": ["8000", "database", "7000", *ROWS[row].options], "scale": 2}
     services = {"app": app, "database": {**usual, "command": ["7000"]}}
+    if place in table.SIMULATED:  # where only volumes are kept
+        services["database"]["volumes"] = ["/var/lib/labrys"]
     (tmp_path / "compose.yaml").write_text(json.dumps({"services": services}))
     return fields | {"compose": "compose.yaml"}
 
@@ -137,9 +141,10 @@ def tiers(row, place, request, tmp_path):
 @pytest.fixture
 def booking(place, request, tmp_path, monkeypatch):
     fields = {"system": str(BOOKING / "shop.py"), "fault_plan": [SILENCE]}
-    if place != "compose":
+    if not place.endswith("compose"):
         needs_package_of("postgres")
         return fields | request.getfixturevalue(f"in_{place}")
+    fields |= request.getfixturevalue("in_sim_containers") if place in table.SIMULATED else {}
     compose_command.needed()
     monkeypatch.setenv("POSTGRES_IMAGE", request.getfixturevalue("postgres_image"))
     monkeypatch.setenv("PYTHON_IMAGE", request.getfixturevalue("python_image"))
@@ -161,5 +166,6 @@ def postgres_image(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def python_image(tmp_path_factory):
-    yield from images.python(tmp_path_factory.mktemp("python"))
-    docker("rmi", "-f", "booking-app")  # which compose has built from it
+    for tag in images.python(tmp_path_factory.mktemp("python")):
+        yield tag
+        docker("rmi", "-f", "booking-app", *images.built_from(tag))  # which compose has built

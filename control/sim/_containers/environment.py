@@ -91,7 +91,10 @@ class ContainersEnvironment(OwnEnvironment):
 
     def _contents(self) -> tuple[dict[str, str], list[Path]]:
         """Return the digests of the images, as the real environments do."""
-        return {_service_of(each.entry): each.image.digest for each in self._services()}, []
+        return {self._name_in_record(each): each.image.digest for each in self._services()}, []
+
+    def _name_in_record(self, service: Service) -> str:
+        return service.image.name
 
     def _services(self) -> list[Service]:
         return [each.service for each in self._containers.values() if each.is_created]
@@ -175,6 +178,9 @@ class ComposeEnvironment(ContainersEnvironment):
                 found.append((member.address, names))
         return found
 
+    def _name_in_record(self, service: Service) -> str:
+        return _service_of(service.entry)
+
     def shares_volumes(self, machine: str) -> bool:
         """See `Surroundings`."""
         mounts = self._project.members[machine].service.mounts
@@ -210,14 +216,19 @@ class ImageEnvironment(ContainersEnvironment):
 
     def _launch(self, machine: Any, launch: Launch) -> None:
         if not machine.is_created:
-            is_own = launch.data_dir is not None and not launch.data_dir.startswith(machine.inside)
-            data_dir = launch.data_dir if is_own else None
-            service = docker_options.service_for(
-                machine.name, launch.options, launch.argv, data_dir
-            )
-            keys = [each.key for each in service.mounts if isinstance(each, Volume)]
-            machine.create(service, dict(places_of(keys, machine.volumes)), self, self._native)
+            self._create(machine, launch)
         machine.start_container()
+
+    def _create(self, machine: ContainerMachine, launch: Launch) -> None:
+        """Its `data_dir` is a volume. So is its home, which has to outlast a kill as in Docker."""
+        home, data_dir = machine.inside, launch.data_dir
+        folders = [home, *([data_dir] if data_dir and data_dir != machine.data_dir else [])]
+        service = docker_options.service_for(machine.name, launch.options, launch.argv, folders)
+        volumes = [each for each in service.mounts if isinstance(each, Volume)]
+        is_disk = {each.key: each.target != home or data_dir == home for each in volumes}
+        places = dict(places_of([key for key in is_disk if is_disk[key]], machine.volumes))
+        places |= {key: machine.temporary for key in is_disk if not is_disk[key]}
+        machine.create(service, places, self, self._native)
 
     def addresses_of(self, asker: str, name: str) -> Sequence[str]:
         """See `Surroundings`. The nodes keep their names while their programs are down."""

@@ -16,6 +16,8 @@ from labrys.control.sim.simulator import SECOND_NS, World
 NEEDS_WITHIN_S: Final = 600
 _HEALTHY: Final = "service_healthy"
 _POLL_S: Final = 0.1
+_BEGUN_WITHIN_S: Final = 0.3
+"""By then a container that fails at once has done so."""
 _LOG_LINES: Final = 10
 
 
@@ -39,6 +41,7 @@ class StartUp:
     def run(self) -> None:
         """Return when the clients may begin. Raises ClusterError if a container has failed."""
         self._start_in_order()
+        self._world.sleep(_BEGUN_WITHIN_S)
         self._await_jobs()
         for machine in self._machines.values():
             entry = machine.service.entry

@@ -97,13 +97,13 @@ def test_a_hunt_has_the_defaults_except_for_the_place_of_the_nodes(
         "labrys.control.hunt.command.hunt_and_print",
         lambda trial, *rest, **options: trials.append(trial),
     )
-    for text in ("{bug: early-ack, nodes: 1, env: ssh, hosts: [a]}", "compose: c.yaml"):
+    for text in ("{bug: early-ack, nodes: 1, env: ssh, hosts: [a]}", "attach: true"):
         Path("labrys.yaml").write_text(text)
         with pytest.raises(SystemExit):
             main(("hunt", "--env", "sim"))
     out, err = capsys.readouterr()
     assert out == "defaults from labrys.yaml: bug: early-ack, nodes: 1\n"
-    assert "labrys.yaml: compose: a hunt makes its own nodes" in err
+    assert "labrys.yaml: attach: a hunt starts its own nodes" in err
     (trial,) = trials
     assert {(spec.bug, spec.nodes) for spec in map(trial.spec_of, range(5))} == {("early-ack", 1)}
 

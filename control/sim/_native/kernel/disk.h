@@ -17,6 +17,7 @@ typedef struct Inode {
     bool has_owner; /* only in a container */
     Owner owner;
     struct Lock *locks;
+    int lock_file; /* the real file on which other containers see these; or 0 */
 } Inode;
 
 /* The operations for which labrys is asked; the letters are those of kernel/disk_condition.py. */

@@ -1,9 +1,12 @@
 /* Locks on files. The host cannot keep them: for it, all processes of a node are one owner. */
 #include "calls.h"
+#include "container.h"
 #include "disk.h"
 #include <sys/file.h>
 
 #define FILE_END INT64_MAX
+#define FLOCK_BYTE (FILE_END - 1)
+#define RETRY_NS (2 * MS)
 
 typedef struct Lock {
     struct Lock *next;
@@ -62,6 +65,54 @@ static bool would_deadlock(const LockWish *own) {
     return false;
 }
 
+/* ---- between containers that share a volume ----
+ * Here the host does keep the locks: each node repeats its own on a file that stands for the inode.
+ * They end with its last process, and only one node runs at a time, so runs still repeat. */
+
+static bool is_shared_inode(const Inode *inode) {
+    return container.shares_volumes && is_in_place(inode);
+}
+
+static struct flock lock_on_host(Inode *inode, int command, const Lock *lock) {
+    long start = lock->is_flock ? FLOCK_BYTE : MIN(lock->start, FLOCK_BYTE - 1);
+    long end = lock->is_flock ? FILE_END : MIN(lock->end, FLOCK_BYTE);
+    struct flock range = {.l_type = lock->type, .l_start = start, .l_len = end - start};
+    if (!inode->lock_file) {
+        char path[64];
+        format(path, sizeof path, "%s/locks/%d", setup.place, inode->real_number);
+        inode->lock_file = HOST(open, path, O_RDWR | O_CREAT, S_IRUSR | S_IWUSR);
+    }
+    if (HOST(fcntl, inode->lock_file, command, &range)) {
+        give_up("locks a file in a shared volume, which this machine refuses");
+    }
+    return range;
+}
+
+static void publish_locks(Inode *inode) {
+    if (inode->lock_file) {
+        HOST(close, inode->lock_file); /* which releases all */
+        inode->lock_file = 0;
+    }
+    for (const Lock *held = inode->locks; held && is_shared_inode(inode); held = held->next) {
+        lock_on_host(inode, F_SETLK, held);
+    }
+}
+
+/* Return the lock of another container that is in the way, or NULL. */
+static const Lock *find_foreign_obstacle(const LockWish *wish) {
+    static Lock found;
+    if (!is_shared_inode(wish->inode) || wish->lock.type == F_UNLCK) {
+        return NULL;
+    }
+    struct flock range = lock_on_host(wish->inode, F_GETLK, &wish->lock);
+    long end = range.l_start + range.l_len;
+    found = (Lock){
+        .type = range.l_type, .start = range.l_start, .end = end == FLOCK_BYTE ? FILE_END : end};
+    return range.l_type == F_UNLCK ? NULL : &found;
+}
+
+/* ---- taking and releasing ---- */
+
 static bool is_lock_free(void *wish) {
     return !find_obstacle(wish);
 }
@@ -99,6 +150,21 @@ void release_locks(Inode *inode, const void *owner) {
     if (inode) {
         unlock(inode, &(Lock){.owner = owner, .is_flock = false, .end = FILE_END});
         unlock(inode, &(Lock){.owner = owner, .is_flock = true, .end = FILE_END});
+        publish_locks(inode);
+    }
+}
+
+static long await_lock(LockWish *wish, bool waits) {
+    for (;;) {
+        long error = await(is_lock_free, wish, waits ? NEVER : 0);
+        if (error || !find_foreign_obstacle(wish)) {
+            return error;
+        }
+        /* Nothing tells this node when another one releases a lock. */
+        error = await(NULL, NULL, waits ? now_ns + RETRY_NS : 0);
+        if (error == -EINTR || !waits) {
+            return error;
+        }
     }
 }
 
@@ -109,7 +175,7 @@ static long acquire(LockWish *wish, bool waits) {
         }
         current->lock_wish = wish;
     }
-    long error = await(is_lock_free, wish, waits ? NEVER : 0);
+    long error = await_lock(wish, waits);
     current->lock_wish = NULL;
     if (error) {
         return error == -ETIMEDOUT ? -EAGAIN : RESTART;
@@ -118,6 +184,7 @@ static long acquire(LockWish *wish, bool waits) {
     if (wish->lock.type != F_UNLCK) {
         add_lock(&wish->inode->locks, wish->lock);
     }
+    publish_locks(wish->inode);
     return 0;
 }
 
@@ -157,7 +224,8 @@ long lock_range(File *file, int command, struct flock *range) {
         return -EINVAL;
     }
     if (command == F_GETLK || command == F_OFD_GETLK) {
-        describe_obstacle(find_obstacle(&wish), range);
+        const Lock *held = find_obstacle(&wish);
+        describe_obstacle(held ? held : find_foreign_obstacle(&wish), range);
         return 0;
     }
     if ((range->l_type == F_RDLCK && !may_read(file)) ||
@@ -178,6 +246,7 @@ static long sys_flock(File *file, int operation) {
     int type = how == LOCK_SH ? F_RDLCK : how == LOCK_EX ? F_WRLCK : F_UNLCK;
     LockWish wish = {file->inode, {.owner = file, .is_flock = true, .type = type, .end = FILE_END}};
     unlock(wish.inode, &wish.lock); /* a change of the type is not atomic */
+    publish_locks(wish.inode);
     return acquire(&wish, !(operation & LOCK_NB));
 }
 

@@ -22,6 +22,7 @@ static void link_inode(Inode *inode) {
     Inode **bucket = &inode_buckets[inode->real_number % BUCKET_COUNT];
     inode->next = *bucket;
     inode->locks = NULL;
+    inode->lock_file = 0;
     *bucket = inode;
 }
 

@@ -259,7 +259,7 @@ static long ask_for_port(const File *file, Address address) {
 }
 
 static long claim_port(File *file, Address *address) {
-    if (!is_own_host(address->host)) {
+    if (!is_own_host(address->host) && !option_of(file, IPPROTO_IP, IP_FREEBIND)) {
         return -EADDRNOTAVAIL;
     }
     if (file->socket.options[ONLY_6] && !is_host_6(address->host)) {

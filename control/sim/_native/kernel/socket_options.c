@@ -29,6 +29,7 @@ static const Option known_options[] = {
     {IPPROTO_TCP, TCP_KEEPINTVL, false, 75},
     {IPPROTO_TCP, TCP_KEEPCNT, false, 9},
     {IPPROTO_TCP, TCP_USER_TIMEOUT, false, 0},
+    {IPPROTO_IP, IP_FREEBIND, true, 0},
 
     {SOL_SOCKET, SO_BROADCAST, true, 0},
     {SOL_SOCKET, SO_OOBINLINE, true, 0},

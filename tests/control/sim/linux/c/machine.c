@@ -79,6 +79,7 @@ CASE(user_stays_the_same) {
     TRY(setresuid, -1, -1, -1);
     TRY(setresgid, -1, -1, -1);
     SEE(CALL(getgroups, 0, NULL) >= 0);
+    SEE(CALL(setgroups, -1, NULL) < 0);
 }
 
 CASE(capabilities_can_be_read) {

@@ -32,6 +32,14 @@ CASE(kinds_that_do_not_exist) {
     TRY(socketpair, AF_INET, SOCK_STREAM, 0, ends);
 }
 
+CASE(foreign_address_needs_freebind) {
+    int end = CALL(socket, AF_INET, SOCK_STREAM, 0), on = 1;
+    struct sockaddr_in foreign = {AF_INET, 0, {htonl(0xc0000201)}, {0}};
+    TRY(bind, end, &foreign, sizeof foreign);
+    TRY(setsockopt, end, IPPROTO_IP, IP_FREEBIND, &on, sizeof on);
+    TRY(bind, end, &foreign, sizeof foreign);
+}
+
 CASE(file_is_no_socket) {
     TRY(listen, file_with("file", ""), 1);
     TRY(shutdown, new_pipe().writer, SHUT_WR);
