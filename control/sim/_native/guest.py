@@ -63,6 +63,7 @@ class NativeGuest:
 
     def start_python(self, machine: Any, args: Sequence[str], environ: Mapping[str, str]) -> None:
         """Start the Python that runs labrys, unless a program runs."""
+        machine.zygote._await_imports()
         self._start(machine, [sys.executable, *args], {**_PYTHON, **environ}, ())
 
     def path_for(self, argv: Sequence[str]) -> str:

@@ -1,12 +1,16 @@
 """The same paths on every machine for the project, Python's environment and downloaded packages.
 
 The length of a path moves the stack of a program, and its depth changes how many system calls
-Python makes. So a run would differ after any of these folders has moved.
+Python makes. So a run would differ after any of these folders has moved. `kernel/installation.c`
+hides what the links cannot.
 """
 
+import functools
 import os
 import re
 import sys
+import sysconfig
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
@@ -21,6 +25,12 @@ _PYTHON: Final = "bin/python3"
 _SETTINGS: Final = "pyvenv.cfg"
 _NEEDED: Final = (b"home", b"include-system-site-packages")
 """The lines in it that Python heeds."""
+_OF_LABRYS: Final = re.compile(r"labrys|__editable__.labrys[-_]\d.*")
+"""What makes labrys importable, in an ordinary or an editable installation."""
+_CONTROL: Final = str(Path(__file__).parents[2])
+"""It has the program of the clients."""
+_PARTS: Final = ("checkers", "control", "moved", "node", "workloads")
+"""Its packages, which lie beside the top one in a checkout."""
 
 
 class Links:
@@ -45,6 +55,7 @@ class Links:
         """Return an argument or the value of a variable, with its paths by way of the links."""
         if self._has_venv:
             word = _replaced(word, sys.executable, f"venv/{_PYTHON}")
+            word = _replaced(word, _CONTROL, f"venv/{_site_packages()}/labrys/control")
             word = _replaced(word, sys.prefix, "venv")
         for name, folder in self._folders.items():
             if "/.." not in word or Path(os.path.normpath(word)).is_relative_to(folder):
@@ -64,6 +75,34 @@ def _link_venv(place: Path) -> None:
     lines = (venv / _SETTINGS).read_bytes().splitlines(keepends=True)
     (place / _SETTINGS).write_bytes(b"".join(line for line in lines if line.startswith(_NEEDED)))
     (place / _PYTHON).symlink_to(os.path.realpath(sys.executable))
-    for path in (*venv.iterdir(), *venv.glob("bin/*")):
-        if not os.path.lexists(link := place / path.relative_to(venv)):
-            link.symlink_to(path)
+    site = _site_packages()
+    _link_labrys(place / site / "labrys")
+    if (venv / "lib64").is_symlink():
+        (place / "lib64").symlink_to("lib")
+    for folder in (Path("bin"), site, *site.parents):
+        for name in sorted(os.listdir(venv / folder)):
+            is_replaced = folder == site and _OF_LABRYS.fullmatch(name)
+            if not is_replaced and not os.path.lexists(link := place / folder / name):
+                link.symlink_to(venv / folder / name)
+
+
+@functools.cache
+def _site_packages() -> Path:
+    """Return that folder, relative to the virtual environment."""
+    return Path(sysconfig.get_path("purelib")).relative_to(sys.prefix)
+
+
+def _link_labrys(place: Path) -> None:
+    """Lay labrys out as a wheel does: the finder of an editable installation imports more."""
+    place.mkdir(parents=True)
+    top = _folder_of("labrys")
+    paths = {path.name: path for path in (*sorted(top.glob("*.py")), top / "__pycache__")}
+    for name, path in (paths | {part: _folder_of(f"labrys.{part}") for part in _PARTS}).items():
+        (place / name).symlink_to(path)
+
+
+def _folder_of(package: str) -> Path:
+    spec = find_spec(package)
+    assert spec is not None, f"{package} is not installed"
+    assert spec.origin is not None, f"{package} has no files"
+    return Path(spec.origin).parent

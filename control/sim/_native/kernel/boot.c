@@ -15,6 +15,7 @@
  *                   datagrams.c, scm_rights.c, remote_sockets.c, netlink.c
  *   the disk        disk.c, shared_mmap.c, open_rename.c, path_resolution.c, stat.c, inodes.c,
  *                   getdents.c, flock.c, inotify.c, aio.c
+ *   host paths      installation.c
  *   containers      container.c, credentials.c, permissions.c
  *   the machine     machine.c, sched.c, random.c, machine_files.c, proc.c
  *   the host's CPU  instructions.c, entry.S */

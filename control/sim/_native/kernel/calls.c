@@ -1,6 +1,7 @@
 /* Serving a system call. No call of the program reaches the host as it is. */
 #include "calls.h"
 #include "files.h"
+#include "installation.h"
 #include "signals.h"
 
 #define NUMBER_LIMIT 1024
@@ -141,7 +142,7 @@ bool can_write(void *start, u64 size) {
     return can_access((u64)start, size, true);
 }
 
-static long check_path(const char *path) {
+long check_path(const char *path) {
     for (int i = 0; i < PATH_BYTES; i++) {
         if (!probe_read(path + i)) {
             return -EFAULT;
@@ -228,13 +229,21 @@ void serve_call(void) {
     bool reads_clock = PAGE_DOWN(registers->rip) == VDSO;
     clean_flags(registers);
     registers->r11 = registers->flags; /* as `syscall` leaves it */
-    spend_time(reads_clock);
-    maybe_preempt();
+    bool is_free = is_free_call(registers);
+    if (!is_free) {
+        spend_time(reads_clock);
+        maybe_preempt();
+    }
     long outcome = carry_out(registers);
     drop_held_file(current);
+    current->reads_module &= outcome != -ENOENT;
 
-    witness(mix(mix(registers->rax, registers->rip), registers->rsp));
-    witness(mix(outcome, now_ns));
+    if (!is_free) {
+        /* Free calls decide in which pages Python has its libraries and the stacks of threads. */
+        u64 kept = runs_python() ? PAGE_BYTES - 1 : -1;
+        witness(mix(mix(registers->rax, registers->rip & kept), registers->rsp & kept));
+        witness(mix(outcome, now_ns));
+    }
     if (setup.traces && !reads_clock) {
         trace_call(registers, outcome);
     }

@@ -57,5 +57,7 @@ long succeed(void);
  */
 long not_simulated(long error, const char *what, long value);
 
+/* Return 0 if the program's text can be read and is short enough, or the error. */
+long check_path(const char *path);
 bool can_read(const void *start, u64 size);
 bool can_write(void *start, u64 size);

@@ -1,11 +1,11 @@
 /* Listing folders.
  *
- * The order of a folder of the run depends only on what was done to it. That of a folder in an
- * image depends on the file system of the cache, so its entries are sorted by a hash of their
+ * The order of a folder of the run depends only on what was done to it. That of a folder of the
+ * host or of an image depends on its file system, so its entries are sorted by a hash of their
  * names. The hash is also their position, which stays right while entries are removed. */
 #include "calls.h"
-#include "container.h"
 #include "disk.h"
+#include "installation.h"
 #include <dirent.h>
 
 #define FIRST_ROOM_BYTES (32 * KIB)
@@ -59,7 +59,7 @@ static long list_sorted(int real, char *to, long room) {
     for (long at = 0; at < size; at += ((Entry *)(all + at))->d_reclen) {
         Entry *entry = later[count] = (Entry *)(all + at);
         entry->d_off = position_of(entry->d_name);
-        count += entry->d_off > position;
+        count += entry->d_off > position && !is_left_out(entry->d_name);
     }
     sort_entries(later, count);
     for (long i = 0; i < count; i++) {
@@ -83,9 +83,8 @@ static long sys_getdents64(File *file, char *entries, u32 room) {
     if (file->kind != &real_file) {
         return -ENOTDIR;
     }
-    long size = container.is_one && !is_in_place(file->inode)
-                    ? list_sorted(file->real, entries, room)
-                    : HOST(getdents64, file->real, entries, room);
+    long size = is_in_place(file->inode) ? HOST(getdents64, file->real, entries, room)
+                                         : list_sorted(file->real, entries, room);
     for (long at = 0; at < size;) {
         Entry *entry = (Entry *)(entries + at);
         entry->d_ino = inode_of(file->inode->device, entry->d_ino)->number;

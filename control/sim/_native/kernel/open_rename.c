@@ -1,6 +1,7 @@
 /* The calls that open files and change names. */
 #include "calls.h"
 #include "container.h"
+#include "installation.h"
 #include "path_resolution.h"
 #include "watch.h"
 #include <linux/fs.h>
@@ -94,7 +95,7 @@ static long open_real(const Place *place, int flags, int mode) {
         host_flags = (host_flags & ~O_ACCMODE) | O_RDWR;
     }
     long real = HOST(openat, place->folder, place->path, host_flags, mode);
-    return adopt(is_new ? made(place, real, 0) : real, flags);
+    return adopt(is_new ? made(place, real, 0) : hide_source_path(real, place->whole), flags);
 }
 
 long open_path(int at, const char *path, int flags, int mode) {
@@ -315,6 +316,9 @@ static long sys_readlinkat(int at, const char *path, char *to, int room) {
         return length;
     }
     target[length] = 0;
+    if (!route_through_link(target, PACKAGES) && is_below(place.whole, "/proc")) {
+        route_through_link(target, PROJECT);
+    }
     const char *own = without_own_root(target);
     return tell_bytes(to, own, MIN(room, text_length(own)));
 }
@@ -340,6 +344,7 @@ static long sys_getcwd(char *to, u64 room) {
     if (error < 0) {
         return error;
     }
+    route_through_link(path, PACKAGES);
     const char *own = without_own_root(path);
     return (u64)text_length(own) < room ? tell_bytes(to, own, text_length(own) + 1) : -ERANGE;
 }

@@ -9,9 +9,9 @@
 #include "path_resolution.h"
 #include "calls.h"
 #include "container.h"
+#include "installation.h"
 
 #define NO_SUCH_PATH "/proc/self/hidden"
-#define LINKS_TO_HOST "/dev/shm/host" /* see ../links.py */
 #define OWN_ROOT_BYTES 128
 #define LINK_DEPTH_MAX 8
 
@@ -215,6 +215,8 @@ void locate(Place *place, int at, const char *path, Intent intent) {
     } else if (is_own(place, intent)) {
         place->is_foreign = false;
         move_to_own_root(place, place->whole);
+    } else if (same_text(place->whole, PACKAGES)) {
+        place->path = PACKAGES "/"; /* so it looks like a folder, and realpath stops at it */
     } else if (begins_in_own_root) {
         place->path = place->whole;
     }

@@ -101,9 +101,11 @@ typedef struct Thread {
     long until_ns;
     long outcome;
 
-    int slice_left; /* in calls */
-    int yields;     /* since it last waited */
-    int readings;   /* of the clock, since its last other call */
+    int slice_left;  /* in calls */
+    int yields;      /* since it last waited */
+    long free_calls; /* in a row; see installation.c */
+    bool reads_module;
+    int readings; /* of the clock, since its last other call */
 
     struct {
         u32 *word;
