@@ -89,3 +89,12 @@ def test_a_program_that_asks_for_its_path_gets_that_of_the_link(
         runs.append(run(tmp_path, top / "project", program, "-c", script, program))
     assert runs[0][0][0] == f"/dev/shm/host/{folder}/sh"
     assert runs[0] == runs[1]
+
+
+def test_labrys_is_compiled_before_python_reads_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "imported_late.py").touch()
+    monkeypatch.setattr(links, "_folder_of", lambda package: tmp_path)
+    links.compile_labrys.__wrapped__()
+    assert [*tmp_path.glob("__pycache__/imported_late.*.pyc")]
