@@ -133,11 +133,12 @@ def built(service: str, build: Any, folder: Path) -> str:
 
 
 def _exported(name: str, may_pull: bool) -> Image:
-    if may_pull and _docker("image", "inspect", name).returncode:
+    found = _docker("image", "inspect", name)
+    if may_pull and found.returncode:
         from labrys.control.environments.docker.from_image import pull
 
         pull(name, _say)
-    (facts,) = json.loads(_answer("image", "inspect", name))
+    (facts,) = json.loads(_answer("image", "inspect", name) if found.returncode else found.stdout)
     if (platform := f"{facts['Os']}/{facts['Architecture']}") != "linux/amd64":
         raise UsageError(f"image {name}: is for {platform}; the simulation needs linux/amd64")
     if facts["Size"] > trees.CACHE_GIB_MAX << 30:

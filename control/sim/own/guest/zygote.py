@@ -72,7 +72,8 @@ def _main() -> NoReturn:
     for name in ("pkgutil", *modules.split(",")):  # `runpy` needs the first
         parent, _, inside = name.rpartition(".")
         with suppress(Exception):  # the program itself will meet it, or do without the module
-            __import__(parent or name, fromlist=[inside])
+            # A module may import more when one of its names is first used.
+            getattr(__import__(parent or name, fromlist=[inside]), inside, None)
     if compiled and time == "first":
         again = (sys.argv[0], f"{_DOOR:04}", greenlets, modules, "again")
         real_execute(sys.executable, [sys.executable, "-I", "-S", *again])

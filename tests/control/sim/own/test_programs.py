@@ -207,6 +207,16 @@ def test_the_next_run_of_a_process_has_the_same_memory_without_importing_again(
     assert imported.stat().st_mtime > 0
 
 
+def test_what_a_module_imports_on_first_use_of_a_name_is_not_compiled_at_each_start(tmp_path):
+    program = """
+        import sys
+
+        print("requests" in sys.modules)
+        from labrys.system import JsonClient
+        """
+    assert output_of(tmp_path, program) == ["True"]
+
+
 def test_a_selector_passes_connections_to_a_pool_of_threads(tmp_path: Path) -> None:
     program = """
         import concurrent.futures, selectors, socket, threading, time
