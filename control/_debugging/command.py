@@ -27,7 +27,7 @@ from labrys.control.sim.base_environment import BaseEnvironment
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.simulator import MS_NS, SECOND_NS
 from labrys.control.spec._scenario.scenario import Scenario
-from labrys.control.spec.spec import Spec
+from labrys.control.spec.spec import Spec, fetch_for
 from labrys.control.store._files.inspection import Inspection
 from labrys.control.store._files.trace import Trace
 from labrys.control.store.run_directory import RunDirectory, find_run, write_atomically
@@ -81,10 +81,13 @@ def look_and_print(reference: str, runs_dir: Path, wish: Wish, *, as_json: bool)
     return code
 
 
-def look(run: RunDirectory, wish: Wish, say: Callable[[str], None]) -> Told:
+def look(
+    run: RunDirectory, wish: Wish, say: Callable[[str], None], *, is_fetched: bool = False
+) -> Told:
     """Replay a run, and write what is wished into its directory.
 
-    Raises LabrysError, and Interrupted.
+    `is_fetched`: this command has built or downloaded what the test needs. Raises LabrysError, and
+    Interrupted.
     """
     if wish.diagram and wish.debug is None and run.has_spec and _has_recorded_messages(run):
         return _drawn_from_record(run, wish, say)
@@ -109,6 +112,8 @@ def look(run: RunDirectory, wish: Wish, say: Callable[[str], None]) -> Told:
     if violation is not None:
         say(f"violation  {one_line(violation.sentence)}")
     diagram = run.path / DIAGRAM
+    if not is_fetched:
+        fetch_for(spec)
 
     def replay(stop: Stop | None) -> Replayed:
         with replayed(run, spec, span=span, stop=stop) as again:

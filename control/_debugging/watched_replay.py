@@ -18,7 +18,7 @@ from labrys.control.sim._inspection.tracer import Tracer
 from labrys.control.sim.base_environment import BaseEnvironment, simulated
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.base_stage import BaseStage, _spectator
-from labrys.control.spec.spec import Spec, fetch_for
+from labrys.control.spec.spec import Spec
 from labrys.control.store._files.digests import read_digests
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.temporary import temporary_folder
@@ -58,9 +58,11 @@ def replayed(
     span: tuple[int, int] | None = None,
     stop: Stop | None = None,
 ) -> Iterator[Replayed]:
-    """Repeat a run, tracing what happens in `span`. Raises LabrysError, and Interrupted."""
+    """Repeat a run, tracing what happens in `span`. Raises LabrysError, and Interrupted.
+
+    What the test needs has to be there; see `fetch_for`.
+    """
     read_digests(run.path)  # a damaged file is refused before the run
-    fetch_for(spec)
     with temporary_folder("replay") as folder:
         with Interruption().installed() as interruption, ExitStack() as left:
             spectator = _Spectator(span, stop, interruption, left)
