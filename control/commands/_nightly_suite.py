@@ -42,8 +42,11 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
 
     scenario = Scenario.of(spec)
     by_name = scenario.system._faults_only_by_name
+    starts_containers = scenario.backend.uses_docker and not scenario.backend.is_attached
+    # The simulation refuses some containers, and which ones is known only with their images.
+    envs = () if starts_containers else ("sim", "netns", "local")
     matrix = {
-        "env": [env for env in ("sim", "netns", "local") if suits("env", env)],
+        "env": [env for env in envs if suits("env", env)],
         "workload": [name for name in _workloads(spec) if suits("workload", name)],
         "faults": [kind for kind in _FAULTS if kind not in by_name and suits("faults", [kind])],
     }
@@ -51,7 +54,6 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
     matrix = {field: values for field, values in matrix.items() if values and field not in given}
     # These follow from an image or a compose file, but the tests are named after what is written.
     nodes = {} if spec.roles else {"nodes": spec.nodes}
-    starts_containers = scenario.backend.uses_docker and not scenario.backend.is_attached
     implied = {"env": "docker", **nodes} if starts_containers else {}
     own = {**implied, "time_limit": _TIME_LIMIT_S}
     test = {**tested, **{field: value for field, value in own.items() if field not in given}}

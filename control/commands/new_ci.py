@@ -17,9 +17,10 @@ from docker.errors import DockerException
 from labrys.control.commands import _nightly_suite
 from labrys.control.commands._drivers import drivers_of
 from labrys.control.commands._origins import Origin, origin_of
-from labrys.control.environments._backends.table import AUTO, NETNS, backend_of
+from labrys.control.environments._backends.table import AUTO, NETNS
 from labrys.control.environments.docker import engine
 from labrys.control.spec._project.compose_model import files_of
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.compose_file import cluster_of
 from labrys.control.spec.spec import Spec
 from labrys.control.systems import file_names
@@ -113,6 +114,10 @@ _RUNNER_FOR_NAMESPACES: Final = """\
 # The nodes are network namespaces, which a runner allows with `privileged = true`, or with the
 # security options that `labrys doctor netns` names.
 """
+_RUNNER_FOR_SIMULATION: Final = """\
+# Simulated programs need private mounts and fixed addresses, which a runner allows with
+# `privileged = true` or with the shell executor.
+"""
 _RUNNER_FOR_DOCKER: Final = """\
 # Clients connect to the containers, so Docker has to be on the machine of the job: choose a runner
 # with the shell executor, by `tags`. The service docker:dind does not do.
@@ -132,6 +137,7 @@ class _Needs(msgspec.Struct, frozen=True):
     packages: Sequence[Origin]
     has_requirements: bool = False
     namespaces: bool = True
+    simulation: bool = False
     docker: bool = False
     images: Sequence[str] = ()
     """Those to build from the project's Dockerfile."""
@@ -171,12 +177,13 @@ def _needs_of(specs: Sequence[Spec]) -> _Needs:
     programs = {
         spec.system_options["bin"]: None for spec in specs if find_system(spec.system)._speaks_lines
     }
-    backends = [NETNS if spec.env == AUTO else backend_of(spec.env) for spec in specs]
+    backends = [NETNS if spec.env == AUTO else Scenario.of(spec).backend for spec in specs]
     return _Needs(
         packages,
         has_requirements=listed is not None,
         namespaces=any(backend.uses_namespaces for backend in backends),
-        docker=any(backend.uses_docker for backend in backends),
+        simulation=any(backend.is_simulated and backend.runs_programs for backend in backends),
+        docker=any(backend.uses_docker or backend.simulates_containers for backend in backends),
         images=built,
         doubts=[
             *(package.doubt for package in packages if package.doubt),
@@ -225,10 +232,10 @@ def _is_built_here(image: str) -> bool:
 
 def _job(service: str, suite: Path, needs: _Needs) -> tuple[Path, str]:
     path, text = FILES[service]
-    runner = _RUNNER_FOR_NAMESPACES * needs.namespaces + _RUNNER_FOR_DOCKER * needs.docker
+    runner = _RUNNER_FOR_NAMESPACES * needs.namespaces + _RUNNER_FOR_SIMULATION * needs.simulation
     return path, text.format(
         python=f"{sys.version_info.major}.{sys.version_info.minor}",
-        runner=runner,
+        runner=runner + _RUNNER_FOR_DOCKER * needs.docker,
         steps="\n".join(_STEP[service] + _in_yaml(step) for step in _steps(service, needs)),
         command=f"labrys suite {suite} {_EFFORT}",
     )
@@ -245,6 +252,8 @@ def _steps(service: str, needs: _Needs) -> Iterator[str]:
         yield f"pip install -r {_REQUIREMENTS}"
     if needs.namespaces:
         yield f"labrys doctor --quiet netns || {_ALLOW_NAMESPACES[service]}"
+    elif needs.simulation and service == "github":
+        yield f"unshare --user --map-root-user --mount true || {_ALLOW_NAMESPACES[service]}"
     for image in needs.images:
         yield f"docker build --tag {shlex.quote(image)} ."
 

@@ -47,6 +47,7 @@ def examine(what: str | None, runs_dir: Path, *, quiet: bool, as_json: bool) -> 
             _clocks(),
             _programs(),
             _native(),
+            _simulated_containers(),
             _search(),
             _ssh(),
         ]
@@ -141,6 +142,18 @@ def _native() -> Fact:
     if reason is not None:
         found = f"the native kernel, which simulates compiled programs, cannot run: {reason}"
     return Fact(name="native", ok=reason is None, found=found)
+
+
+def _simulated_containers() -> Fact:
+    from labrys.control.sim._containers import requirements
+
+    reason = requirements.obstacle() if _native().ok else "they need the native kernel"
+    if reason is None and (lack := environments.obstacle(DOCKER.env)):
+        reason = f"their images come from Docker: {lack}"
+    found = "containers and compose files can be simulated"
+    if reason is not None:
+        found = f"containers cannot be simulated: {reason}"
+    return Fact(name="images", ok=reason is None, found=found)
 
 
 def _search() -> Fact:

@@ -108,6 +108,16 @@ def test_the_suite_leaves_to_the_project_what_that_sets(project: Path) -> None:
 
 
 @pytest.mark.parametrize(
+    ("service", "step"), [("github", "apparmor_restrict"), ("gitlab", "privileged = true")]
+)
+def test_a_job_that_only_simulates_is_allowed_its_namespaces(project, service, step):
+    assert new("mydb") == 0
+    Path("labrys.yaml").write_text("{system: ./mydb.py, env: sim}")
+    assert new("--ci", service) == 0
+    assert step in FILES[service][0].read_text()
+
+
+@pytest.mark.parametrize(
     ("words", "told"),
     [
         (("db", "--ci", "gitlab"), ".gitlab-ci.yml already exists"),
