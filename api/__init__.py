@@ -1,8 +1,7 @@
-"""labrys from Python, for scripts and notebooks; see docs/pytest.md.
+"""Run labrys from Python scripts and notebooks; see docs/pytest.md.
 
-`reached` is for programs under test; see docs/own-system.md.
-
-Every module of labrys imports this one, so it imports the others only when they are used.
+A program under test can call `reached` to report rare states. The functions are imported on first
+use, so `import labrys` is cheap.
 """
 
 from typing import TYPE_CHECKING, Any

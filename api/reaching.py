@@ -12,9 +12,9 @@ REACHED: Final = re.compile(r"labrys: reached ([\w./:-]*\w)")
 
 
 def reached(state: str) -> None:
-    """Say that the program has reached a rare state; `state` is a name without spaces.
+    """Report that the program has reached a rare state. `state` is a name without spaces.
 
-    `labrys hunt` counts in how many seeds the program reached each state.
+    `labrys hunt` counts how many seeds reached each state.
     """
     line = f"labrys: reached {state}"
     if REACHED.fullmatch(line) is None:

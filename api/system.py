@@ -1,6 +1,6 @@
-"""Everything that a file for your own service or database imports.
+"""Everything you need to describe your own service or database to labrys.
 
-See `labrys docs promises` and `labrys docs own-system`.
+See docs/promises.md and docs/own-system.md.
 """
 
 from typing import TYPE_CHECKING, Any

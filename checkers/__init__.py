@@ -1,7 +1,6 @@
-"""History and op types, verdicts, models and the checkers that judge a history.
+"""Check histories from a notebook or from your own tests.
 
-For notebooks and other people's tests: `read` a history file, then `check` it; docs/checkers.md
-has examples.
+Load a history file with `read`, then pass it to `check`. See docs/checkers.md for examples.
 """
 
 from collections.abc import Mapping, Sequence
@@ -29,10 +28,13 @@ def read(
 ) -> "History":
     """Read a history file: JSON, CSV, Jepsen's EDN or console log, or Porcupine's kv format.
 
-    Several paths are joined by their times. `keyed`: whether the values are [key, value]; None:
-    look at them. `fields`, `ops` and `outcomes` say what `--field`, `--op` and `--outcome` do:
-    `{"call": "t0", "ignore": ["a", "b"]}`, `{0: "get"}`, `{"busy": "fail"}`. Raises `HistoryError`
-    naming path and line, and `ValueError` for a wrong argument.
+    Several files are merged by timestamp. `keyed` says whether values are `[key, value]` pairs; by
+    default this is detected. `fields`, `ops` and `outcomes` correspond to `--field`, `--op` and
+    `--outcome`, for example `{"call": "t0", "ignore": ["a", "b"]}`, `{0: "get"}` and `{"busy":
+    "fail"}`.
+
+    Raises `HistoryError`, with the path and line, for a malformed file, and `ValueError` for an
+    invalid argument.
     """
     from labrys.checkers.formats._records.layout import layout_from
     from labrys.checkers.formats.read import read_any
@@ -45,11 +47,11 @@ def read(
 
 
 def check(history: "History", model: "str | Model", **how: Any) -> "CheckResult":
-    """Judge a history by a model of your own or one that `labrys check --model` knows.
+    """Check a history against your own `Model`, or one named as in `labrys check --model`.
 
-    `how` is what `labrys check` takes: `initial`, `nil_read`, `failed_cas`, `level`, `all_keys`.
-    The search is bounded by work alone, so the answer is the same on every machine. Raises
-    `ValueError` for an unknown model, or an option that means nothing to it.
+    `how` takes the options of `labrys check`: `initial`, `nil_read`, `failed_cas`, `level` and
+    `all_keys`. The search is limited by work rather than time, so the result is the same on every
+    machine. Raises `ValueError` for an unknown model or an option that does not apply to it.
     """
     from labrys.checkers.catalogue import checker_for, default_nil_read
     from labrys.checkers.checker import Evidence, judged

@@ -17,18 +17,18 @@ class OpType(StrEnum):
 
     INVOKE = "invoke"
     OK = "ok"
-    """It happened."""
+    """The operation took effect."""
     FAIL = "fail"
-    """It certainly did not happen."""
+    """The operation certainly had no effect."""
     INFO = "info"
-    """Nobody knows."""
+    """The outcome is unknown."""
 
 
 class Op(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, gc=False):
-    """One event: an invocation, its completion, or a remark of the nemesis.
+    """One event in a history: an invocation, a completion, or a note from the nemesis.
 
-    `time` is in nanoseconds since the run began, on a monotonic clock. `key` names the object in
-    workloads over many independent objects and is None where there is only one.
+    `time` is in nanoseconds since the run began, on a monotonic clock. `key` names the object if
+    the workload has many independent objects, and is None otherwise.
     """
 
     type: OpType
@@ -39,7 +39,7 @@ class Op(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=
     key: str | None = None
     value: Any = None
     error: Any = None
-    """On completions that are not ok: a short code or `[code, message]`."""
+    """For a completion that is not `ok`, a short code or `[code, message]`."""
     node: str | None = None
     """The node that the client of this process talks to."""
     _calls: tuple[Call, ...] | None = None
@@ -48,7 +48,7 @@ class Op(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=
 
     @property
     def is_client(self) -> bool:
-        """Whether a client did this (and not the nemesis or the rig)."""
+        """Whether the event comes from a client, rather than from the nemesis or labrys itself."""
         return isinstance(self.process, int)
 
 

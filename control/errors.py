@@ -21,18 +21,17 @@ class LabrysError(Exception):
 
 
 class UsageError(LabrysError):
-    """The input is wrong; the message says what, where, and what to write instead."""
+    """The input is invalid. The message says what is wrong, where, and what to write instead."""
 
     exit_code = 2
 
 
 class MachineError(LabrysError):
-    """This machine lacks something; the message says what was tried, what failed and how to fix
-    it."""
+    """This machine lacks something that labrys needs. The message says how to fix that."""
 
 
 class ClusterError(LabrysError):
-    """The nodes misbehaved; the message says which node, what was tried, and its answer."""
+    """The nodes misbehaved. The message names the node, the request and the response."""
 
 
 class _NotHealthyError(ClusterError):

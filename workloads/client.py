@@ -17,7 +17,10 @@ REFUSALS: Final = frozenset({"mismatch", "not-found", "wrong-type"})
 
 
 class DefiniteError(Exception):
-    """The op certainly had no effect. `code` is short and stable, `message` is for people."""
+    """The operation certainly had no effect.
+
+    `code` is a short, stable identifier, and `message` is a human-readable explanation.
+    """
 
     def __init__(self, code: str, message: str = "") -> None:
         super().__init__(f"{code}: {message}" if message else code)
@@ -26,7 +29,7 @@ class DefiniteError(Exception):
 
 
 class RefusedError(DefiniteError):
-    """The store looked at the data and changed nothing: `code` is one of `REFUSALS`."""
+    """The store examined the data and declined to change it. `code` is one of `REFUSALS`."""
 
     def __init__(self, code: str, message: str = "", *, found: Any = None) -> None:
         """`found` is the value that stood in the way."""
@@ -35,11 +38,11 @@ class RefusedError(DefiniteError):
 
 
 class UnavailableError(DefiniteError):
-    """The op had no effect, because the node cannot serve at all at the moment.
+    """The operation had no effect, because the node cannot serve any request at the moment.
 
-    The worker then waits a little, as real clients do. Otherwise the workers of dead nodes, which
-    are refused at once, would use up the rate that all workers share. It also replaces the client,
-    whose connection may be dead.
+    The worker then waits briefly, as real clients do. Otherwise the workers of dead nodes, which
+    fail immediately, would use up the rate that all workers share. The worker also replaces its
+    client, since the connection may be dead.
     """
 
     def __init__(self, code: str, message: str = "", *, reconnects: bool = False) -> None:
@@ -49,7 +52,7 @@ class UnavailableError(DefiniteError):
 
 
 class IndefiniteError(Exception):
-    """The outcome of the op is unknown: a timeout, a broken connection, an unclear answer."""
+    """The outcome is unknown, as after a timeout, a broken connection or an unclear response."""
 
     def __init__(self, code: str, message: str = "") -> None:
         super().__init__(f"{code}: {message}" if message else code)
@@ -61,7 +64,7 @@ class Client(Protocol):
     """One worker's connection to one node. Opening and closing never touch the data."""
 
     def open(self) -> None:
-        """Connect. Any error here is definite: nothing was sent."""
+        """Connect. Any error here counts as a definite failure, because nothing was sent."""
 
     def invoke(self, op: Op) -> Op:
         """Perform `op` and return its completion (`ok` or `fail`); raise an error for any other

@@ -46,7 +46,7 @@ them in every order."""
 
 
 class SqlStore(Protocol):
-    """A database with SQL, which is offered as `sql`."""
+    """A SQL database. List `sql` in the system's `offers`."""
 
     def sql(self, statement: str) -> list[list[Any]]:
         """Execute a statement as a transaction by itself, and return its rows."""

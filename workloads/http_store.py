@@ -194,9 +194,9 @@ def _fits(ops: Sequence[Sequence[Any]], results: Any) -> bool:
 
 
 def raise_failure(error: Exception) -> NoReturn:
-    """Raise the right error when there was no complete answer, from an error of `requests`.
+    """Translate a `requests` exception into the labrys error for a missing response, and raise it.
 
-    UnavailableError if there was no connection, so nothing was sent; otherwise IndefiniteError.
+    This is UnavailableError if no connection was made, and IndefiniteError otherwise.
     """
     cause = error.args[0] if error.args else None
     if isinstance(cause, MaxRetryError):

@@ -59,26 +59,26 @@ Messages = list[list[Any]]
 
 
 class LogStore(Protocol):
-    """A store with logs, which is offered as `send`, `read`, `poll` and `commit`."""
+    """A store with logs. List `send`, `read`, `poll` and `commit` in the system's `offers`."""
 
     def send(self, key: str, value: Any) -> int:
         """Append a value to a log, wait until that is acknowledged, and return its offset."""
 
     def read(self, key: str, offset: int) -> Messages:
-        """Return the next messages of a log from `offset` on, as many as is convenient.
+        """Return any number of consecutive messages from a log, starting at `offset`.
 
-        None may be left out between them. 0 means from the beginning.
+        An offset of 0 means the beginning of the log.
         """
 
     def poll(self, key: str, group: str) -> Messages:
         """Return the next messages of a log for a consumer group, which may be new.
 
-        Empty only if the group has received everything. DefiniteError if there is nothing at the
-        moment, but other members have not committed yet what they received.
+        Return an empty result only if the group has received everything. Raise DefiniteError if
+        nothing is available but other members still have uncommitted messages.
         """
 
     def commit(self, key: str, group: str, offsets: list[int]) -> None:
-        """Commit what the last `poll` of this client returned: the group is done with it."""
+        """Commit the messages that this client's last `poll` returned."""
 
 
 class LogOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):

@@ -12,15 +12,15 @@ from labrys.workloads.queue import QUEUE, QueueClient
 
 
 class Broker(Protocol):
-    """A store with queues, which is offered as `enqueue` and `dequeue`."""
+    """A store with queues. List `enqueue` and `dequeue` in the system's `offers`."""
 
     def enqueue(self, key: str, value: Any) -> None:
         """Put a value into a queue, and wait until the broker confirms it."""
 
     def dequeue(self, key: str) -> Any:
-        """Take a value out of a queue; None if it is empty.
+        """Remove and return a value, or return None if the queue is empty.
 
-        DefiniteError without an answer: the value will come back.
+        Raise DefiniteError if there is no response, since the broker will deliver the value again.
         """
 
 

@@ -21,22 +21,22 @@ class Consistency(StrEnum):
 
     LINEARIZABLE = "linearizable"
     LEASE = "lease"
-    """Linearizable too, while clocks run at about the same rate."""
+    """Also linearizable, as long as clocks run at about the same rate."""
     STALE = "stale"
-    """The state of the node that is asked, which may be old."""
+    """Reads the local state of the node, which may be out of date."""
     SERIALIZABLE = "serializable"
-    """The same, in the words of etcd."""
+    """etcd's name for a stale read."""
 
 
 class KeyValue(Protocol):
-    """One worker's connection to a store of JSON values by key.
+    """One worker's connection to a key-value store that holds JSON values.
 
-    All operations raise DefiniteError when they certainly had no effect, and IndefiniteError when
-    the outcome is unknown.
+    Every operation raises DefiniteError if it certainly had no effect, and IndefiniteError if its
+    outcome is unknown.
     """
 
     def open(self) -> None:
-        """Prepare, without touching the data."""
+        """Prepare the connection without touching any data."""
 
     def get(self, key: str) -> Any:
         """Return the value, or None."""
@@ -45,22 +45,22 @@ class KeyValue(Protocol):
         """Set the value."""
 
     def delete(self, key: str) -> None:
-        """Remove the key. DefiniteError `not-found` if it does not exist."""
+        """Remove the key. Raises DefiniteError with the code `not-found` if it does not exist."""
 
     def cas(self, key: str, expect: Any, value: Any) -> None:
-        """Set the value if it is `expect`; otherwise DefiniteError `mismatch` or `not-found`."""
+        """Set the value if it equals `expect`, or raise DefiniteError `mismatch` or `not-found`."""
 
     def append(self, key: str, value: Any) -> None:
-        """Append to the list under the key; creates it if it does not exist."""
+        """Append to the list stored at the key, creating the list if necessary."""
 
     def add(self, key: str, delta: int) -> int:
         """Add to the number under the key (0 if it does not exist), and return the sum."""
 
     def txn(self, ops: Sequence[Sequence[Any]]) -> list[list[Any]]:
-        """Do all of `["r", key, null]`, `["w", key, value]` and `["append", key, value]`
-        atomically.
+        """Atomically run a list of `["r", key, null]`, `["w", key, v]` and `["append", key, v]`.
 
-        Returns them with the values of reads, null for a missing key; or none of them is done.
+        Return the list with the read values filled in, using null for a missing key. Either all
+        steps take effect or none does.
         """
 
     def close(self) -> None:
@@ -68,24 +68,26 @@ class KeyValue(Protocol):
 
 
 class WatchedKeyValue(KeyValue, Protocol):
-    """A store that can also report changes, which few can: it is offered as `watch`."""
+    """A store that can also report changes. List `watch` in the system's `offers`."""
 
     def watch(self, prefix: str, after: int | None, *, bookmark: bool) -> list[list[Any]]:
-        """Return the changes after revision `after` of keys that begin with `prefix`, in order.
+        """Return, in order, the changes since revision `after` to keys that start with `prefix`.
 
-        Each is `[revision, value]`; if there are none yet, it may wait a moment for one. `after` 0
-        means from the beginning, None from now on or, if this connection already watches, since the
-        last answer. With `bookmark` the store is asked for its current revision: `[revision]` means
-        that all changes up to there were reported.
+        Each change is `[revision, value]`. If there are none yet, the call may wait briefly. An
+        `after` of 0 means from the beginning. None means from now on, or since the last response if
+        this connection is already watching. With `bookmark`, also ask the store for its current
+        revision: an entry `[revision]` means that all changes up to that revision were reported.
         """
 
 
 class AnsweringKeyValue(KeyValue, Protocol):
-    """A store whose refusals tell what they found, so that they can be checked as well: it is
-    offered as `attempt`."""
+    """A store whose refusals report the value they found, so that refusals can be checked too.
+
+    List `attempt` in the system's `offers`.
+    """
 
     def attempt(self, f: str, *arguments: Any) -> dict[str, Any]:
-        """Do the operation `f` of `KeyValue`; return `{"ok": its result}` or a refusal.
+        """Run the `KeyValue` operation `f`, and return `{"ok": result}` or a refusal.
 
         A refusal is `{"mismatch": value}`, `{"wrong-type": value}` or `{"not-found": null}`.
         """

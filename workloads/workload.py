@@ -28,10 +28,10 @@ OptionsT = TypeVar("OptionsT", bound=msgspec.Struct)
 
 
 class Workload(msgspec.Struct, Generic[OptionsT], frozen=True):
-    """Operations, the client that performs them and the model that judges them.
+    """A set of operations, the client that performs them and the model that checks them.
 
-    `OptionsT` is a frozen Struct with `forbid_unknown_fields`: its fields with their types and
-    defaults are the options. `concurrency` is the number of client threads.
+    `OptionsT` is a frozen Struct with `forbid_unknown_fields`, whose fields define the workload's
+    options. In the functions below, `concurrency` is the number of client threads.
     """
 
     name: str
@@ -40,7 +40,7 @@ class Workload(msgspec.Struct, Generic[OptionsT], frozen=True):
     model: Kind
     """The model that checks its histories: a name, as `labrys check --model`, or a class."""
     reads: frozenset[str]
-    """The `f` of ops that only read: without an answer they count as failed."""
+    """The `f` values of read-only ops. A read without a response counts as failed."""
     writes: frozenset[str]
     """The `f` of ops that may change data."""
     options: type[OptionsT]
@@ -48,12 +48,16 @@ class Workload(msgspec.Struct, Generic[OptionsT], frozen=True):
     """`(options, concurrency)`: raises ValueError, with advice, for options that cannot be
     combined."""
     generator: Callable[[OptionsT, int], Source]
-    """`(options, concurrency)`: the ops of the main phase, for client threads, without end and
-    without a rate; the caller adds rate and time limit."""
+    """`(options, concurrency)`: returns the client ops of the main phase.
+
+    They should be endless and unthrottled, because labrys adds the rate and the time limit.
+    """
     final_generator: Callable[[OptionsT, int, Iterable[Op]], Source]
-    """`(options, concurrency, ops recorded so far)`: the reads after recovery, with pauses. Ends
-    when every thread has finished its reads; the caller adds a time limit. It should not keep the
-    ops: those of a long run come from its file, and may be too many."""
+    """`(options, concurrency, ops recorded so far)`: returns the reads to run after recovery.
+
+    The generator includes its own pauses and ends when every thread has finished its reads. labrys
+    adds a time limit. Do not keep the recorded ops, since a long run may have too many.
+    """
     client: Callable[[KeyValue], Client]
     """Creates the client of one worker from its connection to the store."""
     consistency: Callable[[OptionsT], Consistency] = lambda options: Consistency.LINEARIZABLE
@@ -70,14 +74,13 @@ class Workload(msgspec.Struct, Generic[OptionsT], frozen=True):
     """`(options, connection)`: creates the client, if it depends on options; otherwise `client`
     does."""
     is_read_only: Callable[[Op], bool] = lambda op: False
-    """For an op in `writes`: whether this one only reads, such as a transaction of reads."""
+    """Returns whether a particular op in `writes` only reads, such as a read-only transaction."""
     also_checked: Callable[[OptionsT], Sequence[Checker]] = lambda options: ()
-    """`(options)`: the checkers that judge its runs besides that of the model."""
+    """`(options)`: the checkers to run in addition to the model's checker."""
     first_requests: Callable[[OptionsT, Sequence[str]], Sequence[Mapping[str, Any]]] = (
         lambda options, nodes: ()
     )
-    """`(options, nodes)`: the bodies that every node is sent by `request` before
-    any operation begins."""
+    """`(options, nodes)`: the bodies to send to every node with `request` before the first op."""
     check_operation: Callable[[Op], None] = lambda op: None
     """Raises ValueError, with advice, for a listed operation that its client cannot perform."""
     final_write: Callable[[str | None, int], Op | None] = lambda key, number: None
@@ -93,11 +96,11 @@ class Workload(msgspec.Struct, Generic[OptionsT], frozen=True):
         name: str | None = None,
         **options: Any,
     ) -> "Workload[Any]":
-        """Return the workload that calls the marked methods of the class `client`.
+        """Return a workload that calls the decorated methods of the class `client`.
 
-        `model` is a plain class that says how one object behaves. `transient` has the codes of
-        refusals that say nothing about the object. The `options` are defaults for `--option`.
-        Raises ValueError for a mistake in the client or the model.
+        `model` is a plain class that describes how one object behaves. `transient` lists the error
+        codes of refusals that say nothing about the object. `options` are defaults for `--option`.
+        Raises ValueError if the client or the model has a mistake.
         """
         from labrys.workloads._promises.workload import workload_of
 

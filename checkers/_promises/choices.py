@@ -18,7 +18,7 @@ CHOICES_MAX: Final = 1_000
 
 
 def choose(options: Iterable[_T]) -> _T:
-    """In a model: return the one of `options` that the server chose. Any of them is right."""
+    """In a model, return whichever of `options` the server chose. Any of them is correct."""
     branch = _current("choose")
     listed = list(islice(options, CHOICES_MAX + 1))
     if not listed:
@@ -29,9 +29,9 @@ def choose(options: Iterable[_T]) -> _T:
 
 
 def new_id() -> Any:
-    """In a model: return the id that the server generated, which no earlier call has got.
+    """In a model, return the id that the server generated, which must differ from earlier ids.
 
-    Store it, compare it and return it as it is. Its value is taken from the response.
+    Its value comes from the response. Store, compare and return it without changing it.
     """
     branch = _current("new_id")
     made = next(each for each in map(NewId, count()) if each not in branch.unnamed)

@@ -37,11 +37,11 @@ class _Any(_Wildcard):
 
 
 ANY: Final[Any] = _Any()
-"""In the result of a model: any value is right here, such as a timestamp."""
+"""In a model's result, matches any value. Use it for timestamps, for example."""
 
 
 class containing(_Wildcard):
-    """In the result of a model: a mapping that has these fields, and may have others."""
+    """In a model's result, matches a mapping that has at least these fields."""
 
     def __init__(self, fields: Mapping[Any, Any] | None = None, /, **more: Any) -> None:
         self._fields = {**(fields or {}), **more}

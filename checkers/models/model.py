@@ -32,24 +32,24 @@ class Illegal(NamedTuple):
 
 
 class Model:
-    """A sequential object. A subclass needs `functions`, `initial`, `step`; see docs/checkers.md.
+    """A sequential specification of one object; see docs/checkers.md.
 
-    `action` as it stands here takes argument and result of every operation as JSON text; override
-    it to check them or to make other values of them.
+    A subclass defines `functions`, `initial` and `step`. By default, `action` passes the argument
+    and result of each operation to `step` as JSON text. Override it to validate or convert them.
     """
 
     functions: ClassVar[Mapping[str, str]] = {}
-    """The `f`s that may stand in a history, and what each means to `step`."""
+    """Maps each `f` that may appear in a history to the name that `step` sees."""
     pure: frozenset[str] = frozenset()
     """The functions that never change the state."""
     blind: frozenset[str] = frozenset()
-    """The functions that are always legal and whose new state does not depend on the old."""
+    """The functions that are always legal and whose new state is independent of the old state."""
     observers: frozenset[str] = frozenset()
-    """The functions whose result says something about the state; others have none."""
+    """The functions whose results are checked. The results of other functions are ignored."""
     accumulates: ClassVar[bool] = False
-    """Whether changes add up, so that only what is read after them says that they are there."""
+    """Whether changes accumulate, so that only a later read shows that they took effect."""
     by_process: bool = False
-    """Whether it matters who does an operation."""
+    """Whether it matters which process performs an operation."""
     asserts_failures: bool = False
     """Whether a failed operation says something about the state."""
     is_register: ClassVar[bool] = False
@@ -60,9 +60,9 @@ class Model:
     """The state before any operation."""
 
     def action(self, operation: Operation) -> Action | None:
-        """Say what `operation` does, or None if it says nothing about the object.
+        """Return what `operation` does, or None if it says nothing about the object.
 
-        Raises `HistoryError` if it is no operation of this model.
+        Raises `HistoryError` if the operation does not belong to this model.
         """
         f = known_function(operation, self.functions)
         if f not in self.observers:
@@ -71,22 +71,22 @@ class Model:
         return Action(f, argument, json_text(operation.value) if operation.is_ok else None)
 
     def step(self, state: Hashable, action: Action) -> Hashable | Illegal:
-        """Return the state after `action`, or why it cannot happen."""
+        """Return the state after `action`, or `Illegal` with the reason why it cannot happen."""
         raise NotImplementedError
 
     def unseen(self, certain: Iterable[Action], crashed: Iterable[Action]) -> Callable[[Any], bool]:
-        """Return whether no action, out of these, can tell a state from the other unseen ones.
+        """Return a predicate that is true for states that none of these actions can observe.
 
-        The search puts `UNSEEN` in their place: orders that differ in nothing anybody saw are one.
+        The search replaces all such states with `UNSEEN`, which merges orders that look the same.
         """
         return lambda state: False
 
     def blurred(
         self, certain: Iterable[Action], crashed: Iterable[Action]
     ) -> Callable[[Hashable], Hashable]:
-        """Return how to forget of a state what no action, out of these, can tell from others.
+        """Return a function that removes from a state whatever these actions cannot observe.
 
-        By default all that is `unseen` becomes one state.
+        By default, it maps all `unseen` states to a single state.
         """
         unseen = self.unseen(certain, crashed)
         return lambda state: UNSEEN if unseen(state) else state
@@ -96,38 +96,41 @@ class Model:
         return None
 
     def parts(self, operations: Sequence[Operation]) -> list[tuple[str, list[Operation]]] | None:
-        """Split into independent objects, each with a name: all is well iff each part is.
+        """Split the operations into named, independent parts, or return None if that is impossible.
 
-        None if these operations cannot be split (Horn and Kroening 2015, P-compositionality).
+        The history is valid exactly if every part is (Horn and Kroening 2015, P-compositionality).
         """
         return None
 
     def distinct(self, operations: Sequence[Operation]) -> Outcome:
-        """Judge operations in which no value stands twice without a search, if that is known.
+        """Check operations with unique values without a search, if the model has a way to do so.
 
-        They come as they stand in the history, before `action` has seen them. For those that are
-        none of this model: `NotApplicable`, or what `action` raises.
+        The operations come straight from the history and have not passed through `action`. For an
+        operation that does not belong to this model, return `NotApplicable` or raise as `action`
+        does.
         """
         return NotApplicable("this model is always searched")
 
     def assert_fit(self, operations: Iterable[Operation]) -> None:
-        """Raise `HistoryError` for the first operation that is none of this model."""
+        """Raise `HistoryError` for the first operation that does not belong to this model."""
         for operation in operations:
             self.action(operation)
 
     def observes(self, action: Action) -> bool:
-        """Whether the outcome of `action` is evidence, for a wrong object could give another one.
+        """Return whether the outcome of `action` could reveal an incorrect object.
 
-        A history without any such operation cannot be judged.
+        A history without any such operation cannot be checked.
         """
         return action.f in self.observers
 
     def needs(self, action: Action) -> str | None:
-        """Return the one state that `action` can happen in, as text; None if there are several."""
+        """Return the only state in which `action` is legal, as text, or None if there are
+        several.
+        """
         return None
 
     def leaves(self, action: Action) -> str | None:
-        """Return the state after `action`, as text, or None if that depends on the one before."""
+        """Return the state after `action` as text, or None if it depends on the previous state."""
         return None
 
     def shown(self, state: Hashable) -> str:

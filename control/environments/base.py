@@ -158,11 +158,11 @@ def output(node: str, script: str, timeout_s: float, ended: Ended) -> Output:
 
 
 def on_nodes(nodes: Iterable[str], action: Callable[[str], T]) -> dict[str, T]:
-    """Run `action` for all nodes in parallel and return the results by node.
+    """Run `action` on all nodes in parallel and return the results by node.
 
-    All nodes are tried. If some fail, raises the first failure with the others as notes. No action
-    is still running when it returns or raises, even if the caller was interrupted: otherwise a
-    clean-up after it would miss what a late action creates.
+    Every node is tried. If some fail, the first failure is raised with the others attached as
+    notes. All actions have finished when this function returns or raises, even after an interrupt,
+    so later clean-up cannot miss anything that they create.
     """
     results: dict[str, T] = {}
     failures: dict[str, BaseException] = {}

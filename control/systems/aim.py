@@ -8,16 +8,17 @@ import msgspec
 
 
 class Aim(msgspec.Struct, frozen=True):
-    """Fields of a spec that make some states likely."""
+    """Spec settings that make certain rare states more likely in a hunt."""
 
     probes: tuple[Enum | str, ...]
-    """The states, the rarest first."""
+    """The states to reach, rarest first."""
     faults: Mapping[str, Mapping[str, Any]]
+    """The faults to inject, each with its options."""
     interval_s: tuple[float, float]
-    """The length of a fault: at least and at most."""
+    """The minimum and maximum duration of a fault."""
     quiet_s: tuple[float, float]
-    """The pause after it."""
+    """The minimum and maximum pause after a fault."""
     options: Mapping[str, int] = {}
-    """Settings of the nodes."""
+    """Options for the nodes."""
     workload_options: Mapping[str, int] = {}
-    """Settings of the workload, if it has them."""
+    """Options for the workload, used if the workload has them."""

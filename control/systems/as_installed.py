@@ -26,14 +26,14 @@ _NOBODY: Final = 65534
 
 
 class AsInstalled(ProcessSystem):
-    """A cluster of programs from Debian packages; in netns and in the simulation."""
+    """A cluster that runs Debian packages as if they were installed, in netns or the simulator."""
 
     packages: ClassVar[Sequence[str]]
     """The packages, without their dependencies."""
     only_env = SHARES_FILES
     _is_simulated_too = True
     runs_as_root: ClassVar[bool] = True
-    """Whether the program accepts to run as root. Otherwise the same user has another id for it."""
+    """Whether the program can run as root. If not, it sees the same user under another id."""
 
     @classmethod
     def fetch(cls, env: str, options: Mapping[str, Option]) -> None:

@@ -25,7 +25,7 @@ _HEADER_NAME: Final = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 
 
 class JsonClient:
-    """One worker's connection to one node. Never sends a request twice, or through a proxy."""
+    """A base class for HTTP clients that use JSON. It never retries a request or uses a proxy."""
 
     def __init__(self, url: str, timeout_s: float) -> None:
         """Talk to the node at `url`; a request fails after `timeout_s` without an answer."""
@@ -53,16 +53,16 @@ class JsonClient:
         headers: Mapping[str, object] | None = None,
         raw: bool = False,
     ) -> Any:
-        """Send a request, with a JSON body unless it is None, and return the JSON of a success.
+        """Send a request and return the JSON of a successful response. `body` is sent as JSON.
 
-        A success has the status 200, 201 or 204, or one in `successes`. 202 has to be listed there,
-        because it says that the request is not done yet. With `raw`, the result is the response
-        itself, with its `status`, its `headers` by their names in lower case, and its `content`.
+        The statuses 200, 201 and 204 and those in `successes` count as success. 202 counts only if
+        you list it, because it means that the request is not complete. With `raw`, the result is
+        the response itself, with `status`, `headers` (with lowercase names) and `content`.
 
-        `refusals` has the statuses that certainly had no effect, each with the code of its
-        DefiniteError. Raises UnavailableError if there was no connection, and IndefiniteError for
-        everything else. Once an operation has sent a request that was not refused, a lack of
-        connection is indefinite too.
+        `refusals` maps each status that certainly had no effect to the code of the DefiniteError to
+        raise. Raises UnavailableError if no connection could be made, and IndefiniteError for any
+        other failure. Once an operation has sent a request that was not refused, a failure to
+        connect is indefinite too.
         """
         content = b"" if body is None else msgspec.json.encode(body)
         answer = self._exchange(method, path, content, headers)
@@ -75,19 +75,16 @@ class JsonClient:
         raise IndefiniteError(f"http-{answer.status}", text)
 
     def ask(self, path: str, body: Any) -> tuple[int, dict[str, Any]]:
-        """Post a JSON value and return the status and the JSON object of the answer.
+        """POST a JSON value, and return the status and the JSON object of the response.
 
-        Raises UnavailableError if there was no connection, otherwise IndefiniteError: no complete
-        answer.
+        Raises UnavailableError if no connection could be made, and IndefiniteError if there was no
+        complete response.
         """
         status, answer = self.send("POST", path, body)
         return status, json_object(answer)
 
     def send(self, method: str, path: str, body: Any) -> tuple[int, bytes]:
-        """Send a JSON value and return the status and the answer, whatever it is.
-
-        Raises the same errors.
-        """
+        """Send a JSON value, and return the status and any response body. Raises as `ask` does."""
         answer = self._exchange(method, path, msgspec.json.encode(body))
         return answer.status, answer.content
 

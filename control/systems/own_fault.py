@@ -7,10 +7,10 @@ from labrys.control.systems.process_system import ProcessSystem
 
 
 class Fault:
-    """A kind of fault of the user's own, for `--faults NAME`.
+    """The base class for your own faults, which you select with `--faults NAME`.
 
-    NAME is that of the class: `ClearCache` is `clear-cache`. labrys chooses the nodes and the times
-    as for its own faults, records each step, and undoes everything at the end.
+    The name comes from the class: `ClearCache` becomes `clear-cache`. labrys chooses the nodes and
+    times as it does for built-in faults, records each step, and undoes everything at the end.
     """
 
     def __init__(self, system: ProcessSystem) -> None:
@@ -22,13 +22,13 @@ class Fault:
         raise NotImplementedError
 
     def undo(self, node: str) -> None:
-        """Undo the fault on a node. Called on every node and more than once, fault or not."""
+        """Undo the fault. This is called repeatedly, and also on nodes without the fault."""
         raise NotImplementedError
 
     def evidence(self, node: str) -> Any:
-        """Return what shows that the fault has taken effect on a target node, as a JSON value.
+        """Return a JSON value that shows that the fault took effect on a target node.
 
-        None: nothing does. Called just before the undo.
+        Return None if there is no evidence. This is called just before `undo`.
         """
         raise NotImplementedError
 

@@ -14,10 +14,11 @@ _HEALTHY: Final = "healthy"
 
 
 class Role:
-    """Some nodes of a system: `db = Role("postgres")` in its class. Roles start from top to bottom.
+    """A group of nodes in a system, declared in its class as in `db = Role("postgres")`.
 
-    The class itself describes the role that serves the clients. In its methods `self.db` is the
-    system of the role `db`, with its `nodes`, `endpoint(node)` and so on.
+    Roles start in the order of their declaration. The class itself describes the role that serves
+    clients. In its methods, `self.db` is the system of the role `db`, with its own `nodes`,
+    `endpoint(node)` and so on.
     """
 
     def __init__(
@@ -54,15 +55,15 @@ class Role:
     def once_listening(self, method: _HookT) -> _HookT:
         """Mark a method that runs once, when every node of the role accepts connections.
 
-        For joins, without which the nodes do not become healthy.
+        Use it to join nodes that cannot become healthy until they form a cluster.
         """
         vars(method).setdefault("_hooks", []).append((self, _LISTENING))
         return method
 
     def once_healthy(self, method: _HookT) -> _HookT:
-        """Mark a method that runs once, when the role is healthy and before the next one starts.
+        """Mark a method that runs once, when the role is healthy and before the next role starts.
 
-        For schemas.
+        Use it to create a schema, for example.
         """
         vars(method).setdefault("_hooks", []).append((self, _HEALTHY))
         return method

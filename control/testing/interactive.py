@@ -10,19 +10,20 @@ from labrys.control.testing.marked import Run, Wishes, cluster_spec, run_marked
 
 
 def run_test(*, runs_dir: Path | str = "runs", **fields: Any) -> Run:
-    """Run one test and return its verdict, results and history; `print` it for the whole page.
+    """Run one test and return its verdict, results and history. Print the result for a summary.
 
-    `fields` are those of a spec: the flags of `labrys test` with `_` for `-`. Raises LabrysError
-    for a test that cannot run.
+    `fields` are spec fields: the flags of `labrys test`, with `_` in place of `-`. Raises
+    LabrysError if the test cannot run.
     """
     return run_marked(None, fields, Wishes(Path(runs_dir), where="labrys.run_test"))
 
 
 @contextmanager
 def cluster(*, runs_dir: Path | str = "runs", **fields: Any) -> Iterator[Cluster]:
-    """Return a running cluster for the block, whose faults and operations are up to you.
+    """Start a cluster for a `with` block, in which you inject faults and run operations yourself.
 
-    After the block its `judged` has the verdict on its nodes and on what its clients saw.
+    After the block, the cluster's `judged` attribute holds the verdict on its nodes and on the
+    history of its clients.
     """
     wishes = Wishes(Path(runs_dir), where="labrys.cluster")
     spec, model = cluster_spec("cluster", fields, wishes)

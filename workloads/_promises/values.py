@@ -11,7 +11,7 @@ from labrys.checkers._promises.results import as_json
 
 
 class unique:
-    """Values that no other call of the run gets: numbers, or strings as in `unique("user{}")`."""
+    """Supplies a different value to each call: a number, or a string as in `unique("user{}")`."""
 
     def __init__(self, pattern: str | None = None) -> None:
         try:
@@ -29,7 +29,9 @@ class unique:
 
 
 class result_of:
-    """What an earlier call of `method` on the same object returned, or one `field` of that."""
+    """Supplies the result of an earlier call of `method` on the same object, or one `field` of
+    it.
+    """
 
     def __init__(self, method: Callable[..., Any] | str, field: str | int | None = None) -> None:
         name = method if isinstance(method, str) else getattr(method, "__name__", None)

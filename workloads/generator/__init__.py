@@ -1,4 +1,8 @@
-"""Generators: immutable values that decide the next op, its process and its time (`core`)."""
+"""Generators are immutable values that decide which operation runs next, where and when.
+
+Most functions here take a `Source` and return a generator, so they can be nested. An "op" is an
+operation. Durations are in seconds, and times are in nanoseconds since the run began.
+"""
 
 from labrys.workloads.generator.choice import (
     any_of,

@@ -39,12 +39,12 @@ class _Limit(Generator, frozen=True):
 
 
 def limit(count: int, source: Source) -> Generator:
-    """At most `count` ops of `source`."""
+    """Yield at most `count` ops from `source`."""
     return _Limit(generator(source), count)
 
 
 def once(source: Source) -> Generator:
-    """The first op of `source`."""
+    """Yield only the first op of `source`."""
     return limit(1, source)
 
 
@@ -71,7 +71,7 @@ class _Repeat(Generator, frozen=True):
 
 
 def repeat(source: Source, times: int | None = None) -> Generator:
-    """Repeats `source` from beginning to end, `times` times (None: without end)."""
+    """Repeat all of `source` the given number of `times`, or forever if `times` is None."""
     fresh = generator(source)
     return _Repeat(fresh, fresh, times)
 
@@ -99,10 +99,10 @@ class _ProcessLimit(Generator, frozen=True):
 
 
 def process_limit(count: int, source: Source) -> Generator:
-    """`source` until it would need more than `count` processes.
+    """Run `source` until it would need more than `count` processes.
 
-    Crashed ops create new processes, and each one makes a history harder to check; this limits
-    them.
+    Each op with an unknown outcome creates a new process, and each process makes the history harder
+    to check.
     """
     return _ProcessLimit(generator(source), count)
 
@@ -165,10 +165,10 @@ def _drawn(rng: random.Random, weights: Sequence[float]) -> Iterator[int]:
 
 
 def mix(*sources: Source, weights: Sequence[float] | None = None) -> Generator:
-    """Each op from a random source, uniformly or by `weights`, until all are exhausted.
+    """Take each op from a random source, uniformly or by `weights`, until all are exhausted.
 
-    A source without an op at the moment does not block the others: only those with an op take part
-    in the draw. Every source gets every event.
+    A source that has no op ready is skipped, so it does not block the others. Every source receives
+    every event.
     """
     given = tuple(weights) if weights is not None else (1.0,) * len(sources)
     if len(given) != len(sources) or any(weight <= 0 for weight in given):
@@ -179,10 +179,10 @@ def mix(*sources: Source, weights: Sequence[float] | None = None) -> Generator:
 
 
 def any_of(*sources: Source) -> Generator:
-    """All sources in parallel, whichever is due first; ties are broken at random.
+    """Run all sources in parallel, taking whichever op is due first. Ties are broken at random.
 
-    For sources with their own timing, such as faults of several kinds. The same as `mix`: sources
-    that are not due are pending and do not take part in the draw.
+    Use it for sources that have their own timing, such as several kinds of faults. It behaves like
+    `mix`, which also skips sources that are not due.
     """
     return mix(*sources)
 
@@ -205,7 +205,7 @@ class _FlipFlop(Generator, frozen=True):
 
 
 def flip_flop(first: Source, second: Source) -> Generator:
-    """One op of `first`, one of `second`, and so on, until the next one has no more ops."""
+    """Alternate between `first` and `second`, until the source whose turn it is has no more ops."""
     return _FlipFlop(generator(first), generator(second))
 
 
@@ -234,10 +234,10 @@ class _UntilOk(Generator, frozen=True):
 
 
 def until_ok(source: Source) -> Generator:
-    """The ops of `source` until one of them ends `ok`.
+    """Yield the ops of `source` until one of them ends with `ok`.
 
-    For example `each_thread(until_ok(delay(0.1, repeat(template("read")))))`. Without the delay an
-    unreachable node would get thousands of requests per second.
+    For example: `each_thread(until_ok(delay(0.1, repeat(template("read")))))`. Without the delay,
+    an unreachable node would receive thousands of requests per second.
     """
     return _UntilOk(generator(source))
 
@@ -266,10 +266,10 @@ class _Map(Generator, frozen=True):
 
 
 def map_ops(function: Callable[[Op], Op], source: Source) -> Generator:
-    """`source` with `function` applied to each op. It must not change process and time."""
+    """Apply `function` to each op of `source`. It must not change the op's process or time."""
     return _Map(function, generator(source))
 
 
 def filter_ops(keep: Callable[[Op], bool], source: Source) -> Generator:
-    """The ops of `source` for which `keep` is true; the others are skipped."""
+    """Yield the ops of `source` for which `keep` returns true, and skip the others."""
     return _Map(lambda op: op if keep(op) else None, generator(source))

@@ -33,61 +33,69 @@ from labrys.workloads.generator.context import (
 )
 
 NEVER: Final = 2**63 - 1
-"""A time that never comes: only another op can end the wait."""
+"""A time that is never reached. Only another op can end a wait until `NEVER`."""
 
 SLACK_NS: Final = 10_000_000
-"""How late a generator with a rate may be and still catch up. With less, the scheduler's own jitter
-would lower the rate. With more, there would be a burst after all threads were busy."""
+"""How far a rate-limited generator may fall behind and still catch up.
+
+A smaller value would let scheduler jitter lower the rate. A larger one would cause a burst after
+all threads were busy.
+"""
 
 EMPTY_ROUNDS_MAX: Final = 1_000
-"""How often in a row a function, a repeat or a filter may return nothing before that is an
-error."""
+"""How many times in a row a function, repeat or filter may yield nothing before it is an error."""
 
 MARKS: Final = frozenset({PHASE, CHECKPOINT, "log"})
-"""The `f` of ops that are only written into the history."""
+"""The `f` values of ops that are recorded in the history but not executed."""
 
 UNASSIGNED: Final = ""
-"""The process of a template: any free one."""
+"""The process of a template, which means that any free process may run it."""
 
 
 @final
 class Pending(msgspec.Struct, frozen=True):
-    """No op now. `until` is the latest time to ask again.
+    """Means that no op is ready yet. `until` is the latest time at which to ask again.
 
-    Check it with `type(op) is Pending`: `isinstance` takes eight times as long for an op, and each
-    generator on an op's way checks.
+    Test for it with `type(op) is Pending`, which is much faster than `isinstance`.
     """
 
     until: int = NEVER
 
 
 PENDING: Final = Pending()
-"""No op before another one begins or ends."""
+"""Means that no op is ready until another op begins or ends."""
 
 
 class Generator(msgspec.Struct, frozen=True):
-    """Decides the next op; see the module's docstring."""
+    """The base class of generators. A generator is immutable, so its methods return a successor."""
 
     def op(self, ctx: Context) -> "Step | None":
-        """Return the step and the next generator, or None when exhausted."""
+        """Return the next op (or `Pending`) and the next generator, or None when exhausted."""
         raise NotImplementedError
 
     def update(self, ctx: Context, event: Op) -> "Generator":
-        """Return the generator after `event`: the beginning or the end of an op.
+        """Return the generator that follows `event`, which is an invocation or a completion.
 
-        `ctx` has the processes as they were during the op, even if it ended in `info`.
+        `ctx` holds the process numbers that applied during the op, even if it ended in `info`.
         """
         return self
 
 
 Step = tuple[Op | Pending, Generator]
+"""What `Generator.op` returns: an op or `Pending`, and the next generator."""
 Source = (
     Generator | Op | Sequence["Source"] | Callable[[Context], "Source | None"] | None
 )  # recursive, so that a list of lists or a function that returns a list works
+"""Anything that can be used as a generator.
+
+This is a `Generator`, an op from `template` (run once), a list or tuple of sources (run in order),
+None (no ops), or a function that takes the context and returns a source. The function is called
+again whenever its last result is exhausted, until it returns None.
+"""
 
 
 def generator(source: Source) -> Generator:
-    """Return the generator for `source`. Raises TypeError for any other value."""
+    """Convert a `Source` to a generator. Raises TypeError for any other value."""
     if isinstance(source, Generator):
         return source
     if isinstance(source, Op):
@@ -105,19 +113,19 @@ def generator(source: Source) -> Generator:
 
 
 def template(f: str, value: object = None, *, key: str | None = None) -> Op:
-    """Return an op for any free process. As a generator it is done once."""
+    """Return an op that any free process may run. Used as a generator, it runs once."""
     return Op(type=OpType.INVOKE, process=UNASSIGNED, f=f, key=key, value=value)
 
 
 def mark(f: str, value: object) -> Op:
-    """Return a remark for the history, such as `mark("phase", "main")` or `mark("log", "text")`."""
+    """Return a note for the history, such as `mark("phase", "main")` or `mark("log", "text")`."""
     if f not in MARKS:
         raise ValueError(f"a mark is one of {', '.join(sorted(MARKS))}, not {f!r}")
     return Op(type=OpType.INFO, process=NEMESIS, f=f, value=value)
 
 
 def assign(ctx: Context, op: Op) -> Op | Pending:
-    """Return `op` for a free process (or the one that it names) now; pending when all are busy."""
+    """Assign `op` to a free process, or to the one it names. Return `Pending` if none is free."""
     process = op.process
     if process == UNASSIGNED:
         chosen = ctx.free_process()
@@ -135,16 +143,16 @@ def assign(ctx: Context, op: Op) -> Op | Pending:
 
 
 def begin(gen: Generator, ctx: Context, op: Op) -> tuple[Generator, Context]:
-    """Return generator and context after `op` began at `op.time`."""
+    """Return the generator and the context after `op` has begun at `op.time`."""
     after = ctx.at(op.time) if op.f in MARKS else ctx.busy(op.time, op.process)
     return gen.update(after, op), after
 
 
 def end(gen: Generator, ctx: Context, completion: Op) -> tuple[Generator, Context]:
-    """Return generator and context after `completion` at its time.
+    """Return the generator and the context after an op has ended with `completion`.
 
-    The generator gets it with the old process numbers. Only then is the process of an op with an
-    unknown outcome replaced. Otherwise the generator could not tell whose op it was.
+    The generator sees the completion with the old process numbers, so that it can identify the op.
+    If the outcome is unknown, the process is replaced afterwards.
     """
     process = completion.process
     after = ctx.freed(completion.time, process)
@@ -163,6 +171,7 @@ class _Done(Generator, frozen=True):
 
 
 DONE: Final[Generator] = _Done()
+"""The exhausted generator."""
 
 
 class _One(Generator, frozen=True):

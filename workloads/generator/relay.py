@@ -73,12 +73,12 @@ class _Relay(Generator, frozen=True):
 
 
 def relay(ops: Sequence[Op], threads: int, *, by_all: int = 0, pause_s: float = 0.1) -> Generator:
-    """`ops`, divided among the client threads, each repeated until it succeeds, after a pause.
+    """Divide `ops` among the client threads, and retry each op after a pause until it succeeds.
 
-    Every thread does the first `by_all` itself. After two seconds of failures a thread without any
-    success hands all its other ops on, and one with successes only the op that fails: to threads
-    with successes. So another node does what one refuses. If there are none, it tries its ops in
-    turn.
+    Every thread runs the first `by_all` ops itself. After two seconds of failures, a thread passes
+    the failing op to threads that have had a success, so that another node can serve it. A thread
+    that has never succeeded passes on its other ops too. If no thread can take them, it tries its
+    ops in turn.
     """
     runners = [
         _Runner(tuple(ops[:by_all]) + tuple(ops[by_all:][(thread - by_all) % threads :: threads]))

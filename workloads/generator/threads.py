@@ -45,17 +45,17 @@ class _OnThreads(Generator, frozen=True):
 
 
 def on_threads(threads: Iterable[Thread], source: Source) -> Generator:
-    """`source` on these threads only; it neither sees the others nor gets their events."""
+    """Run `source` on these threads only. It does not see other threads or their events."""
     return _OnThreads(generator(source), mask_of(threads))
 
 
 def clients(source: Source) -> Generator:
-    """`source` on the client threads only."""
+    """Run `source` on the client threads only."""
     return _OnThreads(generator(source), CLIENTS_MASK)
 
 
 def nemesis(source: Source) -> Generator:
-    """`source` on the nemesis only."""
+    """Run `source` only on the nemesis, the thread that injects faults."""
     return _OnThreads(generator(source), NEMESIS_MASK)
 
 
@@ -113,9 +113,9 @@ class _Divided(Generator, frozen=True):
 
 
 def each_thread(source: Source) -> Generator:
-    """A separate copy of `source` for every thread, including the nemesis unless inside `clients`.
+    """Run a separate copy of `source` on every thread, including the nemesis unless in `clients`.
 
-    Per thread and not per process: a copy continues when its thread gets a new process number.
+    Copies belong to threads, so a copy continues when its thread gets a new process number.
     """
     child = generator(source)
 
@@ -127,11 +127,11 @@ def each_thread(source: Source) -> Generator:
 
 
 def reserve(parts: Sequence[tuple[int, Source]], rest: Source = None) -> Generator:
-    """The first client threads for the first part, the next ones for the second, ...
+    """Divide the client threads among several sources.
 
-    `parts` are (number of threads, source); the remaining client threads get `rest`. The threads
-    are those of the surrounding view, in order, so that reserves may be nested. Raises ValueError
-    when there are too few client threads.
+    Each of `parts` is a pair of a thread count and a source, and the remaining client threads run
+    `rest`. Threads are taken in order from those that the enclosing generator provides, so calls
+    can be nested. Raises ValueError if there are too few client threads.
     """
     counts = [count for count, _ in parts]
     children = tuple(generator(source) for _, source in parts)
@@ -161,10 +161,10 @@ class _Synchronize(Generator, frozen=True):
 
 
 def synchronize(source: Source) -> Generator:
-    """`source`, as soon as every thread of this view is free."""
+    """Wait until all threads available to this generator are free, then run `source`."""
     return _Synchronize(generator(source))
 
 
 def phases(*sources: Source) -> Generator:
-    """One source after the other, each beginning when all ops of the previous one have ended."""
+    """Run the sources in order. Each starts when all ops of the previous source have ended."""
     return generator([synchronize(source) for source in sources])

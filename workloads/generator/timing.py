@@ -32,9 +32,9 @@ class _TimeLimit(Generator, frozen=True):
 
 
 def time_limit(seconds: float, source: Source) -> Generator:
-    """The ops that `source` begins within `seconds` of the first call.
+    """Yield the ops that `source` starts within `seconds` of the first request for an op.
 
-    It ends then even if `source` is pending for ever. Ops in flight are not cut short.
+    The generator then ends, even if `source` is still pending. Running ops are not interrupted.
     """
     return _TimeLimit(generator(source), _ns(seconds))
 
@@ -66,17 +66,16 @@ class _Paced(Generator, frozen=True):
 
 
 def stagger(seconds: float, source: Source) -> Generator:
-    """`source` with random gaps between the beginnings of its ops: 0 to 2 x `seconds`, uniform.
+    """Run `source` with random gaps between op starts, uniform from 0 to twice `seconds`.
 
-    The rate is that of all threads together: `stagger(1 / 200, ...)` gives 200 ops/s for any number
-    of threads, and fewer when all threads are busy. Use it inside `each_thread` for a rate per
-    thread.
+    The rate applies to all threads together: `stagger(1 / 200, ...)` gives 200 ops/s for any number
+    of threads, or fewer if all threads are busy. Use it inside `each_thread` for a per-thread rate.
     """
     return _Paced(generator(source), _ns(seconds), is_random=True)
 
 
 def delay(seconds: float, source: Source) -> Generator:
-    """`source` with `seconds` between the beginnings of its ops, for all threads together."""
+    """Run `source` with `seconds` between the starts of its ops, counted across all threads."""
     return _Paced(generator(source), _ns(seconds), is_random=False)
 
 
@@ -90,8 +89,10 @@ class _Sleep(Generator, frozen=True):
 
 
 def sleep(seconds: float) -> Generator:
-    """No op for `seconds`, for use in a list. The time starts when the previous op has begun, or,
-    after `synchronize`, when it has ended."""
+    """Yield no op for `seconds`. Use it in a list of sources.
+
+    The wait starts when the previous op begins or, after `synchronize`, when that op ends.
+    """
     return _Sleep(_ns(seconds))
 
 
