@@ -1,5 +1,5 @@
 # `make demo` runs the main job. `make check`, `make test` and `make nightly` run the three tiers of
-# tests; see tests/README.md.
+# tests; see tests/README.md. `make docs` builds the manual as a website.
 
 PYTHON ?= python3
 VENV   := .venv
@@ -9,6 +9,13 @@ SEED   ?=
 
 CORES  := $(shell nproc)
 KERNEL := control/sim/_native/kernel
+
+LOWEST := $(VENV)/lowest
+# Tests that use the dependencies: the viewer, drivers, SSH, specs, stored runs and the node.
+LOWEST_TESTS ?= --tier test tests/control/viewer tests/control/systems/builtin \
+	tests/control/systems/test_json_client.py tests/control/environments/ssh tests/control/spec \
+	tests/control/run/test_run_command.py tests/released tests/checkers/test_formats.py \
+	tests/checkers/test_history.py tests/node/test_http.py tests/node/test_storage.py
 
 # More workers than cores, because many tests wait for processes and networks.
 WORKERS = $(shell expr 2 \* $(CORES) + 1)
@@ -32,7 +39,8 @@ ANEW := --clear
 endif
 endif
 
-.PHONY: demo check test collected lint lint-kernel types layers quick nightly chromium compose clean
+.PHONY: demo check test collected lint lint-kernel types layers quick nightly lowest docs \
+	chromium compose clean
 
 # Remade whenever the dependencies or the extension change; an interrupted installation leaves no stamp.
 $(VENV)/stamp: pyproject.toml setup.py checkers/linearizability/_kernel.c
@@ -57,12 +65,26 @@ check: $(VENV)/stamp
 	+$(call together,quick types lint layers)
 
 test: $(VENV)/stamp
-	+$(call together,types chromium compose collected lint layers)
+	+$(call together,types chromium compose collected docs lint layers)
 	$(call tests,--tier test)
 
 nightly: $(VENV)/stamp
 	+$(call together,chromium compose collected)
 	$(call tests,--tier nightly --timeout 900)
+	+$(call together,lowest)
+
+# Runs tests in a separate environment with the lowest version of each dependency that pyproject.toml
+# allows and that has a wheel for this Python. The test client of an old Starlette needs httpx.
+lowest: PYTEST = $(LOWEST)/bin/python -m pytest --numprocesses $(CORES) --dist loadgroup
+lowest: $(VENV)/stamp
+	$(BIN)/python -m venv --clear --without-pip $(LOWEST)
+	$(BIN)/uv pip install --quiet --python $(LOWEST)/bin/python --resolution lowest-direct \
+		--only-binary :all: --editable '.[test]' 'httpx>=0.27'
+	$(call tests,$(LOWEST_TESTS))
+
+# Writes the site to build/site. A broken link or anchor is an error; see mkdocs.yml.
+docs: $(VENV)/stamp
+	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build --strict
 
 # The tests of `make check`. They hardly wait, so one worker per core is enough.
 quick: WORKERS = $(CORES)

@@ -55,9 +55,10 @@ jobs:
         with:
           persist-credentials: false
       - run: python3 -m venv .venv
+      # The test client of an old Starlette needs httpx.
       - run: >-
           pipx run uv pip install --python .venv/bin/python --resolution lowest-direct
-          --editable '.[dev]'
+          --editable '.[dev]' 'httpx>=0.27'
       - run: touch .venv/stamp
       - run: make quick
 
