@@ -56,7 +56,7 @@ load and sizes. Only {_FLAGS}.
 """
 _COLUMNS = """\
 The figures are those of commit 529e4ad6, where a hunt without invariants had no
-[small seeds](simulation.md#hunting).
+[small seeds](hunt-reference.md).
 
 - *Seeds*: how many it took until one was invalid; *over N* if none of N was. Of several hunts,
   which begin at seeds far from each other, the median, and in brackets the least and the most.

@@ -127,7 +127,7 @@ def _move_in(own: OwnFiles, spec: Spec, stop: Callable[[], None], needs_mounts: 
         raise MachineError(
             f"--cluster: the test is not the same on the worker on {socket.gethostname()}: "
             f"{found}. It may lack a package, a program or a file that labrys does not send; see "
-            '"On a Dask cluster" in `labrys docs simulation`'
+            '"On a Dask cluster" in `labrys docs hunt-reference`'
         )
 
     def await_interrupt() -> None:
