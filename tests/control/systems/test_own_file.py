@@ -488,7 +488,7 @@ def test_modules_that_others_import_are_not_hidden(tmp_path, name):
 
 
 def test_page_tells_all_that_a_system_can_say() -> None:
-    page = (Path(__file__).parents[3] / "docs" / "own-system.md").read_text()
+    page = (Path(__file__).parents[3] / "docs" / "system-class.md").read_text()
     source = inspect.getsource(ProcessSystem)
     said = source[: source.index("# ---- what a subclass has to work with")]
     names = re.findall(r"^    (?:def )?(\w+)[(:]", said, flags=re.MULTILINE)
@@ -507,7 +507,7 @@ def test_page_tells_all_that_a_system_can_say() -> None:
 
 
 def test_page_tells_each_method_of_a_client_and_who_needs_it() -> None:
-    page = (Path(__file__).parents[3] / "docs" / "own-system.md").read_text()
+    page = (Path(__file__).parents[3] / "docs" / "system-class.md").read_text()
     rows = dict(re.findall(r"(?m)^\| `([^`]+\))` \|.*\| ([^|]*) \|$", page))
     for protocol in (KeyValue, WatchedKeyValue, AnsweringKeyValue, SqlStore, Broker, LogStore):
         assert f"`{protocol.__name__}`" in page
@@ -520,10 +520,10 @@ def test_page_tells_each_method_of_a_client_and_who_needs_it() -> None:
 
 
 def test_classes_named_on_the_page_are_in_one_module() -> None:
-    page = (Path(__file__).parents[3] / "docs" / "own-system.md").read_text()
+    page = (Path(__file__).parents[3] / "docs" / "system-class.md").read_text()
     named = {name for name in re.findall(r"`([A-Z]\w*[a-z]\w*)[`(]", page)}
     assert {"Broker", "Fault", "DefiniteError"} <= named
-    assert named - {*interface.__all__} == {"MyDb", "MyDbClient"}, "only the example's are not"
+    assert named - {*interface.__all__} == set()
 
 
 def called(method: Any) -> str:
