@@ -5,10 +5,12 @@ from typing import Any
 
 import click
 
+from labrys.control.commands._history_files import FILE_HELP, file_options, history_file
 from labrys.control.commands.options import JSON, RUN, RUN_HELP, RUNS_DIR, RunCommand
 
 
-@click.command(cls=RunCommand, epilog=RUN_HELP)
+@file_options()
+@click.command(cls=RunCommand, epilog=f"{RUN_HELP} {FILE_HELP}")
 @RUN
 @click.option("--key", help="Only operations on this key.")
 @click.option("--process", help="Only operations of this process: a number, or nemesis for faults.")
@@ -31,12 +33,15 @@ from labrys.control.commands.options import JSON, RUN, RUN_HELP, RUNS_DIR, RunCo
 @RUNS_DIR
 @JSON
 def history(run: str, runs_dir: Path, as_json: bool, **filters: Any) -> None:
-    """Print the operations of a run, optionally filtered.
+    """Print the operations of a run or history file, optionally filtered.
 
     \b
     Example:  labrys history latest --key k7 --from 11.5 --to 12.5
               labrys history -1 --around 1219
     """
-    from labrys.control.run.inspect_runs import print_history
+    from labrys.control.run.inspect_runs import print_history, print_ops
 
-    print_history(run, runs_dir, as_json=as_json, **filters)
+    if file := history_file(run, filters):
+        print_ops(file.history(), file.name, as_json=as_json, **filters)
+    else:
+        print_history(run, runs_dir, as_json=as_json, **filters)

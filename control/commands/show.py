@@ -1,25 +1,32 @@
 """`labrys show`: how a run ended."""
 
 from pathlib import Path
+from typing import Any
 
 import click
 
+from labrys.control.commands._history_files import FILE_HELP, file_options, history_file
 from labrys.control.commands.options import JSON, RUN, RUN_HELP, RUNS_DIR, RunCommand
 
 
-@click.command(cls=RunCommand, epilog=RUN_HELP)
+@file_options()
+@click.command(cls=RunCommand, epilog=f"{RUN_HELP} {FILE_HELP}")
 @RUN
 @RUNS_DIR
 @JSON
-def show(run: str, runs_dir: Path, as_json: bool) -> None:
-    """Show how a run ended and why.
+def show(run: str, runs_dir: Path, as_json: bool, **how: Any) -> None:
+    """Show the verdict of a run or history file, and explain it.
 
     Prints the verdict, the result of every checker, and the anomaly if there is one.
 
     \b
     Example:  labrys show latest
               labrys show -2
+              labrys show history.edn --model cas-register
     """
-    from labrys.control.run.inspect_runs import show_run
+    from labrys.control.run.inspect_runs import show_file, show_run
 
-    show_run(run, runs_dir, as_json=as_json)
+    if file := history_file(run, how):
+        show_file(file.as_run(), as_json=as_json)
+    else:
+        show_run(run, runs_dir, as_json=as_json)

@@ -109,6 +109,13 @@ def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> st
     from labrys.control.report.anomaly_text import stories
 
     results: dict[str, Any] = msgspec.to_builtins(run.results)
+    if run.read_as is not None:
+        lines = [one_line("  ".join(f"{name}={value}" for name, value in data.facts))]
+        lines += [f"notice: {one_line(notice)}" for notice in data.notices]
+        if run.results.verdict is None:
+            return "\n".join([*lines, data.cause])
+        lines += [*stories(data), *verdict_tree(results, color=color)]
+        return "\n".join([*lines, f"re-check   {one_line(run.results.recheck or '')}"])
     lines = [first_line({**results, **run.spec})]
     lines += [f"tested     {one_line(each)}" for each in run.what_was_tested]
     lines += [f"notice: {one_line(notice)}" for notice in data.notices]
@@ -272,7 +279,7 @@ def op_line(op: Op) -> str:
     return one_line(
         _OP_ROW.format(
             op.index,
-            f"{op.time / 1e9:.6f}",
+            "-" if op.time < 0 else f"{op.time / 1e9:.{9 if 0 < op.time < 1_000 else 6}f}",
             str(op.process),
             "-" if op.node is None else op.node,
             op.type.value,

@@ -9,9 +9,10 @@ import click
 import msgspec
 
 from labrys.checkers.formats.jepsen_edn import jepsen_lines
-from labrys.checkers.history import HistoryError
+from labrys.checkers.history import History, HistoryError
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.report.page import report_page
+from labrys.control.judging.file_run import HistoryFile
+from labrys.control.report.page import file_page, report_page
 from labrys.control.report.trace import trace
 from labrys.control.store.run_directory import RunDirectory, find_run, is_stream, write_atomically
 from labrys.control.store.run_files import read_run
@@ -28,14 +29,21 @@ def export_run(
     key: str | None,
     output: Path | None,
     as_json: bool,
+    _file: HistoryFile | None = None,
 ) -> None:
-    """Write a run in one of `FORMATS` to `output`, or to standard output without one."""
+    """Write a run or file in one of `FORMATS` to `output`, or to standard output without one."""
     if as_json and output is None:
         raise UsageError("--json: its output would mix with the exported run; add --output FILE")
     if key is not None and form != "edn":
         raise UsageError("--key: only with --format edn; the other formats show all keys")
-    run = find_run(reference, runs_dir)
-    content = _CONTENT[form](run, key)
+    if _file is None:
+        run = find_run(reference, runs_dir)
+        source, content = run.path, _CONTENT[form](run, key)
+    else:
+        run, source = None, Path(_file.name)
+        if output is not None and output.resolve() == source.resolve():
+            raise UsageError(f"--output {output}: this would overwrite the history file itself")
+        content = _file_content(_file, form, key)
     if output is None:
         click.echo(content, nl=False)
         return
@@ -44,9 +52,9 @@ def export_run(
     assert_no_link_in_run(output.parent, "--output")
     write_atomically(output, content)
     say = partial(click.echo, err=is_stream(output))  # which may be standard output
-    recheck = _recheck(run, output, key) if form == "edn" else None
+    recheck = _recheck(run, output, key) if run is not None and form == "edn" else None
     if as_json:
-        facts = {"run": str(run.path), "path": str(output), "format": form, "bytes": len(content)}
+        facts = {"run": str(source), "path": str(output), "format": form, "bytes": len(content)}
         say(msgspec.json.encode({**facts, "recheck": recheck}))
         return
     say(f"{output}: {len(content)} bytes")
@@ -54,17 +62,28 @@ def export_run(
         say(f"re-check   {recheck}")
 
 
+def _file_content(file: HistoryFile, form: str, key: str | None) -> bytes:
+    if form == "edn":
+        return _as_edn(file.history(), file.name, key)
+    if form == "trace":
+        return msgspec.json.encode(trace(file.as_run())) + b"\n"
+    return file_page(file.as_run()).encode()
+
+
 def _edn(run: RunDirectory, key: str | None) -> bytes:
-    history = run.read_history()
+    return _as_edn(run.read_history(), run.history, key)
+
+
+def _as_edn(history: History, path: Path | str, key: str | None) -> bytes:
     keys = history.operations_by_key()
     if key is not None and key not in keys:
-        raise UsageError(f"--key {key}: {run.history} has no operation on this key")
+        raise UsageError(f"--key {key}: {path} has no operation on this key")
     try:
         return "".join(f"{line}\n" for line in jepsen_lines(history.ops, key=key)).encode()
     except HistoryError as error:
-        raise UsageError(f"{run.history}: {error}") from error
+        raise UsageError(f"{path}: {error}") from error
     except RecursionError as error:
-        raise UsageError(f"{run.history}: a value is nested too deeply") from error
+        raise UsageError(f"{path}: a value is nested too deeply") from error
 
 
 def _trace(run: RunDirectory, key: str | None) -> bytes:

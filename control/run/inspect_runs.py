@@ -8,11 +8,13 @@ from typing import Any
 import click
 import msgspec
 
-from labrys.checkers.history import encode_op
+from labrys.checkers.history import History, encode_op
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.report import text
+from labrys.control.report.anomaly_text import as_json as anomaly_json
+from labrys.control.report.data.build import report_data
 from labrys.control.report.from_here import from_here
 from labrys.control.spec._project.tested import read_tested
 from labrys.control.store.results import Results
@@ -81,6 +83,17 @@ def show_run(reference: str, runs_dir: Path, *, as_json: bool) -> None:
     click.echo(text.run_page(run.path, color=True), nl=False)
 
 
+def show_file(run: RunFiles, *, as_json: bool) -> None:
+    """Print the verdict of a history file that was read as a run, and explain it."""
+    data = report_data(run)
+    if as_json:
+        anomalies = [anomaly_json(data, anomaly) for anomaly in data.anomalies]
+        more = {"readings": run.read_as, "notices": data.notices, "anomalies": anomalies}
+        click.echo(msgspec.json.encode({**run.results.as_dict(), **more}))
+    else:
+        click.echo(text.page_text(run, data, color=True))
+
+
 def _commands(run: RunDirectory) -> dict[str, str]:
     """Return those of a run's results, as they work from here."""
     spec = _read_spec(run.path / SPEC, None, [])
@@ -92,10 +105,14 @@ def _commands(run: RunDirectory) -> dict[str, str]:
 def print_history(reference: str, runs_dir: Path, *, as_json: bool, **filters: Any) -> None:
     """Print the ops of a run that pass all filters, one line each."""
     run = find_run(reference, runs_dir)
-    history = run.read_history()
+    print_ops(run.read_history(), run.history, as_json=as_json, **filters)
+
+
+def print_ops(history: History, path: Path | str, *, as_json: bool, **filters: Any) -> None:
+    """Print the ops of the history from `path` that pass all filters, one line each."""
     ops = list(_filtered(history.ops, **filters))
     if not ops:
-        click.echo(f"none of the {len(history.ops)} operations in {run.history} matches", err=True)
+        click.echo(f"none of the {len(history.ops)} operations in {path} matches", err=True)
         return
     if as_json:
         for op in ops:

@@ -69,6 +69,8 @@ class RunFiles(msgspec.Struct, frozen=True):
     """What is missing or damaged, one sentence each."""
     what_was_tested: tuple[str, ...] = ()
     """Commit, programs and images, one line each."""
+    read_as: dict[str, Any] | None = None
+    """If `path` is a history file instead of a run directory: how the file was read."""
 
 
 def read_run(path: Path, *, with_logs: bool = True) -> RunFiles:

@@ -38,7 +38,7 @@ def serve_and_print(runs_dir: Path, *, host: str, port: int, as_json: bool) -> N
     hosts = (*_OWN_NAMES, host) if is_private else ("*",)
     catalogue = Catalogue(runs_dir.resolve())
     app = make_app(runs_dir, hosts=hosts, catalogue=catalogue)
-    url = f"http://{f'[{host}]' if ':' in host else host}:{listening.getsockname()[1]}/"
+    url = _url(host, listening)
     if as_json:
         click.echo(msgspec.json.encode({"url": url, "runs_dir": str(runs_dir)}))
     else:
@@ -52,9 +52,33 @@ def serve_and_print(runs_dir: Path, *, host: str, port: int, as_json: bool) -> N
         server.run(sockets=[listening])
 
 
+def serve_page(page: str, name: str, *, host: str, port: int, as_json: bool) -> None:
+    """Serve the report of the history file `name` until interrupted. Raises MachineError."""
+    import uvicorn
+
+    from labrys.control.viewer.app import make_page_app
+
+    with _listen(host, port) as listening:
+        is_private = is_loopback(listening.getsockname()[0])
+        app = make_page_app(page, hosts=(*_OWN_NAMES, host) if is_private else ("*",))
+        url = _url(host, listening)
+        if as_json:
+            click.echo(msgspec.json.encode({"url": url, "file": name}))
+        else:
+            click.echo(f"labrys: the report of {name} is at {url} (press Ctrl-C to stop)")
+            if not is_private:
+                click.echo("labrys: anyone who can reach this address can read it", err=True)
+        config = uvicorn.Config(app, log_level="warning", server_header=False)
+        uvicorn.Server(config).run(sockets=[listening])
+
+
 def is_loopback(address: str) -> bool:
     """Whether an address is reached from this machine only."""
     return ipaddress.ip_address(address.partition("%")[0]).is_loopback
+
+
+def _url(host: str, listening: socket.socket) -> str:
+    return f"http://{f'[{host}]' if ':' in host else host}:{listening.getsockname()[1]}/"
 
 
 def _read_ahead(catalogue: "Catalogue") -> None:

@@ -51,6 +51,7 @@ MOMENT_S: Final = 0.05
 """A phase of the run that took less is not worth a word."""
 RIG_ERROR_CHARS_MAX: Final = 10_000
 """An error of the rig brings the last lines of the nodes' logs with it."""
+_NOT_CHECKED: Final = "This history was not checked. Add --model or --workload to get a verdict."
 _SET_UP_SHARE: Final = 0.04
 """Of the time axis, at most."""
 
@@ -124,7 +125,9 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
         title=name,
         verdict=results.verdict,
         goes_on=run.goes_on,
-        cause=cause(results, goes_on=run.goes_on, clearest=clearest),
+        cause=_NOT_CHECKED
+        if run.read_as is not None and results.verdict is None
+        else cause(results, goes_on=run.goes_on, clearest=clearest),
         facts=_facts(run, workload, environment, nodes, planned, counts, faults, concurrency),
         seed=seed if isinstance(seed, int) else None,
         name=name,
@@ -369,6 +372,13 @@ def _facts(
     concurrency: int,
 ) -> list[tuple[str, str]]:
     results = run.results
+    operations = f"{counts['ok']} ok, {counts['fail']} fail, {counts['info']} info"
+    if run.read_as is not None:
+        read_as = [
+            (name, each if isinstance(each, str) else value_text(each))
+            for name, each in run.read_as.items()
+        ]
+        return [("file", str(run.path)), *read_as, ("operations", operations)]
     bit = sum(1 for fault in faults if fault.bit is True)
     took = [
         f"{name.removesuffix('_s')} {value:.1f} s"
@@ -387,7 +397,7 @@ def _facts(
         ("ended", "interrupted" if results.interrupted else None),
         ("duration", None if results.duration_s is None else f"{results.duration_s:.1f} s"),
         ("phases", ", ".join(took) or None),
-        ("operations", f"{counts['ok']} ok, {counts['fail']} fail, {counts['info']} info"),
+        ("operations", operations),
         ("faults played", f"{len(faults)}, {bit} took effect" if faults else "none"),
     ]
     return [(name, str(value)) for name, value in facts if value is not None]

@@ -1,0 +1,48 @@
+"""The options of `labrys check`, for the other commands that accept a history file."""
+
+import copy
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+
+from labrys.control.commands.check import check
+
+if TYPE_CHECKING:
+    from labrys.control.judging.file_run import HistoryFile
+
+_NOT_SHARED: Final = ("paths", "join", "follow", "no_run_code", "runs_dir", "as_json")
+_SHARED: Final = {one.name: one for one in check.params if one.name not in _NOT_SHARED}
+FILE_HELP: Final = "It can also be a history file, with the same options as for 'labrys check'."
+
+
+def file_options(format_flag: str = "--format") -> Callable[[click.Command], click.Command]:
+    """Return a decorator that adds the options for reading and checking a history file."""
+
+    def add(command: click.Command) -> click.Command:
+        for option in map(copy.copy, _SHARED.values()):
+            if option.name == "file_format":
+                option.opts = [format_flag]
+            command.params.append(option)
+        return command
+
+    return add
+
+
+def history_file(reference: str, options: dict[str, Any]) -> "HistoryFile | None":
+    """Remove the shared options from `options`, and return the file that `reference` names."""
+    from labrys.control.judging.file_run import find_file
+
+    context = click.get_current_context()
+    how = {str(name): options.pop(str(name)) for name in _SHARED}
+    flags: list[str] = []
+    for name, value in how.items():
+        option = _SHARED[name]
+        if context.get_parameter_source(name) is not click.core.ParameterSource.COMMANDLINE:
+            continue
+        if isinstance(value, bool):
+            flags.append((option.opts if value else option.secondary_opts)[0])
+        else:
+            for each in value if isinstance(value, tuple) else [value]:
+                flags += [option.opts[0], str(each)]
+    return find_file(reference, how, flags)
