@@ -45,17 +45,29 @@ def test_the_page_of_roles_shows_its_whole_example_which_has_at_most_50_lines() 
     assert len(example.splitlines()) <= 50
 
 
-def test_the_readme_leads_to_every_page() -> None:
-    named = {link.partition("#")[0] for link in links(ROOT / "README.md")}
-    pages = {f"docs/{page.name}" for page in (ROOT / "docs").glob("*.md")}
-    assert pages - named == set()
+def test_the_index_leads_to_every_page() -> None:
+    docs = ROOT / "docs"
+    named = {link.partition("#")[0] for link in links(docs / "index.md")}
+    pages = [*docs.glob("*.md"), *docs.glob("systems/*.md")]
+    assert {page.relative_to(docs).as_posix() for page in pages} - named == {"index.md"}
+    assert "docs/index.md" in links(ROOT / "README.md")
 
 
-def test_the_readme_has_the_figures_of_the_table_of_bugs() -> None:
-    figures = re.findall(r"A hunt finds (\d+ of \d+) bugs", (ROOT / "docs/bugs.md").read_text())
-    (row,) = re.findall(r"(?m)^\| seeded bugs .*", (ROOT / "README.md").read_text())
-    assert len(figures) == 2
-    assert re.findall(r"\d+ of \d+", row) == figures
+def test_the_readme_has_the_figures_of_the_yardstick() -> None:
+    yardstick = (ROOT / "benchmarks/yardstick/README.md").read_text()
+    results = dict(re.findall(r"(?m)^\| `([\w-]+)` \| [\d, ]+ \| (.*)", yardstick))
+    measured = [
+        figures(results[goal])[0]
+        for goal in ("yardstick", "held-out", "clients-alone", "invariants")
+    ]
+    rows = re.findall(r"(?m)^\| Bugs seeded .*", (ROOT / "README.md").read_text())
+    assert figures(" ".join(rows)) == measured
+
+
+def figures(text: str) -> list[tuple[set[str], str]]:
+    """The counts and the total of each figure such as `24, 24 and 25 of 25`."""
+    found = re.findall(r"(\d+(?:(?:,| and| or) \d+)*) of (\d+)", text)
+    return [(set(re.findall(r"\d+", counts)), total) for counts, total in found]
 
 
 def sources_named_in(page: Path) -> Iterator[tuple[Path, str]]:
