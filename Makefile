@@ -75,7 +75,7 @@ nightly: $(VENV)/stamp
 
 # Runs tests in a separate environment with the lowest version of each dependency that pyproject.toml
 # allows and that has a wheel for this Python. The test client of an old Starlette needs httpx.
-lowest: PYTEST = $(LOWEST)/bin/python -m pytest --numprocesses $(CORES) --dist loadgroup
+lowest: PYTEST = $(LOWEST)/bin/python -m pytest
 lowest: $(VENV)/stamp
 	$(BIN)/python -m venv --clear --without-pip $(LOWEST)
 	$(BIN)/uv pip install --quiet --python $(LOWEST)/bin/python --resolution lowest-direct \
