@@ -5,6 +5,7 @@ Where a history does not say which node a client talked to, the process is named
 
 import re
 from collections.abc import Iterable, Mapping
+from datetime import UTC, datetime
 from typing import Any, Final
 
 import msgspec
@@ -17,7 +18,9 @@ from labrys.checkers.verdict import Finding
 
 _VALUE_CHARS_MAX: Final = 60
 _HALF_MS_NS: Final = 500_000
-_TIME: Final = re.compile(r" at \d+\.\d{3} s\b")
+_TIME: Final = re.compile(r" at (?:\d+\.\d{3} s|[\d-]{10}T[\d:.]+Z)\b")
+_DATES_NS: Final = range(10**18, 4 * 10**18)
+"""As times since 1970, these are the years 2001 to 2096. No test runs for that long."""
 _OP: Final = re.compile(r"\bops? \d")
 _NUMBERS_MAX: Final = 6
 UNWRITTEN: Final = "Value that was never"
@@ -43,8 +46,19 @@ def at(time_ns: int) -> str:
 
     A time that would be rounded to zero keeps all its digits: other tools often count in ticks.
     """
+    if date := date_text(time_ns):
+        return f" at {date}"
     digits = 9 if 0 < time_ns < _HALF_MS_NS else 3
     return f" at {time_ns / 1e9:.{digits}f} s" if time_ns >= 0 else ""
+
+
+def date_text(time_ns: int) -> str | None:
+    """Return a wall-clock time as `2026-01-01T10:00:00.500Z`, or None for any other time."""
+    if not _DATES_NS.start <= time_ns < _DATES_NS.stop:
+        return None
+    seconds, fraction_ns = divmod(time_ns, 10**9)
+    fraction = f"{fraction_ns:09}".removesuffix("000").removesuffix("000")
+    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%dT%H:%M:%S}.{fraction}Z"
 
 
 def with_op_numbers(finding: Finding) -> Finding:

@@ -42,6 +42,8 @@ def history(run: str, runs_dir: Path, as_json: bool, **filters: Any) -> None:
     from labrys.control.run.inspect_runs import print_history, print_ops
 
     if file := history_file(run, filters):
-        print_ops(file.history(), file.name, as_json=as_json, **filters)
+        recorded = file.history()
+        digits = 9 if any(op.time > 0 and op.time % 1_000 for op in recorded.ops) else 6
+        print_ops(recorded, file.name, as_json=as_json, digits=digits, **filters)
     else:
         print_history(run, runs_dir, as_json=as_json, **filters)

@@ -11,6 +11,7 @@ import msgspec
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.history import History, HistoryError
 from labrys.checkers.op import Op
+from labrys.checkers.wording import at
 from labrys.control.errors import UsageError
 from labrys.control.given_file import given_file
 from labrys.control.judging import check
@@ -100,7 +101,7 @@ def _drawable(ops: Sequence[Op]) -> tuple[Sequence[Op], tuple[str, ...]]:
         )
     elif first > _LATE_START_NS:
         times = [time - first for time in times]
-        notice = f"the timeline counts from the first event, at {first / 1e9:.3f} s in the file"
+        notice = f"the timeline counts from the first event, which is{at(first)}"
     else:
         return ops, ()
     moved = [msgspec.structs.replace(op, time=time) for op, time in zip(ops, times, strict=True)]

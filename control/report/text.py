@@ -17,6 +17,7 @@ from labrys.checkers.run._facts.notes import Note, notes_of
 from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import EXIT_CODES, CheckResult, Finding, Verdict
+from labrys.checkers.wording import date_text
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED
 from labrys.control.report._wording.failed_set_up import worth_showing
@@ -274,12 +275,12 @@ def _note_lines(notes: Sequence[Note], rest: str) -> Iterator[str]:
             yield f"  ... {counted(more, 'more line')}, {rest}"
 
 
-def op_line(op: Op) -> str:
+def op_line(op: Op, *, digits: int = 6) -> str:
     """Return one event of a history in aligned columns; what is absent is a dash."""
     return one_line(
         _OP_ROW.format(
             op.index,
-            "-" if op.time < 0 else f"{op.time / 1e9:.{9 if 0 < op.time < 1_000 else 6}f}",
+            _time_text(op.time, digits),
             str(op.process),
             "-" if op.node is None else op.node,
             op.type.value,
@@ -291,10 +292,18 @@ def op_line(op: Op) -> str:
     )
 
 
-def op_lines(ops: Iterable[Op]) -> Iterator[str]:
+def _time_text(time_ns: int, digits: int) -> str:
+    if time_ns < 0:
+        return "-"
+    return date_text(time_ns) or f"{time_ns / 1e9:.{digits}f}"
+
+
+def op_lines(ops: Iterable[Op], *, digits: int = 6) -> Iterator[str]:
     """Return a header and a line for each event."""
-    yield OP_HEADER
-    yield from map(op_line, ops)
+    ops = list(ops)
+    date = date_text(ops[0].time) if ops else None
+    yield OP_HEADER.replace("time".rjust(13), "time".rjust(len(date))) if date else OP_HEADER
+    yield from (op_line(op, digits=digits) for op in ops)
 
 
 def verdict_word(verdict: Verdict | None) -> str:

@@ -108,7 +108,9 @@ def print_history(reference: str, runs_dir: Path, *, as_json: bool, **filters: A
     print_ops(run.read_history(), run.history, as_json=as_json, **filters)
 
 
-def print_ops(history: History, path: Path | str, *, as_json: bool, **filters: Any) -> None:
+def print_ops(
+    history: History, path: Path | str, *, as_json: bool, digits: int = 6, **filters: Any
+) -> None:
     """Print the ops of the history from `path` that pass all filters, one line each."""
     ops = list(_filtered(history.ops, **filters))
     if not ops:
@@ -119,7 +121,7 @@ def print_ops(history: History, path: Path | str, *, as_json: bool, **filters: A
             click.echo(encode_op(op))
         return
     named = _with_partner(history.ops, filters["around"])
-    header, *lines = text.op_lines(ops)
+    header, *lines = text.op_lines(ops, digits=digits)
     click.echo(header)
     for op, line in zip(ops, lines, strict=True):
         click.echo(f">{line[1:]}" if op.index in named else line)

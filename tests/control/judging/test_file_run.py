@@ -38,3 +38,16 @@ def test_file_is_explained_and_nothing_is_written(tmp_path: Path, text: str, mod
     assert "invoke" in output(history, file)
     assert "invalid: recorded" in output(export, file, "--format", "html", "--model", model)
     assert list(tmp_path.iterdir()) == [file]
+
+
+def test_dates_are_printed_as_dates(tmp_path: Path) -> None:
+    file = tmp_path / "log.csv"
+    file.write_text(DATED)
+    assert "read 1 at 2026-01-01T10:00:00.500Z" in output(show, file, "--model", "kv")
+    assert "2026-01-01T10:00:00.500Z" in output(history, file)
+
+
+def test_ticks_keep_their_digits(tmp_path: Path) -> None:
+    file = tmp_path / "ticks.jsonl"
+    file.write_text('{"type": "invoke", "process": 0, "f": "read", "time": 45}\n')
+    assert "0.000000045" in output(history, file)
