@@ -41,13 +41,13 @@ def test_commands_print_what_stands_in_the_tutorial(tmp_path: Path) -> None:
         (', system_options={"strict": True}', "1 passed"),
     ],
 )
-def test_example_of_the_readme_finds_the_stale_read(
+def test_example_of_the_pytest_page_finds_the_stale_read(
     tmp_path: Path, options: str, told: str
 ) -> None:
     (example,) = re.findall(
-        r"(?ms)^```python\n(import pytest.*?)^```", (ROOT / "README.md").read_text()
+        r"(?m)^```python\n(import pytest[^`]*mydb[^`]*)^```", (ROOT / "docs/pytest.md").read_text()
     )
-    assert len([line for line in example.splitlines() if line]) == 7, "the heading says seven"
+    assert len([line for line in example.splitlines() if line]) == 7
     (tmp_path / "test_example.py").write_text(
         example.replace(', env="sim"', f', env="sim"{options}')
     )
