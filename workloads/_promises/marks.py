@@ -55,9 +55,9 @@ operation: Final = _decorator(Kind.OPERATION, "Mark a method that may change its
 query: Final = _decorator(
     Kind.QUERY, "Mark a method that changes nothing and returns what it read."
 )
-invariant: Final = _decorator(Kind.INVARIANT, "Mark a method whose assertions hold at all times.")
+invariant: Final = _decorator(Kind.INVARIANT, "Mark a method whose assertions must always hold.")
 eventually: Final = _decorator(
-    Kind.EVENTUALLY, "Mark a method whose assertions hold some time after the last fault."
+    Kind.EVENTUALLY, "Mark a method whose assertions must eventually hold after the last fault."
 )
 
 
