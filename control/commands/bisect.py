@@ -39,7 +39,7 @@ from labrys.control.errors import UsageError
 )
 @click.option(
     "--kind",
-    help="Follow findings of this kind, e.g. lost or crash.  [default: the first that BAD shows]",
+    help="Track findings of this kind, e.g. lost or crash.  [default: the first kind found in BAD]",
 )
 @click.option(
     "--confirm",
@@ -47,8 +47,8 @@ from labrys.control.errors import UsageError
     default=_CONFIRM,
     show_default=True,
     metavar="N",
-    help="Valid runs that the revision before the first bad one needs. Fewer may overlook a bug "
-    "that was rare at first.",
+    help="Number of valid runs required on the revision before the first bad one. A lower "
+    "number may miss a bug that was rare at first.",
 )
 @spec_options
 @RUNS_DIR
@@ -64,12 +64,12 @@ def bisect(
     as_json: bool,
     **given: Any,
 ) -> int:
-    """Find the release or commit that brought a bug.
+    """Find the release or commit that introduced a bug.
 
-    Only some runs may show the bug. The test runs on GOOD, on BAD and on revisions between them, as
-    often as it takes to be sure.
-    With --git, each commit is built in a git worktree of its own, whose folder your system's file
-    finds in the environment variable LABRYS_BUILD. Ctrl-C prints what is known so far.
+    A bug may appear in only some runs, so labrys repeats the test on GOOD, BAD and revisions
+    between them until it is confident. With --git, each commit is built in its own git worktree.
+    Your system file can read the worktree's path from the environment variable LABRYS_BUILD.
+    Ctrl-C prints what is known so far.
 
     \b
     Exit codes: 0 the first bad revision was found, 3 it cannot be decided,

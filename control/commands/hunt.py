@@ -26,18 +26,18 @@ _NOT_ATTACHED: Final = (
 @click.option(
     "--seeds",
     type=click.IntRange(min=1),
-    help="Number of seeds to try.  [default: 100, with --time-budget no limit]",
+    help="Number of seeds to try.  [default: 100, or no limit with --time-budget]",
 )
 @click.option(
     "--time-budget",
     metavar="TIME",
-    help="End the hunt after this time, e.g. 45m or 1h30m.",
+    help="Stop after this time, e.g. 45m or 1h30m.",
 )
 @click.option(
     "--jobs",
     type=click.IntRange(min=1),
     metavar="N",
-    help="Number of seeds at a time.  [default: one per core, on real nodes 1]",
+    help="Number of seeds to run in parallel.  [default: one per core, or 1 on real nodes]",
 )
 @click.option(
     "--cluster",
@@ -50,21 +50,21 @@ _NOT_ATTACHED: Final = (
     default=1,
     show_default=True,
     metavar="N",
-    help="Stop after N failing seeds; 0: try all seeds.",
+    help="Stop after N failing seeds. With 0, try all seeds.",
 )
 @click.option(
     "--set-aside",
     multiple=True,
     metavar="NAME",
-    help="Only count failures of this name, as a hunt prints it, e.g. linearizable:stale. "
-    "Repeatable.",
+    help="Count failures with this name, but do not treat them as findings. Use the name that"
+    " the hunt prints, e.g. linearizable:stale. May be repeated.",
 )
 @TO_THE_END
 @click.option(
     "--swarm/--no-swarm",
     default=None,
-    help="Choose every option that you did not set at random for each seed.  "
-    "[default: --swarm, with SPEC.yaml --no-swarm]",
+    help="For each seed, choose random values for the options that you did not set.  "
+    "[default: --swarm, or --no-swarm with SPEC.yaml]",
 )
 def hunt(
     runs_dir: Path,
@@ -81,9 +81,8 @@ def hunt(
 ) -> int:
     """Run one test with many seeds until one fails.
 
-    The first seed is --seed, the others follow it. Runs that fail are stored, others are only
-    counted. The failures are grouped by their cause. The seeds are simulated, unless --env names
-    real nodes. --json prints a line for each seed.
+    Runs are simulated unless --env selects real nodes. Seeds count up from --seed. Only failing
+    runs are stored, and failures are grouped by cause. --json prints one line per seed.
 
     \b
     Example:  labrys hunt --bug lose-tail --seeds 200

@@ -76,13 +76,15 @@ def _assert_plain_dashes(word: str) -> None:
 
 _FLAGS: Final = (
     click.argument("words", nargs=-1, metavar="[ARGUMENT]..."),
-    click.option("--bin", "program", required=True, metavar="FILE", help="The program of a node."),
+    click.option(
+        "--bin", "program", required=True, metavar="FILE", help="The program that each node runs."
+    ),
     click.option(
         "-w",
         "--workload",
         default="lin-kv",
         show_default=True,
-        help="The name of a workload in Maelstrom, e.g. echo or broadcast.",
+        help="Maelstrom workload, e.g. echo or broadcast.",
     ),
     click.option(
         "--node-count",
@@ -94,7 +96,7 @@ _FLAGS: Final = (
         "--nodes",
         "node_names",
         metavar="NAME,...",
-        help="Their names, which count up from n0 or n1. --node-count overrides it.",
+        help="Node names, counting up from n0 or n1. --node-count overrides this flag.",
     ),
     click.option(
         "--concurrency",
@@ -104,7 +106,7 @@ _FLAGS: Final = (
     click.option(
         "--nemesis",
         metavar="KIND,...",
-        help="Faults: partition, kill, pause, or any other of --faults.",
+        help="Faults to inject, e.g. partition, kill or pause. Accepts the same kinds as --faults.",
     ),
     click.option(
         "--nemesis-interval",
@@ -118,7 +120,7 @@ _FLAGS: Final = (
     click.option(
         "--latency-dist",
         metavar="NAME",
-        help="Its distribution: constant, uniform or exponential.  [default: constant]",
+        help="Latency distribution: constant, uniform or exponential.  [default: constant]",
     ),
     click.option(
         "--topology",
@@ -128,34 +130,39 @@ _FLAGS: Final = (
     click.option(
         "--consistency-models",
         metavar="LEVEL",
-        help="For transactions: the level that they promise.  [default: strict-serializable]",
+        help="The consistency level to check transactions against.  [default: strict-serializable]",
     ),
     click.option("--key-count", type=int, metavar="N", help="How many keys are in use at once."),
     click.option(
         "--max-txn-length",
         type=int,
         metavar="N",
-        help="The most steps that a transaction has.  [default: 4]",
+        help="Maximum number of steps in a transaction.  [default: 4]",
     ),
     click.option(
         "--max-writes-per-key",
         type=int,
         metavar="N",
-        help="After so many writes a key is replaced by a new one.  [default: 16]",
+        help="Replace a key with a new one after N writes.  [default: 16]",
     ),
     click.option(
         "--max-messages-per-op",
         type=float,
         metavar="N",
-        help="Invalid if nodes and services send each other more messages for each operation.",
+        help="Fail the test if nodes and services exchange more than N messages per operation.",
     ),
     click.option(
         "--stable-median-ms",
         type=float,
         metavar="MS",
-        help="For broadcast and g-set: invalid if the median stable latency is higher.",
+        help="For broadcast and g-set: fail the test if the median stable latency exceeds MS.",
     ),
-    click.option("--stable-max-ms", type=float, metavar="MS", help="The same for the highest one."),
+    click.option(
+        "--stable-max-ms",
+        type=float,
+        metavar="MS",
+        help="For broadcast and g-set: fail the test if the maximum stable latency exceeds MS.",
+    ),
     click.option("--log-stderr", is_flag=True, default=None, help="Print what the nodes log."),
     click.option(
         "--log-net-send", is_flag=True, default=None, help="Print each message when it is sent."
@@ -165,7 +172,7 @@ _FLAGS: Final = (
     ),
 )
 _HELP: Final = {
-    "env": "local (plain processes) or sim (simulated).  [default: local; of a hunt sim]",
+    "env": "local (plain processes) or sim (simulated).  [default: local, or sim for a hunt]",
     "rate": "Operations per second, of all clients together.  [default: 5]",
     "op_timeout": "Time limit for one operation, in seconds.  [default: 5; for lin-kv 1, or ten "
     "latencies]",
@@ -194,7 +201,7 @@ def _flags_of(command: click.Command) -> Callable[[F], F]:
 def maelstrom() -> None:
     """Test a program that was written for Maelstrom.
 
-    Its command lines work with labrys in front; they also take labrys' flags, such as --json.
+    Put labrys in front of a Maelstrom command line. You can add labrys flags such as --json.
 
     \b
     Example:  labrys maelstrom test -w lin-kv --bin ./raft --node-count 3 --nemesis partition

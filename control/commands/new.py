@@ -47,8 +47,8 @@ _EXAMPLE_CLASSES: Final = {"mydb": "MyDb", "myapp": "MyApp"}
 @click.option(
     "--ci",
     type=click.Choice(["github", "gitlab"]),
-    help="Write a job for GitHub or GitLab that runs the test every night, and those files "
-    "for it that are missing.",
+    help="Write a nightly job for GitHub or GitLab. Also writes any missing files that the "
+    "job needs.",
 )
 def new(
     name: str | None,

@@ -49,12 +49,12 @@ def shrink(
 ) -> int:
     """Find the smallest test that fails like a stored run.
 
-    It has as few faults as possible, then as few operations and nodes, and a short time limit. The
+    labrys minimizes the faults first, then the operations, the nodes and the time limit. The
     result is stored as a run, with a spec that lists what happens step by step. Ctrl-C keeps the
     smallest test so far.
 
-    A run on real nodes may not fail each time. It is replayed a few times first, to find out how
-    many tries a smaller test needs, and how long they take.
+    A run on real nodes may not fail each time. labrys first replays it a few times to estimate
+    how many tries each smaller test needs, and how long they take.
 
     \b
     Exit codes: 0 the smaller test was stored, 3 RUN did not fail again,

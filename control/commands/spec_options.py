@@ -30,26 +30,26 @@ _OPTIONS: Final = (
     click.argument(
         "spec_file", metavar="[SPEC.yaml]", required=False, type=click.Path(path_type=Path)
     ),
-    click.option("--name", help="Name of the test; its runs are stored in a folder of that name."),
+    click.option("--name", help="Name of the test, and of the folder that stores its runs."),
     click.option(
         "--env",
         shell_complete=completion.environment,
-        help="Where the nodes run: docker, netns (network namespaces on this machine), ssh, sim "
-        "(simulated), local (only for --system maelstrom) or auto (docker if available, otherwise "
-        "netns). For labrys hunt, auto means sim.  [default: auto]",
+        help="Where the nodes run, e.g. docker or sim. Values: docker, netns (network namespaces "
+        "on this machine), ssh, sim (deterministic simulation), local (only for --system "
+        "maelstrom) or auto. In a hunt, auto means sim. Otherwise it means docker if "
+        "available, or else netns.  [default: auto]",
     ),
     click.option("--nodes", type=int, help="Number of nodes.  [default: 5]"),
     click.option(
         "--roles",
         metavar="ROLE=N,...",
-        help="For a system with roles: the number of nodes of each, e.g. app=2,db=3.  "
-        "[default: as its file says]",
+        help="Number of nodes for each role of the system, e.g. app=2,db=3.  [default: set by the"
+        " system file]",
     ),
     click.option(
         "--system",
         shell_complete=completion.system,
-        help="Database to test, by name (e.g. etcd, redis), or your own file: ./mydb.py.  "
-        "[default: raftkv]",
+        help="System to test, e.g. etcd, redis or ./mydb.py.  [default: raftkv]",
     ),
     click.option(
         "--system-option",
@@ -67,9 +67,9 @@ _OPTIONS: Final = (
     click.option(
         "--workload",
         shell_complete=completion.workload,
-        help="Operations that the clients send: a workload of labrys or of your own file. all: "
-        "every workload that the database supports.  [default: register, or the first that it "
-        "supports]",
+        help="Operations that the clients send. Name a built-in workload or one from your own "
+        "file. Use all to run every workload that the system supports.  [default: register, "
+        "or the first supported workload]",
     ),
     click.option(
         "--option",
@@ -82,15 +82,17 @@ _OPTIONS: Final = (
         "--faults",
         shell_complete=completion.faults,
         metavar="KIND[:CHOICE+...],...",
-        help="Kinds of faults to inject, e.g. partition,kill, or all; labrys doctor --faults lists "
-        "them. kill:all+leader limits the targets of a kind. A YAML mapping sets every detail.",
+        help="Faults to inject, e.g. partition,kill or all. This is Jepsen's nemesis. labrys "
+        "doctor --faults lists the kinds. To limit the targets of a kind, write e.g. "
+        "kill:all+leader. To set other options, pass a YAML mapping.",
     ),
     click.option(
         "--fault-timing",
         metavar="application|cluster",
-        help="application: one short fault at a time, aimed at requests in flight, and time to "
-        "recover. cluster: overlapping faults, at fixed times or in rounds.  [default: application "
-        "for a system with roles or marked methods, unless you set the times]",
+        help="How faults are scheduled. application injects one short fault at a time during "
+        "requests, and leaves time to recover. cluster injects overlapping faults, at fixed "
+        "times or in rounds.  [default: application for a system with roles or marked "
+        "methods, unless you set the times]",
     ),
     click.option(
         "--fault-interval",
@@ -102,65 +104,67 @@ _OPTIONS: Final = (
         "--fault-quiet",
         type=float,
         metavar="S",
-        help="Mean seconds between a fault and the next. 0: faults overlap.  "
-        "[default: --fault-interval]",
+        help="Mean pause between faults, in seconds. With 0, faults overlap.  [default: "
+        "--fault-interval]",
     ),
     click.option(
         "--faults-at-once",
         type=int,
         metavar="N",
-        help="How many kinds of faults run at once.  [default: all if there are at most 4]",
+        help="Number of fault kinds that can be active at once.  [default: all if there are at "
+        "most 4]",
     ),
     click.option(
         "--fault-rounds",
         type=int,
         metavar="N",
-        help="End the run after N faults, or at the time limit. Their times follow the election "
-        "time that is observed, and each waits for a few acknowledged writes.  "
+        help="End the run after N faults, or at the time limit. Fault timing adapts to the "
+        "observed election time, and each fault waits for a few acknowledged writes.  "
         "[default: fixed times]",
     ),
     click.option(
         "--pivots",
         metavar="STYLE",
-        help="With --fault-rounds: keep a minority away, swap it for another in each round, and "
-        "crash the one node that both majorities share. Aimed at elections, logs or snapshots.",
+        help="With --fault-rounds: in each round, isolate a different minority and crash the node"
+        " that is in both the old and the new majority. Values: elections, logs, snapshots.",
     ),
     click.option(
         "--moves",
         type=int,
         metavar="N",
-        help="With --env sim: play N moves, as most seeds of a hunt do. A move swaps the minority "
-        "that is kept away, and can end at a step of the protocol or with a crash at a file "
-        "operation. Clients ask only when an answer may have changed.",
+        help="With --env sim: run N moves, as most seeds of a hunt do. Each move isolates a "
+        "different minority, and can end at a protocol step or with a crash during a file "
+        "operation. Clients send requests only when the response may have changed.",
     ),
     click.option(
         "--fault-plan",
         metavar="FILE|RUN",
-        help="Inject faults at fixed times: those of an earlier run, or a YAML list with at_s, "
-        "hold_s, kind and options.",
+        help="Inject faults at fixed times. Name an earlier run to repeat its faults, or a YAML "
+        "list whose entries have at_s, hold_s, kind and options.",
     ),
     click.option(
         "--operations",
         metavar="FILE|RUN",
-        help="Send operations at fixed times: those of an earlier run, or a YAML list with at_s, "
-        "worker, f, key and value.",
+        help="Send operations at fixed times. Name an earlier run to repeat its operations, or a "
+        "YAML list whose entries have at_s, worker, f, key and value.",
     ),
     click.option(
         "--time-limit",
         type=_seconds,
         metavar="S",
-        help="How long clients and faults run, in seconds or as 45m, 24h.  [default: 60]",
+        help="How long clients and faults run. Give seconds, or a duration such as 45m or 24h.  "
+        "[default: 60]",
     ),
     click.option(
-        "--rate", type=float, help="Operations per second, of all clients together.  [default: 200]"
+        "--rate", type=float, help="Total operations per second across all clients.  [default: 200]"
     ),
     click.option("--concurrency", type=int, help="Number of concurrent clients.  [default: 10]"),
     click.option(
         "--follow-leader",
         is_flag=True,
         default=None,
-        help="Clients mostly go to the nodes that serve them, and faults also aim at the leader of "
-        "a system that does not name it.",
+        help="Send most requests to the nodes that serve them successfully. Faults can then "
+        "target the leader even if the system does not report which node leads.",
     ),
     click.option(
         "--op-timeout",
@@ -172,19 +176,22 @@ _OPTIONS: Final = (
         "--progress-within",
         type=float,
         metavar="S",
-        help="Invalid if no operation, or no write, succeeds for this long while no fault touches "
-        "a majority of the nodes.  [default: what the system promises, if it does]",
+        help="Fail the test if no operation, or no write, succeeds for this many seconds while a "
+        "majority of the nodes is free of faults.  [default: the limit that the system "
+        "declares, if any]",
     ),
     click.option(
         "--availability",
         metavar="total|FRACTION",
         callback=lambda context, option, text: _availability(text),
-        help="Invalid unless all operations of the main phase succeed, or this fraction of them.",
+        help="Fail the test unless this fraction of the operations in the main phase succeeds. "
+        "total means all of them.",
     ),
     click.option(
         "--seed",
         type=int,
-        help="Seed of all random choices; the same seed gives the same plan.  [default: random]",
+        help="Seed for all random choices. The same seed gives the same plan, and reproduces a "
+        "simulated run exactly.  [default: random]",
     ),
     click.option(
         "--check-timeout",
@@ -202,48 +209,50 @@ _OPTIONS: Final = (
         "--no-invariants",
         is_flag=True,
         default=None,
-        help="Judge only what the clients saw, as with a database whose inside is unknown: not the "
-        "states and logs of the nodes, which show most faults of raftkv first.",
+        help="Black-box mode: check only the client history, and ignore node state and logs.",
     ),
     click.option(
         "--regression",
         is_flag=True,
         default=None,
-        help="With the operations or moves of a run that failed: valid if all were sent and all "
-        "faults applied, however few there are. labrys shrink sets it.",
+        help="Treat the operations or moves of a failed run as a regression test. However short "
+        "it is, the test can be valid once all operations were sent and all faults applied. "
+        "labrys shrink sets this flag.",
     ),
     click.option(
         "--native",
         is_flag=True,
         default=None,
-        help="In the simulation: run Python programs and clients on the native kernel too. labrys "
-        "does so by itself when the Python guest refuses one.",
+        help="Simulate Python programs and clients at system-call level, which is slower but "
+        "supports C extensions. labrys chooses this automatically when needed.",
     ),
     click.option(
         "--cores",
         type=int,
         metavar="N",
-        help="On the native kernel: the number of cores of a node.  [default: drawn by the seed]",
+        help="In system-call simulation: the number of cores per node.  [default: chosen by the "
+        "seed]",
     ),
     click.option(
         "--preempt-every",
         type=int,
         metavar="N",
-        help="On the native kernel: another thread may run before one in N system calls. 0: only "
-        "when a thread waits or its time slice ends.  [default: drawn by the seed]",
+        help="In system-call simulation: allow a thread switch before one in N system calls. With"
+        " 0, threads switch only when they block or their time slice ends.  [default: chosen"
+        " by the seed]",
     ),
     click.option(
         "--stall-every",
         type=int,
         metavar="N",
-        help="On the native kernel: before one in N system calls a thread loses its core for up "
-        "to 200 ms. 0: never.  [default: drawn by the seed]",
+        help="In system-call simulation: stall a thread for up to 200 ms before one in N system "
+        "calls. 0 disables stalls.  [default: chosen by the seed]",
     ),
     click.option(
         "--date",
         metavar="YYYY-MM-DD",
-        help="In the simulation: the day on which the clocks of the nodes begin.  "
-        "[default: 2000-01-01, and for containers tomorrow]",
+        help="In simulation: the date on which the nodes' clocks start.  [default: 2000-01-01, or"
+        " tomorrow for containers]",
     ),
 )
 
@@ -252,19 +261,20 @@ _OF_COMPOSE = (
         "--compose",
         metavar="FILE",
         multiple=True,
-        help="Start this compose file for the test, and remove everything afterwards. With --env "
-        "sim its containers are simulated. May be repeated: later files override.",
+        help="Start this compose file for the test. Everything is removed afterwards. With --env "
+        "sim, the containers are simulated. May be repeated; later files override earlier "
+        "ones.",
     ),
     click.option(
         "--services",
         metavar="A,B,...",
-        help="With --compose or --attach: the service of each node, or the name of its container. "
-        "Each replica of a service is a node; app:2 is only the second.",
+        help="With --compose or --attach: the services or container names to use as nodes. Each "
+        "replica of a service is a node; app:2 selects only the second replica.",
     ),
     click.option(
         "--ports",
         metavar="A,B,...",
-        help="The port for clients in each of --services.  [default: that of the system]",
+        help="The client port of each entry in --services.  [default: the system's port]",
     ),
     click.option(
         "--without", metavar="A,B,...", help="With --compose: services that are not started."

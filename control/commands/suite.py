@@ -22,8 +22,8 @@ _WITH_MERGE: Final = ("suite_file", "merge", "seed", "shrink", "jobs", "runs_dir
 @click.option(
     "--time-budget",
     metavar="TIME",
-    help="Start no new run after this time, e.g. 45m or 1h30m; the next night continues with the "
-    "rest.",
+    help="Start no new run after this time, e.g. 45m. The next night continues with the "
+    "remaining tests.",
 )
 @click.option(
     "--shard", metavar="I/N", default="1/1", show_default=True, help="Run only part I of N."
@@ -33,19 +33,20 @@ _WITH_MERGE: Final = ("suite_file", "merge", "seed", "shrink", "jobs", "runs_dir
     multiple=True,
     metavar="FOLDER",
     type=click.Path(path_type=Path, exists=True, file_okay=False),
-    help="Run nothing, but sum up the shards below this folder as one night. Repeatable.",
+    help="Merge the results of the shards in this folder into one summary, without running "
+    "tests. May be repeated.",
 )
 @click.option(
     "--shrink",
     metavar="TIME",
-    help="After the runs, shrink one run of each bug, in this time altogether, e.g. 10m. It is a "
-    "part of --time-budget.",
+    help="After the runs, spend up to this much time in total, e.g. 10m, on shrinking one run"
+    " per bug. The time counts toward --time-budget.",
 )
 @click.option(
     "--only",
     multiple=True,
     metavar="NAME",
-    help="Run only the test of this name, or those that fit a pattern, e.g. 'etcd-*'. Repeatable.",
+    help="Run only tests that match this name or pattern, e.g. 'etcd-*'. May be repeated.",
 )
 @click.option("--count", type=click.IntRange(min=1), metavar="N", help="Repeat each test N times.")
 @click.option(
@@ -63,7 +64,7 @@ _WITH_MERGE: Final = ("suite_file", "merge", "seed", "shrink", "jobs", "runs_dir
     type=click.IntRange(min=0),
     default=1,
     show_default=True,
-    help="How often to repeat a run that ended with an error of labrys or of the machine.",
+    help="Number of retries for a run that ends with a labrys or machine error.",
 )
 @click.option(
     "--keep",

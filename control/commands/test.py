@@ -27,7 +27,7 @@ from labrys.control.systems.file_names import short_name
 @click.option(
     "--attach",
     is_flag=True,
-    help="Test containers that are running already, and leave them as they were.",
+    help="Test containers that are already running, and leave them as they were.",
 )
 @RUNS_DIR
 @click.option(
@@ -41,15 +41,15 @@ from labrys.control.systems.file_names import short_name
     "changes",
     multiple=True,
     metavar="KEY=VALUE",
-    help="Run the test several times, by turns with this option or field changed, e.g. "
-    "sync=always or nodes=1, and compare how often both fail. May be repeated.",
+    help="A/B test: alternate runs with and without this setting, e.g. sync=always or "
+    "nodes=1, and compare the failure rates. May be repeated.",
 )
 @click.option(
     "--count",
     type=click.IntRange(min=1),
     default=5,
     show_default=True,
-    help="With --control: how often to run the test, and its control.",
+    help="With --control: the number of runs with each setting.",
 )
 @JSON
 def test(

@@ -1,0 +1,68 @@
+"""Short and complete help, and the advice for Jepsen's flags."""
+
+import re
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from labrys.control.commands.cli import cli, main
+
+COMMANDS = ["", *cli.commands, "maelstrom test", "maelstrom hunt", "maelstrom serve"]
+
+
+def help_of(name: str, flag: str) -> str:
+    result = CliRunner().invoke(cli, [*name.split(), flag], prog_name="labrys", terminal_width=78)
+    assert result.exit_code == 0
+    return result.output
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_short_help_fits_on_one_screen(name: str) -> None:
+    lines = help_of(name, "-h").splitlines()
+    assert len(lines) < 24
+    assert max(map(len, lines)) <= 80
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_complete_help_lists_every_flag(name: str) -> None:
+    command: click.Command = cli
+    for word in name.split():
+        assert isinstance(command, click.Group)
+        command = command.commands[word]
+    flags = [
+        each.opts[0]
+        for each in command.params
+        if isinstance(each, click.Option) and not each.hidden
+    ]
+    listed = re.findall(r"^  (-[\w-]+)(?:, (-[\w-]+))?", help_of(name, "--help"), re.MULTILINE)
+    for flag in flags:
+        assert sum(flag in row for row in listed) >= 1
+    assert len({row for row in listed if "--help" not in row}) >= len(flags)
+
+
+def test_a_hunt_lists_its_own_flags_first() -> None:
+    assert "Common options:\n  --seeds" in help_of("hunt", "--help")
+
+
+@pytest.mark.parametrize(
+    ("typed", "advice"),
+    [
+        ("test --nemesis partition", "--faults partition,kill"),
+        ("hunt --nemesis=partition", "--faults partition,kill"),
+        ("test --nemesis-interval 3", "--fault-interval 10"),
+        ("test --node a", "--env ssh --hosts n1,n2,n3"),
+        ("hunt -n a", "--nodes 3"),
+        ("test -w bank", "--workload register"),
+        ("test --test-count 3", "labrys hunt --seeds 10"),
+        ("check --consistency-models serializable", "--level serializable"),
+    ],
+)
+def test_a_jepsen_flag_leads_to_the_labrys_flag(
+    typed: str, advice: str, capfd: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit) as done:
+        main(typed.split())
+    assert done.value.code == 2
+    (line,) = capfd.readouterr().err.splitlines()
+    assert line.endswith(advice)
