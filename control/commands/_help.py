@@ -15,6 +15,11 @@ _COMMANDS: Final = {
     "Test your own system": "new record docs",
     "Set up this machine": "doctor heal completion",
 }
+_SUMMARIES: Final = {
+    "history": "Print the operations of a run or history file.",
+    "export": "Export a run or history file as a report, or for other tools.",
+}
+"""For commands whose first sentence does not fit on one line of the command list."""
 _COMMON: Final = {
     "test": "system workload faults env nodes time-limit seed compose json",
     "hunt": "seeds time-budget jobs findings system workload faults env",
@@ -45,7 +50,7 @@ _OF_A_TEST: Final = {
 }
 _OF_A_HUNT: Final = {"Hunting": "swarm set-aside cluster findings", **_OF_A_TEST}
 _OF_A_FILE: Final = {
-    "History files": "model level workload format input-format field op outcome join keyed "
+    "History files": "model level workload format history-format field op outcome join keyed "
     "initial nil-read failed-cas",
     "Limits": "all-keys moves check-timeout check-memory no-run-code",
 }
@@ -103,7 +108,10 @@ def _write_complete(ctx: click.Context, formatter: click.HelpFormatter) -> None:
     for title, commands in _command_groups(ctx).items():
         with formatter.section(title):
             formatter.write_dl(
-                [(name.ljust(10), each.get_short_help_str(80)) for name, each in commands.items()]
+                [
+                    (name.ljust(10), _SUMMARIES.get(name) or each.get_short_help_str(80))
+                    for name, each in commands.items()
+                ]
             )
     ctx.command.format_epilog(ctx, formatter)
 
@@ -113,8 +121,8 @@ def _write_short(ctx: click.Context, formatter: click.HelpFormatter) -> None:
     formatter.write_paragraph()
     with formatter.indentation():
         formatter.write_text(text.partition("\n\n")[0])
-        if example := re.search(r"^Example: .*?(?= +#|$)", text, re.MULTILINE):
-            formatter.write_text(example[0])
+        if example := re.search(r"^Example: +(.*?)(?= +#|$)", text, re.MULTILINE):
+            formatter.write_text(f"$ {example[1]}")
     if groups := _command_groups(ctx):
         with formatter.section("Commands"):
             if ctx.parent is None:
