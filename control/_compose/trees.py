@@ -20,7 +20,7 @@ from typing import IO, Final
 
 from labrys.control.errors import MachineError
 from labrys.control.systems import packages
-from labrys.control.systems._cached_folder import _WHOLE, fill_once
+from labrys.control.systems._programs.cached_folder import COMPLETE_MARK, fill_once
 
 CACHE_GIB_MAX: Final = 10
 Owner = tuple[int, int]
@@ -72,7 +72,7 @@ def is_stored(name: str) -> bool:
         if folder not in _held:
             _held[folder] = os.open(folder, os.O_RDONLY)
         fcntl.flock(_held[folder], fcntl.LOCK_SH)
-        os.utime(folder / _WHOLE)
+        os.utime(folder / COMPLETE_MARK)
         return True
     if folder in _held:
         os.close(_held.pop(folder))
@@ -192,7 +192,7 @@ def _set_facts(path: Path, info: TarInfo, mode: int) -> None:
 
 def _make_room(size_bytes: int) -> None:
     """Remove old trees until one more of this size is within the limit. Needs the lock."""
-    whole = sorted(cache().glob(f"*/{_WHOLE}"), key=os.path.getmtime)
+    whole = sorted(cache().glob(f"*/{COMPLETE_MARK}"), key=os.path.getmtime)
     sizes = {mark: int(mark.with_name(_SIZE).read_text()) for mark in whole}
     excess = size_bytes + sum(sizes.values()) - CACHE_GIB_MAX * 2**30
     for mark in whole:

@@ -21,7 +21,7 @@ from typing import Final, NamedTuple
 
 from labrys.control.errors import MachineError
 from labrys.control.forking import _kill_tree
-from labrys.control.systems._cached_folder import fill_once, folder_name
+from labrys.control.systems._programs.cached_folder import fill_once, folder_name
 
 _BARE: Final = ("apt", "base-files", "bash", "coreutils", "dpkg", "perl-base", "tar", "util-linux")
 """What every Debian has. Above all its C library must not be replaced."""

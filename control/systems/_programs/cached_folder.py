@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import IO, Final
 
-_WHOLE: Final = ".labrys-whole"
+COMPLETE_MARK: Final = ".labrys-whole"
 _NAME_CHARS_MAX: Final = 60
 _LOCKED_WITHIN_S: Final = 1800.0
 _POLL_S: Final = 0.1
@@ -32,20 +32,20 @@ def fill_once(folder: Path, lock: Path, fill: Callable[[int], None]) -> None:
 
     `fill` gets the descriptor of the lock, for programs that may outlive this process.
     """
-    if (folder / _WHOLE).exists():
+    if (folder / COMPLETE_MARK).exists():
         return
     for path in (folder, lock):
         path.parent.mkdir(parents=True, exist_ok=True)
     with lock.open("a") as locked:
         _lock(locked)
-        if (folder / _WHOLE).exists():
+        if (folder / COMPLETE_MARK).exists():
             return
         if folder.exists():
             shutil.rmtree(folder)
         try:
             fill(locked.fileno())
             folder.mkdir(exist_ok=True)
-            (folder / _WHOLE).touch()
+            (folder / COMPLETE_MARK).touch()
         except BaseException:
             shutil.rmtree(folder, ignore_errors=True)
             raise
