@@ -27,8 +27,8 @@ _HEAD: Final = '''\
 '''
 _ADVICE: Final = """\
 As an example, {name}Client speaks HTTP with JSON. Replace its requests with those of your database.
-`labrys docs containers` says what happens to the containers, and `labrys docs own-system` what else
-this file can define."""
+`labrys docs containers` says what happens to the containers, and `labrys docs system-class` what
+else this file can define."""
 _APP_ADVICE: Final = """\
 As an example, {name}Client tests gift cards. Until you have replaced its requests with yours, none
 of them succeeds, and the verdict is unknown. `labrys docs promises` explains the marks, and

@@ -172,7 +172,7 @@ def _unused_command(system: type[ProcessSystem]) -> str | None:
             return (
                 f"{place_of(each)}: labrys ignores {each.__name__}.{name}, which differs in type "
                 f"or arguments from its own `{name}`; if it is meant for labrys, see "
-                "`labrys docs own-system`"
+                "`labrys docs system-class`"
             )
     system = next(iter(classes_of(system).values()), system)
     for each in system.__mro__:
