@@ -24,6 +24,7 @@ def names(store: str) -> Iterator[tuple[str, ...]]:
             place = ("--network", project, "--network-alias", service)
             words = own_cluster.command(service)
             docker("run", "-d", "--name", name, *place, store, *words)
+        whole_runs.eventually(lambda: "db1 primary" in docker("logs", made[0]), "db1 has started")
         yield made
     finally:
         docker("rm", "-fv", *made)

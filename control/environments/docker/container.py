@@ -25,7 +25,7 @@ class Program:
     """
 
     def __init__(
-        self, node: str, container: Container, since_s: int = 1, *, was_killed: bool = False
+        self, node: str, container: Container, since_s: float = 1, *, was_killed: bool = False
     ) -> None:
         """`since_s` is the Unix time from which its log belongs to the run; `was_killed`: if it is
         dead, it may have been killed."""
@@ -47,7 +47,8 @@ class Program:
         self._finished = container.attrs["State"]["FinishedAt"]
         filters: dict[str, Any] = {"container": container.id, "event": EVENTS}
         with self._asked("watching"):
-            self._events = container.client.events(self._since_s, filters=filters, decode=True)
+            since_s = int(self._since_s)
+            self._events = container.client.events(since_s, filters=filters, decode=True)
         self._lives.follow(self._events)
 
     def _unwatch(self) -> None:

@@ -144,7 +144,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
         try:
             found = self._found(image)
             owners = discovery._owners(dict(zip(self._cluster.services, found, strict=True)))
-            since_s = int(time.time()) if self._cluster.model is None else 1
+            since_s = time.time() if self._cluster.model is None else 1
             for node, container, owner in zip(self._nodes, found, owners.values(), strict=True):
                 program = self._programs[node] = Program(node, container, since_s)
                 self._owners[node] = program if owner is container else Program(node, owner)
