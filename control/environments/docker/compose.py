@@ -93,9 +93,19 @@ def start(model: Model, folder: Path, labels: Mapping[str, str]) -> None:
     """
     with temporary_folder("compose") as place:
         file = place / "compose.json"
-        file.write_bytes(msgspec.json.encode(labelled(model, folder, labels)))
+        own = labelled(model, folder, labels)
+        file.write_bytes(msgspec.json.encode(own))
         project = ("--project-directory", str(folder), "-p", f"labrys-{token_hex(4)}")
+        if _shares_a_built_image(own):  # Compose 1 might try to pull it before it is built
+            call(*project, "-f", str(file), "build")
         call(*project, "-f", str(file), "up", "-d", "--build")
+
+
+def _shares_a_built_image(model: Model) -> bool:
+    """Whether a service, such as a second replica, uses an image that another service builds."""
+    services = model["services"].values()
+    built = {each["image"] for each in services if "build" in each}
+    return any(each.get("image") in built for each in services if "build" not in each)
 
 
 def labelled(model: Model, folder: Path, labels: Mapping[str, str]) -> dict[str, Any]:

@@ -3,6 +3,10 @@
 from pathlib import Path
 from typing import Any
 
+import pytest
+
+from labrys.control.environments.docker import compose
+from labrys.control.environments.docker._containers.project import one_each
 from labrys.control.environments.docker.compose import labelled
 
 MODEL: dict[str, Any] = {
@@ -40,3 +44,12 @@ def test_a_short_file_has_a_default_network() -> None:
     made = labelled({"services": {"db": {"image": "x"}}, "volumes": {"data": None}}, Path("/a"), {})
     assert made["networks"] == {"default": {"labels": {}}}
     assert made["volumes"] == {"data": {"labels": {}}}
+
+
+@pytest.mark.parametrize(("replicas", "commands"), [(1, ["up"]), (2, ["build", "up"])])
+def test_the_image_of_replicas_is_built_before_any_starts(monkeypatch, replicas, commands) -> None:
+    called = []
+    monkeypatch.setattr(compose, "call", lambda *words: called.append(words[words.index("-f") + 2]))
+    model = {"services": {"api": {"build": {"context": "."}, "deploy": {"replicas": replicas}}}}
+    compose.start(one_each(model, Path("/shop")), Path("/shop"), LABELS)
+    assert called == commands
