@@ -82,7 +82,9 @@ class Runner:
             elif action == "actions/cache/save":
                 _copy(clone, paths, self._home / "cache")
             elif action == "actions/upload-artifact":
-                _copy(clone, paths[:1], night.artifact)
+                (archive,) = _files(clone, paths)
+                night.artifact.mkdir()
+                subprocess.run(["tar", "-xzf", archive, "-C", night.artifact], check=True)
 
     def _gitlab(self, job: dict[str, Any], clone: Path, night: "Night") -> None:
         environ = {

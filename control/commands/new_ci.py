@@ -28,8 +28,8 @@ from labrys.control.systems._roles.stack import images_of
 from labrys.control.systems.registry import find_system
 
 _GITHUB: Final = """\
-# Tests the database every night. To repeat a bug, unpack the artifact as runs/ in a checkout of the
-# same commit, and use the command in the summary of the job.
+# Tests the database every night. To reproduce a bug, unpack the artifact's runs.tar.gz in a checkout
+# of the same commit, and run the command from the job's summary.
 name: labrys
 on:
   schedule:
@@ -67,15 +67,16 @@ jobs:
             runs/suites/*/*Z-*/summary.json
             runs/suites/*/owed.json
           key: labrys-${{{{ github.run_id }}}}-${{{{ github.run_attempt }}}}
+      - name: Pack the runs, because the upload rejects some file names
+        if: always()
+        run: tar --ignore-failed-read -czf runs.tar.gz runs
       - name: Keep runs, reports and junit.xml
         if: always()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: runs
           overwrite: true
-          path: |
-            runs/
-            !runs/**/latest/**
+          path: runs.tar.gz
 """
 _GITLAB: Final = """\
 # Tests the database in scheduled pipelines. To repeat a bug, unpack the artifacts in a checkout of

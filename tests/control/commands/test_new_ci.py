@@ -154,6 +154,16 @@ def test_a_job_runs_in_a_fresh_clone(project: Path, service: str) -> None:
     assert len(ET.fromstring(night.file("junit.xml")).findall("testcase")) == 3
 
 
+def test_github_uploads_file_names_that_it_rejects_inside_an_archive(project: Path) -> None:
+    path, text = new_ci.job("github", None)
+    path.parent.mkdir(parents=True)
+    failing_suite = "mkdir runs && touch runs/user:1 && false"
+    path.write_text(text.replace("run: labrys ", f"run: {failing_suite} "))
+    night = Runner("github", project).night()
+    assert night.code == 1
+    assert (night.artifact / "runs/user:1").is_file()
+
+
 @pytest.mark.nightly
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("service", FILES)
@@ -174,7 +184,7 @@ def test_a_bug_is_new_once_and_repeats_from_the_artifact(project: Path, service:
         (links,) = (json.loads(text)["labrys"] for text in second.reports["annotations"])
         pages = [link["external_link"]["url"].partition("/artifacts/file/")[2] for link in links]
         assert [(second.artifact / page).is_file() for page in pages] == [True, True]
-    shutil.copytree(second.artifact, project, dirs_exist_ok=True)
+    shutil.copytree(second.artifact, project, symlinks=True, dirs_exist_ok=True)
     again = subprocess.run([BIN / "labrys", *shlex.split(bug["command"])[1:]], capture_output=True)
     assert (again.returncode, b"identical to" in again.stdout) == (1, True), again
 
