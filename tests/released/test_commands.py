@@ -34,6 +34,7 @@ def test_arguments_of_the_release_are_accepted(release):
     _, released = parsed((release / "commands.txt").read_text().splitlines())
     _, accepted = parsed(listing.command_lines())
     for command, arguments in released.items():
-        assert len(accepted[command]) == len(arguments), command
-        for (needed, repeated), today in zip(arguments, accepted[command], strict=True):
+        kept, added = accepted[command][: len(arguments)], accepted[command][len(arguments) :]
+        assert all(needed == "optional" for needed, _ in added), command
+        for (needed, repeated), today in zip(arguments, kept, strict=True):
             assert today in ((needed, repeated), ("optional", repeated)), command
