@@ -40,11 +40,10 @@ def cache() -> Path:
 
 
 def debian(packages: Sequence[str], otherwise: str, *, with_dependencies: bool = False) -> Path:
-    """Return a folder with the files of these Debian packages; downloads them if necessary.
+    """Return a folder with the files of these Debian packages, downloading them if necessary.
 
-    `with_dependencies`: also those of all packages that they need and that a bare Debian does not
-    have, with all programs and libraries in `usr`. Raises MachineError with the reason, followed by
-    the hint `otherwise`.
+    `with_dependencies` adds the dependencies that a minimal Debian lacks, and puts all programs and
+    libraries under `usr`. Raises MachineError with the reason, followed by the hint `otherwise`.
     """
     if with_dependencies:
         return _debian_with(packages, ".*", otherwise)
@@ -75,9 +74,9 @@ def _pinned_wheel(requirement: str, digests: Sequence[str], otherwise: str) -> P
 
 
 def conda(requirement: str, otherwise: str) -> Path:
-    """Return a folder with a package of conda-forge and all that it needs, such as `etcd=3.4.16`.
+    """Return a folder with a conda-forge package, such as `etcd=3.4.16`, and its dependencies.
 
-    Raises MachineError like `debian`, also without a program that installs such packages.
+    Raises MachineError as `debian` does, and also if no conda installer is available.
     """
     return _kept("conda", (requirement,), platform.machine(), _install_from_conda, otherwise)
 
