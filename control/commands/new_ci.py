@@ -28,8 +28,8 @@ from labrys.control.systems._roles.stack import images_of
 from labrys.control.systems.registry import find_system
 
 _GITHUB: Final = """\
-# Tests the database every night. To reproduce a bug, unpack the artifact's runs.tar.gz in a checkout
-# of the same commit, and run the command from the job's summary.
+# Tests the database every night. To reproduce a bug, unpack the artifact's runs.tar.gz in a
+# checkout of the same commit, and run the command from the job's summary.
 name: labrys
 on:
   schedule:
