@@ -4,10 +4,12 @@ Each sets a field of the spec. None has a default here, so that a spec file keep
 overrides; the defaults in the help texts are those of `Spec`.
 """
 
+import functools
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 import click
 
@@ -283,10 +285,47 @@ _OF_COMPOSE = (
 
 
 def spec_options(command: F) -> F:
-    """Decorate a command with the options of a test; `spec_fields` takes their values."""
+    """Decorate a command with the options of a test; `spec_fields` takes their values.
+
+    If the command rejects a value that came from a file, the error names the file and line.
+    """
+
+    @functools.wraps(command)
+    def with_origins(**given: Any) -> Any:
+        try:
+            return command(**given)
+        except UsageError as error:
+            with suppress(UsageError):  # a later problem must not replace the first error
+                error.args = (_with_origin(str(error), given),)
+            raise
+
+    decorated = cast("F", with_origins)
     for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
+        decorated = option(decorated)
+    return decorated
+
+
+def _with_origin(problem: str, given: Mapping[str, Any]) -> str:
+    """Return the error with its file and line, unless it is about a flag. Raises UsageError."""
+    from labrys.control.spec._scenario.roles import parse_roles
+    from labrys.control.spec.origins import with_origin
+
+    flags = {
+        name: value
+        for name, value in given.items()
+        if value not in (None, ()) and value is not False
+    }
+    # A key of --control is a field or an option.
+    changes = key_values(flags.get("changes", ()), "--control", "")
+    flags |= {key.replace("-", "_"): value for key, value in changes.items()}
+    for field, name in (("workload_options", "options"), ("system_options", "system_options")):
+        if options := key_values(flags.get(name, ()), name, "") | changes:
+            flags[field] = options
+    if given["roles"] is not None:
+        flags |= {"roles": parse_roles(given["roles"]), "nodes": None}
+    is_hunt = click.get_current_context().command.name == "hunt"
+    unused = ("env", "hosts") if is_hunt else ()
+    return with_origin(problem, given["spec_file"], flags, unused=unused)
 
 
 def _compose_options(command: F) -> F:

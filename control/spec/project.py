@@ -1,8 +1,9 @@
 """Defaults for the tests of a project: `labrys.yaml`, or `[tool.labrys]` in pyproject.toml."""
 
+import re
 import tomllib
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 from labrys.checkers.formats.text_file import read_utf8
 from labrys.control.errors import UsageError
@@ -10,6 +11,21 @@ from labrys.control.spec.yaml_file import YamlFile
 
 YAML: Final = Path("labrys.yaml")
 TOML: Final = Path("pyproject.toml")
+
+
+class FieldsFile(Protocol):
+    """A file that sets fields of a spec, for error messages."""
+
+    def where(self, *steps: str | int) -> str:
+        """Return the file and line of the part with these keys and positions."""
+
+    def hint(self, *steps: str | int) -> str:
+        """Return the text to append to an error about this part, which may be empty."""
+
+
+def defaults_file() -> FieldsFile:
+    """Return the file with the defaults, once `project_defaults` has read them without error."""
+    return YamlFile(YAML, "defaults") if YAML.is_file() else _TomlFile()
 
 
 def project_defaults() -> tuple[str, dict[str, Any]]:
@@ -36,7 +52,27 @@ def project_defaults() -> tuple[str, dict[str, Any]]:
 def _in_yaml() -> dict[str, Any]:
     if not YAML.is_file():
         return {}
-    fields = YamlFile(YAML, "defaults").content
+    file = YamlFile(YAML, "defaults")
+    fields = file.content
     if not isinstance(fields, dict):
-        raise UsageError(f"{YAML}: write fields of a spec, such as 'nodes: 3', not {fields!r}")
+        raise UsageError(
+            f"{YAML}: write fields of a spec, such as 'nodes: 3', not {fields!r}{file.hint()}"
+        )
     return fields
+
+
+class _TomlFile:
+    """Finds fields by searching the text, because tomllib does not report positions."""
+
+    def where(self, *steps: str | int) -> str:
+        key, table = re.escape(str(steps[0])), ""
+        for number, line in enumerate(read_utf8(TOML).decode().split("\n"), 1):
+            if header := re.match(r"\s*\[+([\w.-]+)\]", line):
+                table = header[1]
+            is_key = table == "tool.labrys" and re.match(rf"\s*{key}\s*[=.]", line)
+            if is_key or re.match(rf"tool\.labrys\.{key}(\.|$)", table):
+                return f"{TOML}:{number}"
+        return f"[tool.labrys] in {TOML}"
+
+    def hint(self, *steps: str | int) -> str:
+        return ""

@@ -11,6 +11,9 @@ from labrys.checkers.formats.text_file import not_utf8, read_utf8
 from labrys.control.errors import UsageError
 from labrys.control.given_file import given_file
 
+_NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
+_COMMENT: Final = re.compile(r"(?:^|[ \t])#.*")
+
 
 def load_yaml(text: str) -> Any:
     """Return the value of a YAML text, with numbers as written. Raises yaml.YAMLError."""
@@ -52,7 +55,8 @@ class YamlFile:
         except yaml.YAMLError as error:
             mark, problem = _mark_and_problem(error)
             where = f"{path}:{mark.line + 1}:{mark.column + 1}" if mark else str(path)
-            raise UsageError(f"{where}: not YAML: {problem}") from error
+            hint = self._syntax_hint(mark.line) if mark else ""
+            raise UsageError(f"{where}: not YAML: {problem}{hint}") from error
         except RecursionError as error:
             raise UsageError(f"{path}: nested too deeply") from error
 
@@ -65,13 +69,49 @@ class YamlFile:
     def where(self, *steps: str | int) -> str:
         """Return file and line of the part with these keys and positions, or of the closest one
         above it."""
+        mark = self._find(steps)[1]
+        return f"{self._path}:{mark.line + 1}" if mark is not None else str(self._path)
+
+    def hint(self, *steps: str | int) -> str:
+        """Return a line to append to an error if this part has a no-break space, or else ""."""
+        node, mark = self._find(steps)
+        if node is None:
+            return ""
+        first, end = (mark or node.start_mark).line, node.end_mark
+        # A block ends where the next key begins.
+        ends_before = not self._lines[end.line][: end.column].strip(" ") and end.line > first
+        return self._no_break_hint(range(first, end.line + (not ends_before)))
+
+    def _syntax_hint(self, line: int) -> str:
+        """Return the hint for a syntax error on this line, if no-break spaces caused the error."""
+        try:
+            load_yaml(self._text.replace(_NO_BREAK_SPACE, " "))
+        except (yaml.YAMLError, RecursionError):
+            return ""
+        return self._no_break_hint(range(min(line, len(self._lines) - 1), -1, -1))
+
+    def _no_break_hint(self, lines: range) -> str:
+        for line in lines:
+            if (column := _COMMENT.sub("", self._lines[line]).find(_NO_BREAK_SPACE)) >= 0:
+                return (
+                    f"\n  {self._path}:{line + 1}:{column + 1}: YAML reads this no-break space "
+                    "(U+00A0) as text; replace it with an ordinary space"
+                )
+        return ""
+
+    @cached_property
+    def _lines(self) -> list[str]:
+        """The lines as YAML counts them, and one more: the end of a file can be on the next."""
+        return [*re.split("\r\n|[\r\n\x85\u2028\u2029]", self._text), ""]
+
+    def _find(self, steps: tuple[str | int, ...]) -> tuple[yaml.Node | None, yaml.Mark | None]:
         node, mark = self._root, None
         for step in steps:
             found = _child(node, step)
             if found is None:
                 break
             node, mark = found
-        return f"{self._path}:{mark.line + 1}" if mark is not None else str(self._path)
+        return node, mark
 
 
 def _child(node: yaml.Node | None, step: str | int) -> tuple[yaml.Node, yaml.Mark] | None:

@@ -62,8 +62,8 @@ def test_without_defaults_a_command_names_what_differs(folder: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "error"),
     [
-        ("nods: 3", "labrys.yaml: unknown key 'nods'; did you mean 'nodes'?"),
-        ("nodes: x", "labrys.yaml: nodes: must be a whole number, not a string"),
+        ("nods: 3", "labrys.yaml:1: unknown key 'nods'; did you mean 'nodes'?"),
+        ("nodes: x", "labrys.yaml:1: nodes: must be a whole number, not a string"),
         ("- nodes", "labrys.yaml: write fields of a spec, such as 'nodes: 3', not ['nodes']"),
     ],
 )
@@ -85,7 +85,7 @@ def test_the_tests_of_a_suite_have_the_defaults(folder: Path) -> None:
     assert (suite.seed, {cell.spec.seed for cell in suite.cells}) == (7, {None})
     assert not any(cell.name.startswith("mine") for cell in suite.cells)
     Path("labrys.yaml").write_text("nodes: 4")
-    with pytest.raises(UsageError, match=r"^labrys.yaml: nodes: "):
+    with pytest.raises(UsageError, match=r"^labrys.yaml:1: nodes: "):
         read(folder, "include: [{env: sim}]")
 
 
