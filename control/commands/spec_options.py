@@ -307,8 +307,8 @@ def spec_options(command: F) -> F:
 
 def _with_origin(problem: str, given: Mapping[str, Any]) -> str:
     """Return the error with its file and line, unless it is about a flag. Raises UsageError."""
+    from labrys.control.spec._project.origins import with_origin
     from labrys.control.spec._scenario.roles import parse_roles
-    from labrys.control.spec.origins import with_origin
 
     flags = {
         name: value
