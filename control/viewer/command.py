@@ -35,9 +35,8 @@ def serve_and_print(runs_dir: Path, *, host: str, port: int, as_json: bool) -> N
         raise UsageError(f"{runs_dir}: no such runs directory; name it with --runs-dir")
     listening = _listen(host, port)
     is_private = is_loopback(listening.getsockname()[0])
-    hosts = (*_OWN_NAMES, host) if is_private else ("*",)
     catalogue = Catalogue(runs_dir.resolve())
-    app = make_app(runs_dir, hosts=hosts, catalogue=catalogue)
+    app = make_app(runs_dir, hosts=_allowed_hosts(host, is_private), catalogue=catalogue)
     url = _url(host, listening)
     if as_json:
         click.echo(msgspec.json.encode({"url": url, "runs_dir": str(runs_dir)}))
@@ -60,7 +59,7 @@ def serve_page(page: str, name: str, *, host: str, port: int, as_json: bool) -> 
 
     with _listen(host, port) as listening:
         is_private = is_loopback(listening.getsockname()[0])
-        app = make_page_app(page, hosts=(*_OWN_NAMES, host) if is_private else ("*",))
+        app = make_page_app(page, hosts=_allowed_hosts(host, is_private))
         url = _url(host, listening)
         if as_json:
             click.echo(msgspec.json.encode({"url": url, "file": name}))
@@ -75,6 +74,10 @@ def serve_page(page: str, name: str, *, host: str, port: int, as_json: bool) -> 
 def is_loopback(address: str) -> bool:
     """Whether an address is reached from this machine only."""
     return ipaddress.ip_address(address.partition("%")[0]).is_loopback
+
+
+def _allowed_hosts(host: str, is_private: bool) -> tuple[str, ...]:
+    return (*_OWN_NAMES, host) if is_private else ("*",)
 
 
 def _url(host: str, listening: socket.socket) -> str:
