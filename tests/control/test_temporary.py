@@ -20,6 +20,7 @@ LABRYS = str(Path(sys.executable).with_name("labrys"))
 
 def test_folder_is_removed_only_if_its_process_is_gone(tmp_path, monkeypatch):
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setattr("labrys.control.temporary.MEMORY", tmp_path)
     left = tmp_path / "labrys-shrink-x.tmp"
     left.mkdir()
     (left / "file").touch()
