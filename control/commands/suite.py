@@ -98,7 +98,7 @@ def suite(
     """Run a matrix of tests and summarize the results for CI.
 
     The summary has a section for each bug, and is written as JSON, JUnit XML, Markdown and HTML.
-    The exit code is that of the worst run. --json prints a line for each run and one for the suite.
+    The worst run determines the exit code. --json prints a line for each run and one for the suite.
 
     \b
     Example:  labrys suite suites/pull-request.yaml
