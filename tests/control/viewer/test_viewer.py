@@ -242,11 +242,13 @@ def test_a_runs_directory_that_is_gone_is_told(client: TestClient, runs: Runs) -
 
 
 def test_a_name_that_is_not_of_this_machine_is_refused(runs: Runs) -> None:
-    app = make_app(runs.root, hosts=("localhost", "127.0.0.1", "[::1]"))
+    app = make_app(runs.root, hosts=("localhost", "127.0.0.1", "[::1]", "*.lab.test"))
     for host, status in (
         ("localhost:8642", 200),
         ("127.0.0.1:8642", 200),
         ("[::1]:8642", 200),
+        ("ci.lab.test:8642", 200),
+        ("otherlab.test", 400),
         ("evil.example:8642", 400),
         ("", 400),
     ):
