@@ -26,7 +26,7 @@ from labrys.control.run.versions import _changed, _listed, _why
 from labrys.control.spec.spec import ENVIRONMENTS, Spec, _native_fields, resolve
 from labrys.control.store._files.digests import first_difference, read_digests
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of
-from labrys.control.store.run_directory import RunDirectory, find_run
+from labrys.control.store.run_directory import SHRUNK, RunDirectory, find_run
 
 
 def replay_and_print(reference: str, runs_dir: Path, env: str | None, *, as_json: bool) -> int:
@@ -86,7 +86,10 @@ def recorded_for(
     if env is not None:
         check_choice("environment", env, ENVIRONMENTS, where="--env")
     assert_can_repeat(run, say)
-    return spec if _is_exact(run, env) else as_recorded(run, env or spec.env)
+    if not _is_exact(run, env):
+        spec = as_recorded(run, env or spec.env)
+    # After a fix, the few operations of a shrunk run would otherwise be too few for a verdict.
+    return msgspec.structs.replace(spec, regression=True) if (run.path / SHRUNK).exists() else spec
 
 
 def _is_exact(run: RunDirectory, env: str | None) -> bool:

@@ -20,6 +20,8 @@ MATRIX = Path(__file__).parents[1] / "matrix"
 OF_COMPOSE = ("--compose", "compose.yaml", "--services", "n1", "--system", "./system.py")
 SHORT = ("--workload", "set", "--rate", "20", "--seed", "1")
 TEST = ("test", *OF_COMPOSE, *SHORT, "--env", "sim", "--time-limit", "2")
+# The default date changes every day, and the run of a seed changes with it.
+DATE = ("--date", "2026-12-28")
 HANDSHAKE = """
 import socket, ssl, sys, threading
 sys.excepthook = threading.excepthook = print
@@ -67,7 +69,7 @@ def test_a_bug_is_hunted_shrunk_drawn_shown_at_its_line_and_gone_after_the_fix(
         "command": "bash -c 'while :; do echo >/dev/tcp/n1/8000; sleep 1; done'",
     }
     write_compose("no-flush", others={"visitor": peer | {"restart": "always"}})
-    hunted = labrys("hunt", *OF_COMPOSE, *SHORT, "--faults", "power", "--jobs", "1")
+    hunted = labrys("hunt", *OF_COMPOSE, *SHORT, "--faults", "power", "--jobs", "1", *DATE)
     assert hunted.returncode == 1, hunted.stdout + hunted.stderr
     assert "repeatable: a second run made the same system calls" in hunted.stdout
     assert "--env sim --compose ./compose.yaml" in results()["rerun"]

@@ -576,7 +576,7 @@ def test_story_counts_failed_operations_and_equal_final_reads(tmp_path: Path) ->
     ]
 
 
-def test_the_shrunk_run_is_a_regression_test_for_a_suite(
+def test_the_shrunk_run_is_a_regression_test_for_a_suite_and_a_replay(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     failed, _ = run(tmp_path / "runs", bug="stale-read", no_invariants=True, rate=100.0)
@@ -585,7 +585,8 @@ def test_the_shrunk_run_is_a_regression_test_for_a_suite(
         shrink_and_print(str(failed.path), Path("runs"), tries=3, seconds=60, jobs=1, as_json=False)
         == 0
     )
-    text = (tmp_path / "runs" / "latest" / "shrunk.yaml").read_text()
+    shrunk = (tmp_path / "runs" / "latest").resolve()
+    text = (shrunk / "shrunk.yaml").read_text()
     (tmp_path / "kept.yaml").write_text(text)
     (tmp_path / "fixed.yaml").write_text(text.replace("bug: stale-read\n", ""))
     (tmp_path / "suite.yaml").write_text(
@@ -595,6 +596,11 @@ def test_the_shrunk_run_is_a_regression_test_for_a_suite(
     done = labrys("suite", "suite.yaml", "--count", "1", "--json")
     *runs, _ = map(json.loads, done.stdout.splitlines())
     assert {each["cell"]: each["verdict"] for each in runs} == {"kept": "invalid", "fixed": "valid"}
+
+    stored = shrunk / "test.yaml"
+    stored.write_text(stored.read_text().replace("bug: stale-read\n", ""))
+    replayed = labrys("replay", str(shrunk))
+    assert replayed.returncode == 0, replayed.stdout
 
 
 def test_the_spec_names_files_below_this_folder_as_one_would_type_them(
