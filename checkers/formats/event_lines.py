@@ -41,11 +41,13 @@ class EventFile:
         recorded_bytes: int | None = None,
         layout: Layout = USUAL,
         joined: Sequence[str] = (),
+        history: History | None = None,
     ) -> None:
         """See `read_any` for `form`, `keyed`, `layout` and `joined`.
 
         At the end of a file that grows, `more` says whether to look for further lines. Of the
         history of a run, only the `recorded_bytes` count that it had at the first look.
+        `history` is the file's content, if the caller has read it already.
         """
         self.path = Path(path)
         self.name = str(path)
@@ -56,13 +58,14 @@ class EventFile:
         self.joined = joined
         self.more = more
         self.recorded_bytes = recorded_bytes
+        self.history = history
         self.readings: dict[str, Any] = {}
         """What was noticed when it was last read, such as a `torn` last line."""
         self._kept: History | None = None
 
     def whole(self, *, keep: bool = False) -> History:
         """Return all of it in memory; with `keep`, the next call need not read it again."""
-        history = self._kept
+        history = self._kept if self.history is None else self.history
         if history is None:
             history = read_any(
                 self.name, self.form, keyed=self.keyed, layout=self.layout, joined=self.joined

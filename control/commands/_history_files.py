@@ -11,19 +11,23 @@ from labrys.control.commands.check import check
 if TYPE_CHECKING:
     from labrys.control.judging.file_run import HistoryFile
 
-_NOT_SHARED: Final = ("paths", "join", "follow", "no_run_code", "runs_dir", "as_json")
+_NOT_SHARED: Final = ("paths", "follow", "no_run_code", "runs_dir", "as_json")
 _SHARED: Final = {one.name: one for one in check.params if one.name not in _NOT_SHARED}
-FILE_HELP: Final = "It can also be a history file, with the same options as for 'labrys check'."
+FILE_HELP: Final = (
+    "It can also be a history file, a folder from Jepsen's store or an etcd report, with the same "
+    "options as for 'labrys check'. With --join, further files follow it."
+)
 
 
 def file_options(format_flag: str = "--format") -> Callable[[click.Command], click.Command]:
-    """Return a decorator that adds the options for reading and checking a history file."""
+    """Return a decorator that adds the options for history files, and the files to join."""
 
     def add(command: click.Command) -> click.Command:
         for option in map(copy.copy, _SHARED.values()):
             if option.name == "file_format":
                 option.opts = [format_flag]
             command.params.append(option)
+        command.params.append(click.Argument(["joined"], metavar="[FILE]...", nargs=-1))
         return command
 
     return add
@@ -45,4 +49,5 @@ def history_file(reference: str, options: dict[str, Any]) -> "HistoryFile | None
         else:
             for each in value if isinstance(value, tuple) else [value]:
                 flags += [option.opts[0], str(each)]
-    return find_file(reference, how, flags)
+    join = how.pop("join")
+    return find_file([reference, *options.pop("joined")], how, flags, join=join)

@@ -28,11 +28,13 @@ def serve(
     """Show the stored runs and their reports in a browser.
 
     The viewer also compares two runs. It only reads files, and by default only this machine can
-    reach it. With FILE, it shows the report of that history file instead.
+    reach it. With FILE, it shows the report of that history instead: a file, several files with
+    --join, a folder from Jepsen's store or an etcd report.
 
     \b
     Example:  labrys serve
               labrys serve --runs-dir /srv/nightly/runs --port 8080
+              labrys serve history.edn --model cas-register
     """
     from labrys.control.errors import UsageError
     from labrys.control.report.page import file_page

@@ -23,6 +23,7 @@ def show(run: str, runs_dir: Path, as_json: bool, **how: Any) -> None:
     Example:  labrys show latest
               labrys show -2
               labrys show history.edn --model cas-register
+              labrys show client-*.csv --join --model kv
     """
     from labrys.control.run.inspect_runs import show_file, show_run
 

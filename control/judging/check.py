@@ -4,7 +4,7 @@ import gc
 import os
 import re
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -12,16 +12,15 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 import msgspec
 
-from labrys.checkers.budget import _Overdue
 from labrys.checkers.checker import Limits
 from labrys.checkers.history import HistoryError
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.text import counted, json_text
 from labrys.checkers.verdict import CheckResult, Verdict, combine
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
-from labrys.control.given_file import given_file, rereadable
-from labrys.control.judging import judge, memory
-from labrys.control.judging._deadline import deadline, out_of_time
+from labrys.control.given_file import given_file
+from labrys.control.judging import _inputs, judge, memory
+from labrys.control.judging._deadline import deadline
 from labrys.control.judging._flags import flags_for_files
 from labrys.control.judging._flags import parse_reading as parse_reading
 from labrys.control.judging.check_file import Checked, Reading, check_file, check_in_pieces
@@ -34,8 +33,6 @@ if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
     from labrys.control.store.run_directory import RunDirectory
 
-_JEPSENS: Final = ("history.edn", "history.txt", "jepsen.log")
-"""Where a folder of Jepsen's store has the history, the best first."""
 _LISTED_MAX: Final = 10
 _READING_CHARS_MAX: Final = 100
 _ERROR_CHARS_MAX: Final = 1_000
@@ -73,8 +70,10 @@ def check_paths(
         try:
             if follow:
                 checked, is_interrupted = _follow(path, runs_dir, reading)
+            elif join:
+                checked = _inputs.check_files(paths, reading)
             else:
-                checked = _check_within(path, runs_dir, reading, paths if join else ())
+                checked = _check_path(path, runs_dir, reading)
         except UsageError as error:
             lines = [_cut(line, _ERROR_CHARS_MAX) for line in str(error).split("\n", _LISTED_MAX)]
             click.echo("labrys: error: " + "\n".join(lines), err=True)
@@ -99,21 +98,16 @@ def check_paths(
     return EXIT_CODES[verdict]
 
 
-def _check_within(
-    path: str, runs_dir: Path, reading: Reading, joined: Sequence[str] = ()
-) -> Checked:
-    """Check a path, or all that are `joined`, within the limits of memory and time."""
-    try:
-        with judge.no_collection():
-            if joined or given_file(path) is not None:
-                return _check_given(joined or [path], reading)
-            with deadline(reading.seconds):
-                return _check_folder(path, runs_dir, reading)
-    except memory.OutOfMemory as error:
-        name, result = "memory", CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint)
-    except _Overdue:
-        name, result = "time", out_of_time(reading.seconds)
-    return Checked(path, result.verdict, {}, {name: result})
+def _check_path(path: str, runs_dir: Path, reading: Reading) -> Checked:
+    """Check a file or folder within the limits of memory and time."""
+    if given_file(path) is not None:
+        return _inputs.check_files([path], reading)
+
+    def check() -> Checked:
+        with deadline(reading.seconds):
+            return _check_folder(path, runs_dir, reading)
+
+    return _inputs.within_limits(path, reading, check)
 
 
 def _follow(path: str, runs_dir: Path, reading: Reading) -> tuple[Checked, bool]:
@@ -134,7 +128,7 @@ def _follow(path: str, runs_dir: Path, reading: Reading) -> tuple[Checked, bool]
             _wait_for_end(more)
             checked = None
         # Only now is the memory free that the error kept.
-        return checked or _check_within(path, runs_dir, reading), interruption.count > 0
+        return checked or _check_path(path, runs_dir, reading), interruption.count > 0
 
 
 def _wait_for_end(more: Callable[[], bool]) -> None:
@@ -154,70 +148,14 @@ def _check_folder(path: str, runs_dir: Path, reading: Reading) -> Checked:
     from labrys.checkers.etcd.report import is_report
 
     if is_report(Path(path)):
-        with memory.limited(reading.memory_mib):
-            return _check_report(path, reading)
+        return _inputs.check_etcd_report(path, reading)
     from labrys.control.store.run_directory import find_run, is_run
 
     if Path(path).is_dir() and not is_run(Path(path)):
-        if history := _recorded_by_jepsen(Path(path)):
+        if history := _inputs.jepsen_history(Path(path)):
             return check_file(str(history), reading)
         raise UsageError(_runs_below(Path(path)))
     return _check_run(find_run(path, runs_dir), reading)
-
-
-def _check_report(path: str, reading: Reading) -> Checked:
-    """Check a report folder of etcd's robustness tests."""
-    from labrys.checkers.etcd.checker import NAME, check_report
-
-    if reading.model is not None:
-        raise UsageError(
-            f"{path}: this is a report of etcd's robustness tests, whose model is known; leave out "
-            "--model and --workload"
-        )
-    flags = flags_for_files(reading)
-    flags += ["--format"] * (reading.file_format == "jsonl") + ["--all-keys"] * reading.all_keys
-    flags += ["--level"] * (reading.level is not None)
-    if flags:
-        raise UsageError(
-            f"{path}: this is a report of etcd's robustness tests, which is read and checked in "
-            f"one way; leave out {', '.join(flags)}"
-        )
-    try:
-        result = check_report(Path(path), reading._limits())
-    except HistoryError as error:
-        raise UsageError(str(error)) from error
-    except OSError as error:
-        raise UsageError(f"{error.filename}: cannot be read: {error.strerror}") from error
-    return Checked(path, result.verdict, {"format": "etcd-report"}, {NAME: result})
-
-
-def _check_given(names: Sequence[str], reading: Reading) -> Checked:
-    """Check files or pipes as one history, and call them as the user does."""
-    with ExitStack() as stack:
-        paths = [_readable(name, stack) for name in names]  # a pipe takes the time of its writer
-        try:
-            with deadline(reading.seconds):
-                checked = check_file(paths[0], reading, paths[1:])
-        except UsageError as error:
-            message = str(error)
-            for path, name in zip(paths, names, strict=True):
-                message = message.replace(path, name)
-            raise UsageError(message) from error
-    readings = checked.readings | ({"joined": list(names)} if len(names) > 1 else {})
-    return msgspec.structs.replace(checked, path=names[0], readings=readings)
-
-
-def _readable(name: str, stack: ExitStack) -> str:
-    """Return where a file or pipe can be read again and again, while the stack lasts."""
-    file = given_file(name)
-    if file is None:
-        what = "is a folder" if Path(name).is_dir() else "is no file"
-        raise UsageError(f"--join: {name} {what}; name the history files themselves")
-    try:
-        path = stack.enter_context(rereadable(file))
-    except OSError as error:
-        raise UsageError(f"{name}: cannot be read: {error.strerror}") from error
-    return name if path == Path(name) else str(path)
 
 
 def _runs_below(folder: Path) -> str:
@@ -228,29 +166,13 @@ def _runs_below(folder: Path) -> str:
     found = sorted(
         Path(place)
         for place, _, files in os.walk(folder)
-        if not {SPEC, HISTORY, *_JEPSENS}.isdisjoint(files) or is_report(Path(place))
+        if not {SPEC, HISTORY, *_inputs.JEPSEN_FILES}.isdisjoint(files) or is_report(Path(place))
     )
     if not found:
         return f"{folder}: contains no run and no history"
     listed = "".join(f"\n  {run}" for run in found[-_LISTED_MAX:])
     newest = f", the last {_LISTED_MAX} of them" if len(found) > _LISTED_MAX else ""
     return f"{folder}: contains {counted(len(found), 'run')}; check one of these{newest}:{listed}"
-
-
-def _recorded_by_jepsen(folder: Path) -> Path | None:
-    """Return the history in a folder of Jepsen's store, or None if it is no such folder.
-
-    Raises UsageError if there is only `test.jepsen`, Jepsen's own binary format.
-    """
-    for name in _JEPSENS:
-        if (folder / name).is_file():
-            return folder / name
-    if (folder / "test.jepsen").is_file():
-        raise UsageError(
-            f"{folder}: contains test.jepsen, which only Jepsen can read, but none of "
-            f"{', '.join(_JEPSENS)}; export the history from Jepsen as EDN"
-        )
-    return None
 
 
 def _check_run(run: "RunDirectory", reading: Reading) -> Checked:

@@ -74,8 +74,10 @@ class Reading(msgspec.Struct, frozen=True):
         return msgspec.structs.replace(limits, started_at=time.monotonic())
 
 
-def check_file(path: str, reading: Reading, joined: Sequence[str] = ()) -> Checked:
-    """Check a file, and those `joined` with it.
+def check_file(
+    path: str, reading: Reading, joined: Sequence[str] = (), *, _history: History | None = None
+) -> Checked:
+    """Check a file, and those `joined` with it. `_history` is their content, if already read.
 
     Raises UsageError if it is no history of this kind, and OutOfMemory.
     """
@@ -89,12 +91,18 @@ def check_file(path: str, reading: Reading, joined: Sequence[str] = ()) -> Check
                 f"add --workload, or --model with one of {', '.join(names())}"
             )
         events = EventFile(
-            path, file_format, keyed=reading.keyed, layout=reading.layout, joined=joined
+            path,
+            file_format,
+            keyed=reading.keyed,
+            layout=reading.layout,
+            joined=joined,
+            history=_history,
         )
         has_initial = reading.initial is not None or reading.starts_with_null
         if not has_initial and reading.model == "kv" and file_format in INITIAL:
             with memory.limited(reading.memory_mib):
-                memory.assert_fits(events.path)
+                if _history is None:
+                    memory.assert_fits(events.path)
                 if not _reads_null(events.whole(keep=True)):
                     reading = msgspec.structs.replace(reading, initial=INITIAL[file_format])
         return _check(events, reading, limits)

@@ -2,22 +2,22 @@
 
 import shlex
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.formats.read import read_any
-from labrys.checkers.history import History, HistoryError
+from labrys.checkers.etcd.report import Undecided, is_report
+from labrys.checkers.history import History
 from labrys.checkers.op import Op
 from labrys.checkers.wording import at
 from labrys.control.errors import UsageError
 from labrys.control.given_file import given_file
-from labrys.control.judging import check
-from labrys.control.judging.check_file import Reading
+from labrys.control.judging import _inputs
+from labrys.control.judging._flags import parse_reading
+from labrys.control.judging.check_file import Checked, Reading
 from labrys.control.store.results import Results
-from labrys.control.store.run_directory import is_run
+from labrys.control.store.run_directory import HISTORY, SPEC, is_run
 from labrys.control.store.run_files import RunFiles
 
 _STEP_NS: Final = 1_000_000
@@ -27,61 +27,88 @@ _LATE_START_NS: Final = 3_600 * 10**9
 
 
 class HistoryFile(msgspec.Struct, frozen=True):
-    """A history file that was named on the command line, and how to read it."""
+    """A history that was named on the command line, and how to read it."""
 
-    name: str
+    names: Sequence[str]
+    """One file, several files that are joined, or the folder of an etcd report."""
     reading: Reading
     flags: Sequence[str] = ()
-    """The flags that `labrys check` needs to read the file in the same way."""
+    """The flags that `labrys check` needs to read the history in the same way."""
+    is_etcd_report: bool = False
+
+    @property
+    def name(self) -> str:
+        """What messages call this history."""
+        return ", ".join(self.names)
 
     def history(self) -> History:
-        """Read the file without checking it. Raises UsageError."""
-        with ExitStack() as stack:
-            return self._read(check._readable(self.name, stack))
+        """Read the history without checking it. Raises UsageError."""
+        if not self.is_etcd_report:
+            return _inputs.read_files(self.names, self.reading)
+        try:
+            return _inputs.read_etcd_report(self.name, self.reading)
+        except Undecided as error:
+            raise UsageError(f"{error}; {error.hint}") from error
 
     def as_run(self) -> RunFiles:
-        """Read and check the file; without a model there is no verdict. Raises UsageError."""
-        name = Path(self.name).name
+        """Read and check the history; without a model there is no verdict. Raises UsageError."""
+        history, checked = self._read_and_check()
+        path = Path(self.names[0])
+        name = path.absolute().name
+        readings = dict(history.readings)
+        if len(self.names) > 1:
+            name += f" and {len(self.names) - 1} more"
+            readings["joined"] = list(self.names)
         results = Results(name=name)
-        with ExitStack() as stack:
-            path = check._readable(self.name, stack)
-            history = self._read(path)
-            readings = dict(history.readings)
-            if self.reading.model is not None:
-                checked = check._check_within(path, Path(), self.reading)
-                readings |= checked.readings
-                results = Results(
-                    verdict=checked.verdict,
-                    name=name,
-                    workload=readings.get("model"),
-                    recheck=shlex.join(["labrys", "check", self.name, *self.flags]),
-                    checkers=checked.checkers,
-                )
+        if checked is not None:
+            readings |= checked.readings
+            results = Results(
+                verdict=checked.verdict,
+                name=name,
+                workload=readings.get("model"),
+                recheck=shlex.join(["labrys", "check", *self.names, *self.flags]),
+                checkers=checked.checkers,
+            )
         ops, notices = _drawable(history.ops)
-        return RunFiles(
-            Path(self.name), results=results, ops=ops, notices=notices, read_as=readings
-        )
+        return RunFiles(path, results=results, ops=ops, notices=notices, read_as=readings)
 
-    def _read(self, path: str) -> History:
-        how = self.reading
-        try:
-            return read_any(path, how.file_format, keyed=how.keyed, layout=how.layout)
-        except HistoryError as error:
-            raise UsageError(str(error).replace(path, self.name)) from error
-        except OSError as error:
-            raise UsageError(f"{self.name}: cannot be read: {error.strerror}") from error
+    def _read_and_check(self) -> tuple[History, Checked | None]:
+        if self.is_etcd_report:
+            try:
+                history = _inputs.read_etcd_report(self.name, self.reading)
+            except Undecided:
+                history = History(())  # the check gives the reason, with the verdict `unknown`
+            return history, _inputs.check_etcd_report(self.name, self.reading)
+        if self.reading.model is None:
+            return self.history(), None
+        return _inputs.read_and_check_files(self.names, self.reading)
 
 
-def find_file(reference: str, how: Mapping[str, Any], flags: Sequence[str]) -> HistoryFile | None:
-    """Return the history file that `reference` names, or None if it may name a run.
+def find_file(
+    references: Sequence[str], how: Mapping[str, Any], flags: Sequence[str], *, join: bool
+) -> HistoryFile | None:
+    """Return the history that `references` name, or None if they may name a run.
 
     `how` has the values of the options of `labrys check`, and `flags` the ones that were given.
     """
+    if join:
+        return HistoryFile(references, parse_reading(**how), flags)
+    reference, *others = references
+    if others:
+        raise UsageError(
+            f"{others[0]}: name only one run or file, or add --join to read several files as one "
+            "history"
+        )
     path = Path(reference)
-    if path.is_dir() and not is_run(path) and (history := check._recorded_by_jepsen(path)):
-        reference = str(history)
+    if path.is_dir():
+        if is_report(path):
+            return HistoryFile([reference], parse_reading(**how), flags, is_etcd_report=True)
+        if not is_run(path):
+            reference = str(_inputs.jepsen_history(path) or reference)
+        elif flags and not (path / SPEC).exists():
+            reference = str(path / HISTORY)
     if given_file(reference) is not None:
-        return HistoryFile(reference, check.parse_reading(**how), flags)
+        return HistoryFile([reference], parse_reading(**how), flags)
     if flags:
         raise UsageError(f"{reference}: no such history file; {flags[0]} does not apply to runs")
     return None

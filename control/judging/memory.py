@@ -109,9 +109,9 @@ def _watch_in_child() -> None:
 os.register_at_fork(after_in_child=_watch_in_child)
 
 
-def assert_fits(path: Path) -> None:
+def assert_fits(path: Path, *joined: Path) -> None:
     """Raise MemoryError if a history is certainly too large to be read. Raises OSError."""
-    least_mib = _least_mib(path)
+    least_mib = sum(map(_least_mib, (path, *joined)))
     if least_mib > _free_mib():
         raise MemoryError(f"this history needs about {least_mib * 3 // 2:,} MiB of memory")
 

@@ -56,6 +56,8 @@ def strategies(
     """Return the ways to judge a file, in the order in which to try them. Raises OSError."""
     if events.more is not None:
         return [_Limited(_Growing(checker))]
+    if events.history is not None:
+        return [_Limited(_Whole(checker))]
     if events.recorded_bytes is not None:  # a long run, whose process has to stay small
         return [
             _OfRunByKey(checker),
@@ -91,7 +93,9 @@ def _by_first(ways: Iterable[Strategy], events: EventFile, evidence: Evidence) -
     if lack is None:
         raise Unfit(reason)
     needed, hint = lack
-    raise memory.OutOfMemory(needed, f"{hint}; it cannot be judged in pieces: {reason}")
+    if reason:
+        hint += f"; it cannot be judged in pieces: {reason}"
+    raise memory.OutOfMemory(needed, hint)
 
 
 class _Limited(msgspec.Struct, frozen=True):
@@ -116,7 +120,8 @@ class _Whole(msgspec.Struct, frozen=True):
     checker: DataChecker
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        memory.assert_fits(events.path)
+        if events.history is None:
+            memory.assert_fits(events.path, *map(Path, events.joined))
         history = events.whole()
         self._assert_fits(history, events)
         return _run_within_memory(self.checker, history, evidence)

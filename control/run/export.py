@@ -40,8 +40,8 @@ def export_run(
         run = find_run(reference, runs_dir)
         source, content = run.path, _CONTENT[form](run, key)
     else:
-        run, source = None, Path(_file.name)
-        if output is not None and output.resolve() == source.resolve():
+        run, source = None, Path(_file.names[0])
+        if output is not None and output.resolve() in {Path(one).resolve() for one in _file.names}:
             raise UsageError(f"--output {output}: this would overwrite the history file itself")
         content = _file_content(_file, form, key)
     if output is None:

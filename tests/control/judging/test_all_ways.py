@@ -81,7 +81,7 @@ def verdicts(history: Recorded, path: Path) -> Iterator[tuple[str, Verdict]]:
         os.close(writer)
         yield (
             "packed, from a pipe",
-            check._check_within(f"/proc/self/fd/{reader}", path, HOW).verdict,
+            check._check_path(f"/proc/self/fd/{reader}", path, HOW).verdict,
         )
         os.close(reader)
     with path.open("wb", buffering=0) as file, suppress(Unfit):

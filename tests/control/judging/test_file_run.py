@@ -1,14 +1,30 @@
 """History files can be inspected like runs."""
 
+import json
+import random
+import shlex
+import signal
+import subprocess
+import sys
+from http.client import HTTPConnection
 from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
 
 import click
 import pytest
 from click.testing import CliRunner
+from tests.checkers.etcd_reports import Report, recorded
 
+from labrys.checkers.formats import read
+from labrys.checkers.formats.event_lines import EventFile
+from labrys.control.commands.check import check
 from labrys.control.commands.export import export
 from labrys.control.commands.history import history
+from labrys.control.commands.serve import serve
 from labrys.control.commands.show import show
+from labrys.control.errors import UsageError
+from labrys.control.judging import _deadline, memory
 
 DATED = """client,op,key,value,start,end,status
 1,put,x,1,2026-01-01T10:00:00.000,2026-01-01T10:00:00.100,ok
@@ -18,6 +34,14 @@ DATED = """client,op,key,value,start,end,status
 UNTIMED = """{:process 0 :type :invoke :f :write :value 1} {:process 0 :type :ok :f :write :value 1}
 {:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value 2}
 """
+WRITE = """{"process": 0, "type": "invoke", "f": "write", "value": 1}
+{"process": 0, "type": "ok", "f": "write", "value": 1}
+"""
+EVERY_COMMAND = pytest.mark.parametrize(
+    ("command", "words"),
+    [(show, ()), (history, ()), (export, ("--format", "html")), (serve, ("--port", "0"))],
+    ids=["show", "history", "export", "serve"],
+)
 
 
 def output(command: click.Command, *words: object) -> str:
@@ -51,3 +75,149 @@ def test_ticks_keep_their_digits(tmp_path: Path) -> None:
     file = tmp_path / "ticks.jsonl"
     file.write_text('{"type": "invoke", "process": 0, "f": "read", "time": 45}\n')
     assert "0.000000045" in output(history, file)
+
+
+@pytest.fixture
+def clients(tmp_path: Path) -> list[Path]:
+    """One file for each client of DATED."""
+    header, *rows = DATED.splitlines()
+    files = [tmp_path / f"client-{number}.csv" for number in range(len(rows))]
+    for file, row in zip(files, rows, strict=True):
+        file.write_text(f"{header}\n{row}\n")
+    return files
+
+
+def assert_verdict_is_that_of_check(verdict: str, *words: object) -> dict[str, Any]:
+    shown: dict[str, Any] = json.loads(output(show, *words, "--json"))
+    checked = json.loads(output(check, *words, "--json"))
+    assert (shown["verdict"], checked["verdict"]) == (verdict, verdict)
+    assert shown["checkers"] == checked["checkers"]
+    return shown
+
+
+def test_joined_files_are_one_history(clients: list[Path]) -> None:
+    words = [*map(str, clients), "--model", "kv", "--join"]
+    shown = assert_verdict_is_that_of_check("invalid", *words)
+    assert shown["anomalies"]
+    assert shlex.split(shown["recheck"]) == ["labrys", "check", *words]
+    assert len(output(history, *words, "--json").splitlines()) == 6
+    assert "invalid: client-0.csv and 2 more" in output(export, *words, "--format", "html")
+    with pytest.raises(UsageError, match="would overwrite"):
+        output(export, *words, "--format", "html", "-o", clients[-1])
+
+
+@EVERY_COMMAND
+def test_several_files_need_join(
+    clients: list[Path], command: click.Command, words: tuple[str, ...]
+) -> None:
+    with pytest.raises(UsageError, match="add --join"):
+        output(command, *clients, *words)
+
+
+def etcd_report() -> Report:
+    report = recorded(random.Random(1), operations=40, crashed=0.2)
+    for operations in report.operations.values():  # older layouts cannot record these reads
+        operations[:] = [one for one in operations if "KeysOnly" not in str(one["Input"])]
+    return report
+
+
+@pytest.mark.parametrize("year", [2023, 2026])
+def test_etcd_report_has_every_request_and_watch_event(tmp_path: Path, year: int) -> None:
+    report = etcd_report()
+    folder = report.write(tmp_path / "report", year=year)
+    assert_verdict_is_that_of_check("valid", folder)
+    ops = [json.loads(line) for line in output(history, folder, "--json").splitlines()]
+    requests = [one for some in report.operations.values() for one in some]
+    calls = [op["time"] for op in ops if op["type"] == "invoke"]
+    assert calls == sorted(one["Call"] for one in requests)
+    unknown = [op for op in ops if op["type"] == "info" and isinstance(op["process"], int)]
+    assert len(unknown) == sum(bool(one["Output"].get("Error")) for one in requests) > 0
+    assert any(str(op["process"]).startswith("watch-") for op in ops)
+    assert "valid: report" in output(export, folder, "--format", "html")
+    with pytest.raises(UsageError, match="leave out --model"):
+        output(show, folder, "--model", "kv")
+
+
+def test_invalid_etcd_report_is_explained(tmp_path: Path) -> None:
+    report = etcd_report()
+    reads = [one for one in report.operations[2] if one["Output"].get("Range")]
+    reads[-1]["Output"]["Revision"] = 1
+    folder = report.write(tmp_path / "report")
+    assert_verdict_is_that_of_check("invalid", folder)
+    assert "Stale" in output(show, folder)
+
+
+def test_etcd_report_with_an_unknown_field_has_no_verdict(tmp_path: Path) -> None:
+    report = etcd_report()
+    report.operations[1][0]["Input"]["Novel"] = 1
+    folder = report.write(tmp_path / "report")
+    assert_verdict_is_that_of_check("unknown", folder)
+    with pytest.raises(UsageError, match="Novel"):
+        output(history, folder)
+
+
+def test_folder_with_only_a_history_takes_a_model(tmp_path: Path) -> None:
+    (tmp_path / "history.jsonl").write_text(WRITE + WRITE.replace("write", "read"))
+    assert_verdict_is_that_of_check("valid", tmp_path, "--model", "register")
+
+
+def test_file_is_parsed_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (file := tmp_path / "history.jsonl").write_text(WRITE + WRITE.replace("write", "read"))
+    parsed = []
+    read_file = read._read_file
+    monkeypatch.setattr(read, "_read_file", lambda *how: parsed.append(how) or read_file(*how))
+    monkeypatch.setattr(EventFile, "pieces", lambda _: pytest.fail("it was read again"))
+    assert json.loads(output(show, file, "--model", "register", "--json"))["verdict"] == "valid"
+    assert len(parsed) == 1
+
+
+@EVERY_COMMAND
+def test_file_above_the_memory_limit_is_refused_unread(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: click.Command, words: tuple[str, ...]
+) -> None:
+    with (file := tmp_path / "history.jsonl").open("w") as stream:
+        stream.write(WRITE * 100)
+        stream.truncate(200 * memory.MIB)
+    monkeypatch.setattr(read, "_read_file", lambda *_: pytest.fail("it was read"))
+    with pytest.raises(UsageError, match=r"history.jsonl: too large .* raise --check-memory"):
+        output(command, file, "--check-memory", 100, *words)
+
+
+def test_reading_ends_at_the_time_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (file := tmp_path / "history.jsonl").write_text(WRITE)
+    monkeypatch.setattr(_deadline, "_GRACE_S", 0.01)
+    monkeypatch.setattr(read, "_read_file", lambda *_: signal.pause())
+    with pytest.raises(UsageError, match=r"more than 0.01 s; raise --check-timeout"):
+        output(history, file, "--check-timeout", 0.01)
+
+
+def test_serve_has_the_report_of_a_file_and_nothing_else(tmp_path: Path) -> None:
+    (file := tmp_path / "log.csv").write_text(DATED)
+    labrys = Path(sys.executable).with_name("labrys")
+    words = [str(labrys), "serve", file.name, "--model", "kv", "--port", "0", "--json"]
+    with subprocess.Popen(words, cwd=tmp_path, stdout=subprocess.PIPE) as serving:
+        assert serving.stdout is not None
+        try:
+            facts = json.loads(serving.stdout.readline())
+            url = urlsplit(facts["url"])
+            assert (facts["file"], url.hostname) == ("log.csv", "127.0.0.1")
+
+            def get(path: str, host: str = "localhost") -> tuple[int, bytes]:
+                connection = HTTPConnection(url.netloc, timeout=30)
+                connection.request("GET", path, headers={"Host": host, "Connection": "close"})
+                with connection.getresponse() as response:
+                    return response.status, response.read()
+
+            status, page = get("/")
+            assert (status, b"invalid: log.csv" in page) == (200, True)
+            assert get("/log.csv")[0] == 404
+            assert get("/", host="other.example")[0] == 400
+        finally:
+            serving.send_signal(signal.SIGINT)
+    assert serving.returncode == 130
+    assert list(tmp_path.iterdir()) == [file]
+
+
+def test_serve_refuses_a_missing_file(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match="no such history file"):
+        output(serve, tmp_path / "absent")
