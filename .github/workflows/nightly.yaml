@@ -46,6 +46,9 @@ jobs:
           env -u GITHUB_ACTIONS -u GITHUB_STEP_SUMMARY
           .venv/bin/labrys suite suites/nightly.yaml --seed "$SEED" --shard "$SHARD"
           --time-budget 75m --confirm 2
+      - name: Pack the runs, because the upload rejects some file names and follows links
+        if: always()
+        run: tar --ignore-failed-read -czf runs.tar.gz runs
       - name: Keep the shard
         if: always()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
@@ -53,10 +56,7 @@ jobs:
           name: shard-${{ matrix.shard }}
           overwrite: true
           retention-days: 3
-          # Not what the links lead to once more.
-          path: |
-            runs/
-            !runs/**/latest/**
+          path: runs.tar.gz
 
   merge:
     name: the night
@@ -81,6 +81,8 @@ jobs:
         with:
           pattern: shard-*
           path: shards
+      - name: Unpack the shards
+        run: find shards -name runs.tar.gz -execdir tar -xzf runs.tar.gz ';'
       - run: .venv/bin/labrys suite suites/nightly.yaml --seed "$SEED" --merge shards --shrink 30m
       - name: Keep this night for the next
         if: always()
@@ -90,16 +92,16 @@ jobs:
             runs/suites/*/*Z-*/summary.json
             runs/suites/*/owed.json
           key: nights-${{ github.run_id }}-${{ github.run_attempt }}
+      - name: Pack the runs, because the upload rejects some file names and follows links
+        if: always()
+        run: tar --ignore-failed-read -czf runs.tar.gz runs
       - name: Keep runs, reports and junit.xml
         if: always()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: runs
           overwrite: true
-          # Not what the links lead to once more.
-          path: |
-            runs/
-            !runs/**/latest/**
+          path: runs.tar.gz
 
   tests:
     name: make nightly
@@ -133,12 +135,12 @@ jobs:
         run: >-
           .venv/bin/labrys hunt --no-swarm --faults partition,kill,pause
           --seed "${SEED}00000" --seeds 1000 --findings 3
+      - name: Pack the runs, because the upload rejects some file names and follows links
+        if: always()
+        run: tar --ignore-failed-read -czf runs.tar.gz runs
       - name: Keep reports
         if: always()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: hunts
-          # Not what the links lead to once more.
-          path: |
-            runs/
-            !runs/**/latest/**
+          path: runs.tar.gz

@@ -72,12 +72,12 @@ jobs:
           persist-credentials: false
       - run: make .venv/stamp
       - run: .venv/bin/labrys suite suites/pull-request.yaml --keep failed
+      - name: Pack the runs, because the upload rejects some file names and follows links
+        if: always()
+        run: tar --ignore-failed-read -czf runs.tar.gz runs
       - name: Keep reports
         if: always()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: suite
-          # Not what the links lead to once more.
-          path: |
-            runs/
-            !runs/**/latest/**
+          path: runs.tar.gz

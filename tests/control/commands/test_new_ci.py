@@ -1,12 +1,14 @@
 """The nightly jobs that `labrys new --ci` writes are accepted, and run in a fresh clone."""
 
 import json
+import os
 import re
 import shlex
 import shutil
 import subprocess
 import sys
 import xml.etree.ElementTree as ET
+from itertools import pairwise
 from pathlib import Path
 from zipfile import ZipFile
 
@@ -121,12 +123,12 @@ def test_a_job_that_only_simulates_is_allowed_its_namespaces(project, service, s
     ("words", "told"),
     [
         (("db", "--ci", "gitlab"), ".gitlab-ci.yml already exists"),
-        (("client", "--ci", "github"), "Or name an `image`, or test --compose FILE"),
+        (("client", "--ci", "github"), "or set `image`, or test with --compose FILE"),
         (("client", "--ci", "github", "--image", "db"), "client.py already exists; set `image`"),
         (("--ci", "github", "--compose", "db.yaml"), "choose a name"),
         (("db", "--ci", "github", "--compose", "absent.yaml"), "absent.yaml"),
         (("db", "--image", "db", "--compose", "db.yaml"), "use only one of them"),
-        (("db", "--image", 'a"b'), "is no name of an image"),
+        (("db", "--image", 'a"b'), "is not a valid image name"),
     ],
 )
 def test_a_job_that_could_not_run_is_refused_and_nothing_is_written(
@@ -162,6 +164,35 @@ def test_github_uploads_file_names_that_it_rejects_inside_an_archive(project: Pa
     night = Runner("github", project).night()
     assert night.code == 1
     assert (night.artifact / "runs/user:1").is_file()
+
+
+@pytest.mark.parametrize("workflow", sorted(WORKFLOWS.glob("*.yaml")), ids=lambda path: path.name)
+def test_our_own_workflows_upload_only_packed_runs(workflow: Path) -> None:
+    for job in yaml.safe_load(workflow.read_text())["jobs"].values():
+        for before, step in pairwise(job["steps"]):
+            if "upload-artifact" in step.get("uses", ""):
+                assert step["with"]["path"] == "runs.tar.gz"
+                assert (before["if"], "-czf runs.tar.gz runs" in before["run"]) == (
+                    "always()",
+                    True,
+                )
+
+
+def test_our_nightly_workflow_unpacks_each_shard_into_its_own_folder(tmp_path: Path) -> None:
+    jobs = yaml.safe_load((WORKFLOWS / "nightly.yaml").read_text())["jobs"]
+    pack, unpack = (
+        next(step["run"] for step in jobs[job]["steps"] if "tar " in step.get("run", ""))
+        for job in ("suite", "merge")
+    )
+    shards = [tmp_path / "shards" / name for name in ("shard-1", "shard-2")]
+    for shard in shards:
+        (shard / "runs/user:1").mkdir(parents=True)
+        (shard / "runs/latest").symlink_to("user:1")
+        subprocess.run(["sh", "-c", pack], cwd=shard, check=True)
+        shutil.rmtree(shard / "runs")
+    subprocess.run(["sh", "-c", unpack], cwd=tmp_path, env={"PATH": os.defpath}, check=True)
+    for shard in shards:
+        assert (shard / "runs/latest").resolve(strict=True) == shard / "runs/user:1"
 
 
 @pytest.mark.nightly
