@@ -100,8 +100,8 @@ def reason_of(verdict: Verdict, summary: str, messages: Sequence[str]) -> str:
 NOTHING_TRIED: Final = "no operation at all"
 NOTHING_SUCCEEDED: Final = "no operation succeeded"
 HINTS: Final = {
-    NOTHING_TRIED: "see why nothing was recorded",
-    NOTHING_SUCCEEDED: "the errors of the operations say why",
+    NOTHING_TRIED: "find out why no operation was recorded",
+    NOTHING_SUCCEEDED: "look at the errors that the operations returned",
 }
 """Where to look for the reason."""
 
@@ -110,8 +110,8 @@ def vacuous(what: str, data: dict[str, Any] | None = None) -> CheckResult:
     """Return the answer for a history in which a wrong object could have gone unseen: `what`."""
     return CheckResult(
         Verdict.UNKNOWN,
-        f"vacuous: {what}",
-        hint=HINTS.get(what, "a longer run, a higher rate, or fewer faults at a time"),
+        f"inconclusive: {what}",
+        hint=HINTS.get(what, "run longer, raise the rate, or inject fewer faults at once"),
         data=data or {},
         saw_too_little=True,
     )

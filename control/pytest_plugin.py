@@ -157,7 +157,9 @@ def _conclude(item: pytest.Item, judged: "Run | Judged") -> None:
 def _fail(judged: "Run | Judged", *more: str) -> NoReturn:
     # The first line is in pytest's summary.
     first = f"{judged.verdict.upper()}: {judged.reason}"
-    pytest.fail("\n".join([first, *more, judged.told]), pytrace=False)
+    # The first line has the reason, because pytest's summary shows only that line.
+    rest = [line for line in judged.told.splitlines() if line.strip() not in judged.reason]
+    pytest.fail("\n".join([first, *more, *rest]), pytrace=False)
 
 
 def _name(item: pytest.Item) -> str:

@@ -21,7 +21,7 @@ RETIRED = {
     r"(nobody|somebody) (knows|(ever )?(wrote|reads?|added|appended|put)|asks?|answers?|else)": (
         "the outcome is unknown, was never written, no client asks, another process"
     ),
-    r"fits nowhere": "no valid order has room for",
+    r"fits nowhere": "no order of the operations explains",
     r"(cannot|can) be had": "is not available, is available",
     r"(is|are) there (already|twice)": "already exists, is listed twice",
     r"stands? (there|still)": "is, hangs, is paused",

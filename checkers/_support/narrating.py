@@ -5,7 +5,7 @@ from collections.abc import Hashable
 
 from labrys.checkers.checker import DataChecker
 from labrys.checkers.history import Operation
-from labrys.checkers.models.model import Action, Model
+from labrys.checkers.models.model import Action, Model, described
 
 
 class Narrating(Model, ABC):
@@ -27,3 +27,14 @@ class Narrating(Model, ABC):
     @abstractmethod
     def sentence(self, operation: Operation, action: Action, state: Hashable) -> str:
         """Return the headline for an operation that is illegal in a state."""
+
+
+def as_call(action: Action) -> str:
+    """Return an action as a function call: `spend(60) returned -20`, `write(4)`."""
+    f, call = action.f, described(action._replace(result=None))
+    if f in ("txn", "look"):
+        return described(action)
+    text = f"{f}({call.removeprefix(f).strip()})"
+    if action.result is None:
+        return text
+    return f"{text} returned {described(Action(f, None, action.result)).removeprefix(f'{f} -> ')}"

@@ -300,8 +300,8 @@ def _contradiction(subject: Subject, violation: Violation, budget: Budget) -> Ju
             "\n".join(
                 [
                     head.sentence,
-                    f"{subject.name()} is not linearizable: these operations alone are a "
-                    "contradiction",
+                    f"{subject.name()} is not linearizable: these operations contradict each "
+                    "other:",
                     *(f"  {subject.told(number)}" for number in numbers),
                     *_writes_behind(subject, numbers, with_sources),
                 ]
@@ -330,7 +330,7 @@ def _undecided(subject: Subject, gave_up: GaveUp) -> Judged:
     lines = [
         f"{subject.name()} is undecided: reached {gave_up.spent.limit} at op {gave_up.event}; "
         f"{gave_up.spent.hint}",
-        *(f"  to be placed there: {subject.told(number)}" for number in owed),
+        *(f"  must come next: {subject.told(number)}" for number in owed),
     ]
     finding = Finding(
         "\n".join(lines),

@@ -8,7 +8,7 @@ is read in it, they are a history that is wrong. Operations are named by the ind
 invocation.
 """
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -111,10 +111,7 @@ def explain(
     else:
         with_sources, named = alone(subject, core.numbers, budget, sources), core.numbers
         lines = [
-            _not_linearizable(subject, stuck),
-            f"longest linearizable prefix: {counted(before + len(way.prefix), 'operation')}, "
-            f"leaving {subject.model.shown(way.states[-1])}; next would be",
-            *(f"  {subject.told(number)}: {reason}" for number, reason in rejected),
+            *_dead_end(subject, way, before, rejected, head.sentence),
             _headline_of_core(core),
             *(f"  {subject.told(number)}" for number in core.numbers[:_CORE_TOLD_MAX]),
             *(["  ..."] if len(core.numbers) > _CORE_TOLD_MAX else []),
@@ -141,6 +138,23 @@ def explain(
     )
 
 
+def _dead_end(
+    subject: Subject, way: Way, before: int, rejected: Sequence[tuple[int, str]], said: str
+) -> Iterator[str]:
+    """Yield how far the best order gets, and why it ends, unless the headline has `said` that."""
+    placed, state = before + len(way.prefix), subject.model.shown(way.states[-1])
+    where = (
+        f"After {counted(placed, 'operation')} the state is" if placed else "The initial state is"
+    )
+    rest = "The next one is impossible" if placed else "The first operation is impossible"
+    if len(rejected) > 1:
+        rest = "None of these can come next"
+    yield f"{subject.name()} is not linearizable. {where} {state}. {rest}:"
+    for number, reason in rejected:
+        is_said = len(rejected) == 1 and reason in said
+        yield f"  {subject.told(number)}{'' if is_said else f': {reason}'}"
+
+
 def _changes_of(way: Way) -> dict[int, Hashable]:
     """Return the last steps of a way that changed the state, each with the state after it."""
     moves = zip(way.prefix, way.states, way.states[1:], strict=False)
@@ -152,7 +166,7 @@ def _story(subject: Subject, way: Way, rejected: Sequence[tuple[int, str]]) -> l
     changes, shown = _changes_of(way), subject.model.shown
     lines = ["No order of the calls explains this."]
     if changes:
-        lines[0] += " The last changes in the order that gets furthest:"
+        lines[0] += " The last changes in the longest valid order:"
         last = [*changes.items()][-_STORY_MAX:]
         lines += [f"  {subject.told(n)}, leaving {_short(shown(state))}" for n, state in last]
     if len(rejected) > 1:
@@ -169,12 +183,12 @@ def _writes_behind(subject: Subject, core: Sequence[int], with_sources: Sequence
     read = {model.needs(steps.action(number)) for number in core} - {None}
     writes = [n for n in numbers_of(subject, with_sources) if model.leaves(steps.action(n)) in read]
     told = [f"  {subject.told(number)}" for number in writes[:_CORE_TOLD_MAX]]
-    return ["what was read had been written by:", *told] if told else []
+    return ["The values that were read had been written by:", *told] if told else []
 
 
 def _not_linearizable(subject: Subject, stuck: Stuck) -> str:
     name, operation = subject.name(), subject.told(stuck.step)
-    return f"{name} is not linearizable: no valid order has room for {operation}"
+    return f"{name} is not linearizable: no order of the operations explains {operation}"
 
 
 def _rejected(subject: Subject, way: Way) -> list[tuple[int, str]]:
@@ -319,10 +333,12 @@ def _changes(subject: Subject, number: int, value: str) -> bool:
 
 def _headline_of_core(core: Core) -> str:
     many = len(core.numbers)
-    these = "this operation alone is" if many == 1 else f"these {many} operations alone are"
+    these = f"These {many} operations contradict each other"
+    if many == 1:
+        these = "This operation is impossible by itself"
     before = "" if core.start is None else f", whatever happened before op {core.start}"
     # The others are weakened, not gone: each may have happened at any time after its invocation.
-    return f"{these} a contradiction{before}:"
+    return f"{these}{before}:"
 
 
 def _as_json(shown: str) -> Any:

@@ -11,11 +11,11 @@ from typing import NamedTuple
 import msgspec
 
 from labrys.checkers import kinds, wording
-from labrys.checkers._support.narrating import Narrating
+from labrys.checkers._support.narrating import Narrating, as_call
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.linearizability.distinct.outcome import Violation
 from labrys.checkers.linearizability.object_history import Subject
-from labrys.checkers.models.model import Illegal, described
+from labrys.checkers.models.model import Illegal
 from labrys.checkers.text import json_text
 from labrys.checkers.wording import answered, by, ended_at, of_key, shortened
 
@@ -56,12 +56,13 @@ def no_order(subject: Subject, number: int, _states: Sequence[Hashable] = ()) ->
     if isinstance(after, Illegal) and isinstance(model, Narrating):
         sentence = model.sentence(operation, action, _states[-1])
     else:
-        what = "answered" if action.f in model.pure else "acknowledged"
-        call = f"{shortened(described(action))}{of_key(operation)} was {what} {by(operation)}"
+        call = shortened(as_call(action)) + " succeeded" * (action.result is None)
         why = "no order of the operations explains that"
         if isinstance(after, Illegal):
-            why = f"{after.reason}. The state is {shortened(model.shown(_states[-1]))}"
-        sentence = f"Impossible operation: {call}, but {why}."
+            why = after.reason
+        key = operation.key
+        title = "Impossible operation" if key is None else f"Key {wording.shown(key)}"
+        sentence = f"{title}: {call}{wording.on_node(operation)}{ended_at(operation)}, but {why}."
     return Headline(sentence, (operation.call,), wording.ended(operation).index)
 
 

@@ -4,14 +4,14 @@ from collections.abc import Sequence
 from functools import cached_property
 
 from labrys.checkers import wording
-from labrys.checkers._support.narrating import Narrating
+from labrys.checkers._support.narrating import Narrating, as_call
 from labrys.checkers.budget import Budget
 from labrys.checkers.history import Operation
 from labrys.checkers.linearizability.distinct.outcome import NotApplicable
 from labrys.checkers.linearizability.register_search import Registers, RegisterSearch
 from labrys.checkers.linearizability.search import Search
 from labrys.checkers.linearizability.steps import Compiler, Steps
-from labrys.checkers.models.model import Model, described
+from labrys.checkers.models.model import Model
 from labrys.checkers.text import json_text
 
 
@@ -99,11 +99,13 @@ class Subject:
         return what if self.part is None else f"{self.part} in {what}"
 
     def told(self, number: int) -> str:
-        """Return one operation in words: `1219 process 3 read -> 5 at 12.410 s`."""
+        """Return one operation in words: `op 1219, client 3: read() returned 5 at 12.410 s`."""
         operation, step = self.kept[number], self.steps[number]
         if isinstance(self.model, Narrating):
             return f"op {operation.call}: {self.model.told(operation)}"
-        text = f"{operation.call} process {operation.process} {described(step.action)}"
+        # Findings about a history without nodes say "process", as its file does.
+        who = "process" if wording.node_of(operation) is None else "client"
+        text = f"op {operation.call}, {who} {operation.process}: {as_call(step.action)}"
         completion = operation.completion
         if step.ret is None:
             return f"{text}{at(operation.invoke.time)}, outcome unknown"

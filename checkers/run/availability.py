@@ -218,7 +218,7 @@ class _Availability:
         if self._why_not_healed is not None:
             return CheckResult(
                 Verdict.UNKNOWN,
-                f"vacuous: {self._why_not_healed}; {summary}",
+                f"inconclusive: {self._why_not_healed}; {summary}",
                 hint="let the run come to its end: recovery is part of the test",
                 findings=findings,
                 data=data,
@@ -236,7 +236,7 @@ class _Availability:
             )
             return CheckResult(
                 Verdict.UNKNOWN,
-                f"vacuous: no operation succeeded after the last heal; {summary}",
+                f"inconclusive: no operation succeeded after the last heal; {summary}",
                 hint="see the nodes' logs after the heal; or give the cluster longer to recover",
                 findings=(*in_vain, *findings),
                 data=data,

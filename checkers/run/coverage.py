@@ -52,10 +52,10 @@ class FaultCoverage:
         data = {"kinds": kinds, **({"without_leader": len(aims.missed)} if aims.missed else {})}
         if missing or aims.is_blind:
             names = ", ".join(str(finding.data["kind"]) for finding in missing)
-            longer = "a longer time limit or a shorter fault interval; see faults.jsonl"
+            longer = "raise --time-limit or lower --fault-interval; faults.jsonl has the details"
             return CheckResult(
                 Verdict.UNKNOWN,
-                f"vacuous: {names or 'faults aimed at the leader'} never took effect",
+                f"inconclusive: {names or 'faults aimed at the leader'} never took effect",
                 hint=aims.hint() or longer,
                 findings=missing,
                 data=data,
@@ -98,7 +98,7 @@ class _Aims:
             return f"leaders() raised an error: {self._error}"
         if self.is_blind and self._is_observed:
             return "no write was acknowledged before them; try --fault-rounds, or define leaders()"
-        return "see that leaders() of the system names the leader" if self.is_blind else None
+        return "check that the system's leaders() returns the leader" if self.is_blind else None
 
 
 def _met_no_data(event: FaultEvent) -> bool:

@@ -35,7 +35,7 @@ _NAMED_MAX: Final = 5
 _KEPT_MAX: Final = 1_000
 """How many of the keys that were not read stand in the results."""
 _HINTS: Final = {
-    "whole": "let the run come to its end, and keep its files as they are",
+    "whole": "let the run finish, and do not change its files",
     "ends": "see the logs of the nodes",
     "keys": "see the errors of the final reads; a workload of your own has to read all its keys in "
     "final_generator",
@@ -176,7 +176,7 @@ class _Collected:
 
     def result(self) -> CheckResult:
         lack = self._why_not_whole()
-        says = f"the run is not whole: {lack}" if lack else "the run is whole"
+        says = f"the run is incomplete: {lack}" if lack else "the run completed"
         items = {"whole": _item(lack is None, says, operations=self._operations)}
         if lack and DEAD in self._phases.began_ns:
             items["whole"]["was_given_up"] = True
@@ -213,7 +213,7 @@ class _Collected:
             return _item(False, "no node was asked after the heal")
         silent, refusing = list(after.silent()), after.refusing()
         unasked = [n for n in self._nodes if n not in {*after.answering, *silent, *refusing}]
-        says = f"{counted(len(after.answering), 'node')} answered"
+        says = f"{counted(len(after.answering), 'node')} responded"
         if refusing:
             says += f", {', '.join(refusing)} only refused, as before the first fault"
         if silent:
@@ -231,8 +231,8 @@ class _Collected:
 def _keys(after: AfterHeal) -> dict[str, Any]:
     unread, count = after.unread(), len(after.written)
     if not unread:
-        says = "all data read" if None in after.written else f"{counted(count, 'key')} read"
-        says += " after the heal"
+        says = "all data" if None in after.written else counted(count, "key")
+        says += " read back after recovery"
     elif unread == [None]:
         says = "not all data that was written was read after the heal"
     else:

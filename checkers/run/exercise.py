@@ -106,7 +106,7 @@ class _Exercised:
 
     def result(self) -> CheckResult:
         missing = [*self._missing()]
-        says = f"not exercised: {', '.join(missing)}" if missing else "nothing was left out"
+        says = f"not exercised: {', '.join(missing)}" if missing else "everything was exercised"
         data: dict[str, Any] = {"not_exercised": missing}
         share = None if self._survivors is None else self._survivors.share()
         if share is not None:

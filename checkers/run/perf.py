@@ -130,7 +130,7 @@ class _Latencies:
             for f, outcomes in figures.items()
             if "ok" in outcomes
         )
-        summary = f"{rate:.0f} ok/s; median and 99 % of those: {told}"
+        summary = f"{rate:.0f} ops/s; latency p50/p99: {told}"
         data = {"latency_ms": figures, "ok_per_s": round(rate, 1), "seconds": round(seconds, 3)}
         hint = None
         if slow := self._slowdown.found():

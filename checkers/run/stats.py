@@ -146,7 +146,7 @@ class _Counts:
             hint += "; if an object has to be created first, mark that method with @creates"
         return CheckResult(
             Verdict.UNKNOWN,
-            f"vacuous: {'; '.join(missing)} in the main phase",
+            f"inconclusive: {'; '.join(missing)} in the main phase",
             hint=hint,
             findings=tuple(Finding(what, kind="too-few") for what in missing),
             data=data,
@@ -176,9 +176,11 @@ class _Counts:
 def _hint(total: dict[str, int], *, is_cut_off: bool) -> str:
     if not any(total.values()):
         return HINTS[NOTHING_TRIED]
-    if not total["ok"] or is_cut_off:
+    if not total["ok"]:
         return HINTS[NOTHING_SUCCEEDED]
-    return "run longer, raise the rate, or leave the cluster some rest between faults"
+    if is_cut_off:
+        return f"{HINTS[NOTHING_SUCCEEDED]}; if the faults overlap, try --faults-at-once 1"
+    return "run longer, raise the rate, or give the cluster more time between faults"
 
 
 def _outcome(operation: Operation) -> str:

@@ -1,4 +1,4 @@
-"""Which faults were in force when something went wrong: the end of a finding's first sentence.
+"""Which faults were active when something went wrong: the end of a finding's first sentence.
 
 A checker says what clients saw, of which node and when. What was done to the cluster meanwhile is
 in the ledger of the run. Damage often shows only later, so a fault that destroys state is named
@@ -19,6 +19,12 @@ from labrys.checkers.wording import node_of
 from labrys.control.report.labels import grudge_text
 
 _NAMED_MAX: Final = 3
+_PHRASES: Final = {
+    "membership:remove": "{} removed from the cluster",
+    "restart-storm": "{} restarting repeatedly",
+    "power": "power failure on {}",
+}
+"""Faults whose names alone do not say what happened."""
 _ONLY_SLOW: Final = frozenset({"clock", "delay", "bandwidth", "slow-cpu"})
 _STOPS: Final = frozenset({"kill", "restart-storm", "oom", "upgrade"})
 _OF_FILES: Final = frozenset({"power", "corrupt", "disk"})
@@ -79,7 +85,10 @@ class Applied(NamedTuple):
             towards = self.plan.get("towards")
             to = f" to {','.join(map(str, towards))}" if isinstance(towards, list) else ""
             role = self.plan.get("role") if self.plan.get("targets") == "all" else None
-            return f"{self.kind}{mode} {role or ','.join(self.targets)}{to}".strip()
+            nodes = role or ",".join(self.targets)
+            if nodes and (phrase := _PHRASES.get(f"{self.kind}{mode}")):
+                return phrase.format(nodes)
+            return f"{self.kind}{mode} {nodes}{to}".strip()
         sides = grudge_text(grudge, self.targets)
         if " | " in sides or len(grudge) == 1:
             return f"{self.kind} {sides}"
@@ -177,7 +186,7 @@ def _place(
 def _sentence(
     faults: Sequence[Applied], node: str | None, start_ns: int, end_ns: int, seen_ns: int
 ) -> tuple[str, list[Applied]]:
-    """Say what was in force then; if nothing was, what came next before it was seen, or before.
+    """Say what was active then; if nothing was, what came next before it was seen, or before.
 
     Also returns the faults that the sentence names.
     """
@@ -187,7 +196,7 @@ def _sentence(
     if now:
         more = f" and {len(now) - _NAMED_MAX} more" if len(now) > _NAMED_MAX else ""
         named = now[:_NAMED_MAX]
-        return f"In force: {'; '.join(one.words(node) for one in named)}{more}.", named
+        return f"Active faults: {'; '.join(one.words(node) for one in named)}{more}.", named
     if after := [fault for fault in faults if end_ns < fault.start_ns <= seen_ns]:
         first, last = after[0], after[-1]
         latest = f"; the last of {len(after)} until then: {last._dated(node)}" if after[1:] else ""
@@ -195,8 +204,8 @@ def _sentence(
     if before := [fault for fault in faults if fault.end_ns < start_ns]:
         last = max(before, key=lambda fault: fault.end_ns)
         until = f"until {last.end_ns / 1e9:.3f} s"
-        return f"No fault in force; the last was {last.words(node)}, {until}.", [last]
-    return "No fault in force.", []
+        return f"No fault was active; the last was {last.words(node)}, {until}.", [last]
+    return "No fault was active.", []
 
 
 def _cause(

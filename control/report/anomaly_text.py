@@ -61,7 +61,7 @@ def story(data: ReportData, anomaly: Anomaly, *, width: int = 100) -> list[str]:
     for number, way in enumerate(anomaly.ways):
         lines += _way(data, way) if number == 0 else _other_way(data, way, number)
     if anomaly.ways_cut is not None:
-        lines.append(f"other prefixes as long: {anomaly.ways_cut}")
+        lines.append(f"other valid orders of this length: {anomaly.ways_cut}")
     if anomaly.cycle is not None:
         lines += _cycle(data, anomaly.cycle)
     if anomaly.levels is not None:
@@ -127,8 +127,8 @@ def _way(data: ReportData, way: Way) -> Iterator[str]:
     count = way.steps_cut + len(way.steps)
     if way.steps:
         steps = way.steps[-STEPS_PRINTED_MAX:]
-        last = f", the last {len(steps)}" if len(steps) < count else ""
-        yield f"longest linearizable prefix: {counted(count, 'operation')}{last}"
+        last = f"; these are the last {len(steps)}" if len(steps) < count else ""
+        yield f"the longest valid order has {counted(count, 'operation')}{last}:"
         for number, step in enumerate(steps, count - len(steps) + 1):
             state = "" if step.state is None else f"  state {step.state}"
             yield f"  {number}: {_op(data, step.op)}{state}"
@@ -156,7 +156,7 @@ def _possible(data: ReportData, candidate: Candidate) -> str:
 def _other_way(data: ReportData, way: Way, number: int) -> Iterator[str]:
     count = way.steps_cut + len(way.steps)
     end = ", ".join(_op(data, step.op) for step in way.steps[-3:])
-    yield f"prefix {number + 1}, as long: {count} operations, the last {end}; state {way.state}"
+    yield f"valid order {number + 1} has {count} operations and ends with {end}; state {way.state}"
     for entry in way.rejected:
         yield f"  X: {_op(data, entry.op)} rejected: {entry.reason}"
 

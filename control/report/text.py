@@ -149,8 +149,8 @@ def verdict_block(
         and backend.can_draw_messages
         and Path(run_dir, SPEC).exists()
     ):
-        stacks = "   # or --until violation, for the stacks" if backend.is_simulated else ""
-        lines.append(f"look into  labrys replay {shlex.quote(str(run_dir))} --diagram{stacks}")
+        stacks = "   # or --until violation, for stack traces" if backend.is_simulated else ""
+        lines.append(f"debug      labrys replay {shlex.quote(str(run_dir))} --diagram{stacks}")
     for place, line in enumerate(data_lines(Path(run_dir), f"{run_dir}/{DATA}")):
         lines.append(f"{'' if place else 'data':<11}{one_line(line)}")
     lines.append(f"report     {run_dir}/report.html")
@@ -261,17 +261,19 @@ def finding_lines(finding: Finding, rest: str = _REST) -> list[str]:
     return lines
 
 
-def _note_lines(notes: Sequence[Note], rest: str) -> Iterator[str]:
+def _note_lines(
+    notes: Sequence[Note], rest: str, lines_max: int = _NOTE_LINES_PRINTED_MAX
+) -> Iterator[str]:
     """Yield the first pieces of evidence of a finding, each as its title and its first lines."""
-    left = _NOTE_LINES_PRINTED_MAX
+    left = lines_max
     for place, note in enumerate(notes):
         if place and left <= len(note.lines):
             yield f"... and {counted(len(notes) - place, 'more piece')} of evidence, {rest}"
             return
         left -= 1 + len(note.lines)
         yield f"{one_line(note.title)}{':' * bool(note.lines)}"
-        yield from (f"  {one_line(line)}" for line in note.lines[:_NOTE_LINES_PRINTED_MAX])
-        if (more := len(note.lines) - _NOTE_LINES_PRINTED_MAX) > 0:
+        yield from (f"  {one_line(line)}" for line in note.lines[:lines_max])
+        if (more := len(note.lines) - lines_max) > 0:
             yield f"  ... {counted(more, 'more line')}, {rest}"
 
 

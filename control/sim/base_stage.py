@@ -12,6 +12,7 @@ from typing import Final
 
 from labrys.control.clients.worker import Crew
 from labrys.control.environments.base import Environment, side_by_side
+from labrys.control.report._wording.progress import Routine
 from labrys.control.sim._fence import fenced
 from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.simulator import World
@@ -58,7 +59,7 @@ class BaseStage:
         finally:
             gc.set_threshold(*threshold)
             side_by_side.reset(token)
-        self._say(self.world.pace(time.perf_counter() - began_s))
+        self._say(Routine(self.world.pace(time.perf_counter() - began_s)))
 
     def clock_ns(self) -> int:
         """See `Stage`."""

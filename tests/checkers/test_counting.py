@@ -511,7 +511,7 @@ def test_operations_of_another_kind_are_named(model: str, steps: Any, message: s
 def test_nothing_is_vacuous(model: str) -> None:
     result = judged([], model)
     assert result.verdict is UNKNOWN
-    assert result.summary.startswith("vacuous")
+    assert result.summary.startswith("inconclusive")
 
 
 @pytest.mark.parametrize(

@@ -305,7 +305,7 @@ def test_what_cannot_be_judged_is_unknown(tmp_path: Path) -> None:
 
     blind = Report({1: [Scripted().operations["put a"]]}, {})
     result = check_report(blind.write(tmp_path / "blind"), Limits())
-    assert (result.verdict, result.summary) == (Verdict.UNKNOWN, "vacuous: no read succeeded")
+    assert (result.verdict, result.summary) == (Verdict.UNKNOWN, "inconclusive: no read succeeded")
 
 
 def test_too_many_possible_stores_end_the_check(tmp_path: Path) -> None:

@@ -28,7 +28,7 @@ def written():
 def test_a_whole_run_with_all_keys_and_nodes_has_its_evidence():
     result = evidence(written().heal().op("read", "n1", "a").op("read", "n2", "b"), operations=5)
     assert missing(result) == []
-    assert result.summary == "the run is whole; 2 keys read after the heal; 2 nodes answered"
+    assert result.summary == "the run completed; 2 keys read back after recovery; 2 nodes responded"
     assert result.data["nodes"]["not_asked"] == ["n3"]
 
 

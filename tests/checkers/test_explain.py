@@ -397,7 +397,7 @@ def test_other_models_are_explained_too(family: str) -> None:
         failure = failed(acts, family)
         if failure is not None:
             finding = explained(acts, family)
-            lines = finding.message.partition("\nwhat was read had been written by:")[
+            lines = finding.message.partition("\nThe values that were read had been written by:")[
                 0
             ].splitlines()
             assert " alone " in lines[-len(finding.data["core"]) - 1]

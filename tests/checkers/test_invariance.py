@@ -31,7 +31,7 @@ by_share = pytest.mark.parametrize(
 def judged(family: str, acts: Sequence[Act]) -> Verdict:
     result = labrys.checkers.check(as_history(list(acts)), family)
     if result.verdict is Verdict.UNKNOWN:  # nothing observed, then or now
-        assert result.summary.startswith("vacuous"), result.summary
+        assert result.summary.startswith("inconclusive"), result.summary
         return Verdict.VALID
     return result.verdict
 

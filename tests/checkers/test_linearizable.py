@@ -288,7 +288,7 @@ def test_deadline_ends_in_unknown_with_where_what_and_the_knob(
     assert result.hint == "raise --check-timeout (seconds)"
     (finding,) = result.findings
     assert "reached 2.5 s of checking at op" in finding.message
-    assert "to be placed there:" in finding.message
+    assert "must come next:" in finding.message
     assert result.data["unknown_keys"] == [None]
 
 

@@ -117,8 +117,8 @@ def test_the_order_of_one_client_is_told_as_such() -> None:
         ([A, B, BOTH, poll([5, 1]), poll()], "1 deliveries to groups are open"),
         ([A, B, BOTH, poll()], "2 deliveries to groups are open"),
         ([A, read(0)], "1 acknowledged messages were never looked for"),
-        ([send(1, 5, "info"), read(0, [5, 1])], "vacuous: nothing was sent"),
-        ([send(1, 5, "info"), read(0)], "vacuous: nothing was sent"),
+        ([send(1, 5, "info"), read(0, [5, 1])], "inconclusive: nothing was sent"),
+        ([send(1, 5, "info"), read(0)], "inconclusive: nothing was sent"),
         ([A, send(1, 7), read(0, [5, 1])], "1 is sent twice (by op 0 and op 2)"),
     ],
 )

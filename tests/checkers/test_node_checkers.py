@@ -239,7 +239,7 @@ def test_perf_tells_quantiles_and_throughput() -> None:
         "count": 100, "p50": 50.0, "p95": 95.0, "p99": 99.0, "max": 100.0,
     }  # fmt: skip
     assert result.data["ok_per_s"] == round(100 / 5.05, 1)
-    assert result.summary == "20 ok/s; median and 99 % of those: read 50/99 ms"
+    assert result.summary == "20 ops/s; latency p50/p99: read 50/99 ms"
 
 
 def test_perf_leaves_out_what_did_not_return_and_other_phases() -> None:

@@ -83,7 +83,7 @@ def test_kind_of_operation_that_never_got_an_answer_is_vacuous(error: object) ->
     run.op("cas", FAIL, error)
     result = stats(run)
     assert result.verdict is Verdict.UNKNOWN
-    assert result.summary == "vacuous: no cas succeeded (1 tried) in the main phase"
+    assert result.summary == "inconclusive: no cas succeeded (1 tried) in the main phase"
     assert result.hint
 
 
@@ -122,9 +122,9 @@ def test_run_in_which_nothing_succeeded_after_the_first_fault_is_vacuous() -> No
     result = Stats().check(run.history(), evidence)
     assert result.verdict is Verdict.UNKNOWN
     assert result.summary == (
-        "vacuous: no operation succeeded after the first fault in the main phase"
+        "inconclusive: no operation succeeded after the first fault in the main phase"
     )
-    assert result.hint == "the errors of the operations say why"
+    assert result.hint == "look at the errors that the operations returned"
 
     run.ops = broken
     run.op("read", OK)  # between two faults that stop everything
@@ -359,7 +359,7 @@ def test_planned_fault_without_effect_is_vacuous(events: tuple[FaultEvent, ...],
     bitten = fault("pause", 9, FaultStage.EVIDENCE, bit=True)
     result = coverage(("pause", "kill"), bitten, *events)
     assert result.verdict is Verdict.UNKNOWN
-    assert result.summary == "vacuous: kill never took effect"
+    assert result.summary == "inconclusive: kill never took effect"
     assert why in result.findings[0].message
 
 

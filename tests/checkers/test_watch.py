@@ -105,8 +105,8 @@ def test_a_gap_is_told_with_who_knew_better() -> None:
         ([A, ("watch", 0, None, "fail")], "where no watcher looked"),
         ([A, B, watch(5, [6, 2])], "1 acknowledged writes may stand"),  # as revision 5
         ([A, watch(0, [5, 1]), B], "1 acknowledged writes may stand where no watcher looked"),
-        ([watch(0), watch(0, [7])], "vacuous: no watcher was told of any change"),
-        ([write(1, "info"), watch(0, [5, 1])], "vacuous: no write succeeded"),
+        ([watch(0), watch(0, [7])], "inconclusive: no watcher was told of any change"),
+        ([write(1, "info"), watch(0, [5, 1])], "inconclusive: no write succeeded"),
         ([A, write(1), watch(0, [5, 1])], "1 is written twice (by op 0 and op 2)"),
     ],
 )

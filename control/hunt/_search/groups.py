@@ -10,6 +10,7 @@ from labrys.checkers.text import counted
 from labrys.control.hunt.trial import Hunted
 from labrys.control.judging._failures.causes import always_together
 from labrys.control.judging._failures.names import ERROR, is_among
+from labrys.control.run._diagnostics.conclusion import from_current_folder
 
 
 class Group(msgspec.Struct, frozen=True):
@@ -48,7 +49,7 @@ class Group(msgspec.Struct, frozen=True):
             yield f"    {run.failures[self.name]}"
         if run.path is not None and not is_among(self.name, [ERROR]):
             which = ["--failure", self.name] if len(run.failures) > 1 else []
-            yield f"    {shlex.join(['labrys', 'shrink', run.path, *which])}"
+            yield f"    {shlex.join(['labrys', 'shrink', from_current_folder(run.path), *which])}"
 
 
 def groups_of(failed: Iterable[Hunted], set_aside: Sequence[str]) -> list[Group]:
@@ -82,4 +83,4 @@ def group_lines(
             yield f"set aside, but in no seed: {name}"
     if new := [group.name for group in groups if not group.is_set_aside]:
         flags = [word for name in (*set_aside, *new) for word in ("--set-aside", name)]
-        yield f"to hunt past these: {shlex.join(flags)}"
+        yield f"to look for other failures: {shlex.join(flags)}"

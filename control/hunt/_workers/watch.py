@@ -37,7 +37,7 @@ class Watch(threading.Event):
         """Return whether to stop, and show the progress if that is due."""
         if self._every_s and time.monotonic() - self._shown_s > self._every_s:
             self._shown_s = time.monotonic()
-            line = f"{self._tally.taken_s:.0f} s: {self._tally.line()}"
+            line = self._tally.line()
             click.echo(f"\r{line[: get_terminal_size().columns - 1]}\x1b[K", nl=False, err=True)
         return super().is_set() or self._asked.is_set() or self.is_out_of_time
 

@@ -22,6 +22,8 @@ _NO_FAILURES: Final = (
     "unreadable-assertion",
 )
 """Kinds of findings that tell what a check could not judge."""
+_FORMER_WORDS: Final = {"inconclusive: ": "vacuous: ", "run is incomplete": "run is not whole"}
+"""Failure names keep the words of earlier releases, because users store these names."""
 _FOLDERS: Final = re.compile(r"[^\s'\"]*/")
 _WORD: Final = re.compile(r"\w+")
 _BY_CHANCE: Final = re.compile(r"\d|^[a-f]{6,}$")
@@ -93,7 +95,10 @@ def sentences_of(results: Mapping[str, Any]) -> dict[str, str]:
 
 def named_reason(verdict: Verdict, why: str) -> dict[str, str]:
     """Return the same for a run that is unknown or an error, and so has only a reason."""
-    return {Failure(verdict.value, in_plain_words(why)).name: why}
+    released = why
+    for words, former in _FORMER_WORDS.items():
+        released = released.replace(words, former)
+    return {Failure(verdict.value, in_plain_words(released)).name: why}
 
 
 def kinds_of(results: Mapping[str, Any]) -> tuple[str, ...]:

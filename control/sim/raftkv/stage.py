@@ -10,6 +10,7 @@ import requests
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.network.net import Mute
 from labrys.control.nemesis.package import FaultPackage
+from labrys.control.report._wording.progress import Routine
 from labrys.control.sim.base_stage import COLLECT_EVERY as COLLECT_EVERY
 from labrys.control.sim.base_stage import BaseStage
 from labrys.control.sim.faults.registry import SIM_FAULTS
@@ -104,9 +105,8 @@ class SimStage(BaseStage):
         return {}
 
     def _break_off(self, broken: str) -> None:
-        self._say(
-            f"at {self.world.now_ns / SECOND_NS:.6f} s a Raft invariant was violated: {broken}"
-        )
+        at_s = self.world.now_ns / SECOND_NS
+        self._say(Routine(f"at {at_s:.6f} s a Raft invariant was violated: {broken}"))
         self._stop()
 
     def _session(self) -> requests.Session:

@@ -98,10 +98,10 @@ STALE = [
         (["test", "--faults", "{kill: {hold_s: 10}}"], "is longer than a round"),
         (["test", "absent.yaml"], "absent.yaml"),
         (["test", "--env", "netns", "--leave-cluster"], "--leave-cluster"),
-        (["test", "--hosts", "a,b,c"], "--hosts: only with --env ssh"),
+        (["test", "--hosts", "a,b,c"], "--hosts: only works with --env ssh"),
         (["test", "--env", "ssh", "--hosts", "a,,b"], "--hosts: '' is not a host name"),
         (["doctor", "ssh", "--faults"], "add --hosts A,B,C"),
-        (["doctor", "--hosts", "a,b,c"], "--hosts: only with --faults"),
+        (["doctor", "--hosts", "a,b,c"], "--hosts: only works with --faults"),
         (["check", "absent.jsonl"], "absent.jsonl"),
         (["check", "--model", "registr", "x"], "did you mean 'register'"),
         (["check", "--format", "jsnl", "x"], "did you mean 'jsonl'"),
@@ -234,7 +234,7 @@ def test_empty_history_is_unknown_not_valid(labrys: Labrys) -> None:
     Path("empty.jsonl").write_text("")
     said = labrys("check", "empty.jsonl", "--model", "register")
     assert said.code == 3
-    assert "vacuous" in said.out
+    assert "inconclusive" in said.out
 
 
 def test_torn_last_line_is_tolerated(labrys: Labrys) -> None:

@@ -19,7 +19,7 @@ def test_failures_that_only_come_together_are_told_as_one():
         "    always with a:y",
         "  b:z  1 seed; smallest: seed 1, 0 faults, 0 operations",
         "    why b:z",
-        "to hunt past these: --set-aside a:x --set-aside a:y --set-aside b:z",
+        "to look for other failures: --set-aside a:x --set-aside a:y --set-aside b:z",
     ]
 
 

@@ -193,7 +193,7 @@ def test_most_frequent_reason_for_unknown_is_told_once() -> None:
     tally = Tally(4)
     tally.add(Hunted(0, Verdict.VALID, 1.0))
     assert not list(tally.unknown_lines())
-    tally.add(Hunted(1, Verdict.UNKNOWN, 1.0, "coverage: vacuous: kill never took effect"))
+    tally.add(Hunted(1, Verdict.UNKNOWN, 1.0, "coverage: inconclusive: kill never took effect"))
     tally.add(Hunted(2, Verdict.UNKNOWN, 1.0, "failed at op 2 with TypeError; stats: vacuous"))
     tally.add(Hunted(3, Verdict.UNKNOWN, 1.0, "failed at op 17 with TypeError"))
     assert list(tally.unknown_lines()) == [

@@ -46,12 +46,12 @@ CUT = {"grudge": {"n1": ["n2"], "n2": ["n1"]}}
 @pytest.mark.parametrize(
     ("events", "words"),
     [
-        (fault(5, 20), "In force: kill n1,n2."),
-        (fault(5, 20, mode="full"), "In force: disk:full n1,n2."),
-        (fault(5, None, **CUT), "In force: partition n1 | n2."),
-        (fault(5, 20) + fault(6, 12, **CUT), "In force: kill n1,n2; partition n1 | n2."),
-        (fault(2, 3), "No fault in force; the last was kill n1,n2, until 3.000 s."),
-        (fault(2, 10), "No fault in force; the last was kill n1,n2, until 10.000 s."),
+        (fault(5, 20), "Active faults: kill n1,n2."),
+        (fault(5, 20, mode="full"), "Active faults: disk:full n1,n2."),
+        (fault(5, None, **CUT), "Active faults: partition n1 | n2."),
+        (fault(5, 20) + fault(6, 12, **CUT), "Active faults: kill n1,n2; partition n1 | n2."),
+        (fault(2, 3), "No fault was active; the last was kill n1,n2, until 3.000 s."),
+        (fault(2, 10), "No fault was active; the last was kill n1,n2, until 10.000 s."),
         (fault(11, 11), "The next fault: kill n1,n2 at 11.000 s."),
         (fault(12, 20), "The next fault: kill n1,n2 at 12.000 s."),
         (
@@ -59,14 +59,14 @@ CUT = {"grudge": {"n1": ["n2"], "n2": ["n1"]}}
             "The next fault: kill n1,n2 at 12.000 s; the last of 2 until then: "
             "partition n1 | n2 at 15.000 s.",
         ),
-        (fault(40, 50), "No fault in force."),
-        (fault(5, 20, bit=False), "In force: kill n1,n2 (no effect seen)."),
+        (fault(40, 50), "No fault was active."),
+        (fault(5, 20, bit=False), "Active faults: kill n1,n2 (no effect seen)."),
         (
             fault(5, 40, kind="clock") + fault(13, 14) + fault(15, 16, kind="power"),
-            "Possible cause: power n1,n2 at 15.000 s. In force: clock n1,n2.",
+            "Possible cause: power failure on n1,n2 at 15.000 s. Active faults: clock n1,n2.",
         ),
-        (fault(5, 40, kind="clock") + fault(35, 36, kind="power"), "In force: clock n1,n2."),
-        (fault(5, 20) + fault(22, 23, kind="clock") + fault(25, 26), "In force: kill n1,n2."),
+        (fault(5, 40, kind="clock") + fault(35, 36, kind="power"), "Active faults: clock n1,n2."),
+        (fault(5, 20) + fault(22, 23, kind="clock") + fault(25, 26), "Active faults: kill n1,n2."),
     ],
 )
 def test_faults_at_the_moment_of_a_finding(events: list[FaultEvent], words: str) -> None:
@@ -88,12 +88,12 @@ def test_the_event_of_a_fault_is_told_briefly(event: str, place: str, words: str
     at = {"event": event, "node": "n1", "place": place}
     kill = FaultEvent(id=1, kind="kill", stage=FaultStage.APPLIED, time=S, targets=("n1",), at=at)
     line = first_line(Finding("Lost: 3.", ops=(0,), moment=1), [kill])
-    assert line == f"Lost: 3. In force: kill n1 ({words})."
+    assert line == f"Lost: 3. Active faults: kill n1 ({words})."
 
 
 def test_a_line_of_a_log_has_its_moment_too() -> None:
     finding = Finding("Crash of n1: panic.", data={"node": "n1", "line": 7})
-    assert first_line(finding, fault(5, 8)) == "Crash of n1: panic. In force: kill n1,n2."
+    assert first_line(finding, fault(5, 8)) == "Crash of n1: panic. Active faults: kill n1,n2."
 
 
 def test_a_run_without_faults_does_not_speak_of_them() -> None:
@@ -103,7 +103,10 @@ def test_a_run_without_faults_does_not_speak_of_them() -> None:
 def test_a_crash_names_the_last_fault_that_stopped_its_node() -> None:
     finding = Finding("Crash of n1.", data={"node": "n1", "line": 7})
     line = first_line(finding, fault(2, 3, kind="power") + fault(5, 8, kind="clock"))
-    assert "stopped n1 or hit its disk: power n1,n2 at 2.000 s. In force: clock" in line
+    assert (
+        "stopped n1 or hit its disk: power failure on n1,n2 at 2.000 s. Active faults: clock"
+        in line
+    )
 
 
 def test_a_node_that_did_not_recover_names_the_fault_after_which_it_never_served() -> None:

@@ -97,7 +97,7 @@ def test_remarks_alone_prove_nothing(tmp_path: Path, capsys: pytest.CaptureFixtu
     path = tmp_path / "history.jsonl"
     path.write_text('{"type":"info","process":"nemesis","f":"cut"}\n')
     assert check_paths([str(path)], tmp_path, reading(model="register"), as_json=False) == 3
-    assert "vacuous: no operation at all" in capsys.readouterr().out
+    assert "inconclusive: no operation at all" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("damage", ["cut early", "cut late", "garbled"])

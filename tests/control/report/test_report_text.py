@@ -81,12 +81,12 @@ def test_a_verdict_is_the_same_word_with_and_without_colour() -> None:
 
 def test_reason_for_unknown_begins_with_a_mistake_of_the_client() -> None:
     checkers = {
-        "stats": CheckResult(Verdict.UNKNOWN, "vacuous: no read succeeded"),
+        "stats": CheckResult(Verdict.UNKNOWN, "inconclusive: no read succeeded"),
         "errors": CheckResult(Verdict.VALID, "9 errors", hint="the client failed with TypeError"),
     }
     results = results_of(verdict=Verdict.UNKNOWN, checkers=checkers)
     assert text.reason(results) == (
-        "the client failed with TypeError; stats: vacuous: no read succeeded"
+        "the client failed with TypeError; stats: inconclusive: no read succeeded"
     )
 
 

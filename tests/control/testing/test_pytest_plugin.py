@@ -110,7 +110,7 @@ def test_run():
         *words,
     )
     outcome.assert_outcomes(**outcomes)
-    outcome.stdout.fnmatch_lines(["*vacuous*"])
+    outcome.stdout.fnmatch_lines(["*inconclusive*"])
 
 
 @pytest.mark.parametrize(

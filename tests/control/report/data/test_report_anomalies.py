@@ -144,7 +144,7 @@ def test_clearest_of_a_kind_comes_first_and_findings_lead_to_it(tmp_path: Path) 
     lines = stories(data)
     assert sum(line.startswith("anomaly of key") for line in lines) == 1
     assert sum(line.startswith("also: Stale read: ") for line in lines) == 1
-    assert sum("longest linearizable prefix" in line for line in lines) == 1
+    assert sum("the longest valid order" in line for line in lines) == 1
 
 
 def test_prefixes_that_are_as_long_are_told_beside_the_first(tmp_path: Path) -> None:
