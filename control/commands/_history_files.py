@@ -33,7 +33,7 @@ def file_options(format_flag: str = "--format") -> Callable[[click.Command], cli
     return add
 
 
-def history_file(reference: str, options: dict[str, Any]) -> "HistoryFile | None":
+def history_file(reference: str | None, options: dict[str, Any]) -> "HistoryFile | None":
     """Remove the shared options from `options`, and return the file that `reference` names."""
     from labrys.control.judging.file_run import find_file
 
@@ -49,5 +49,9 @@ def history_file(reference: str, options: dict[str, Any]) -> "HistoryFile | None
         else:
             for each in value if isinstance(value, tuple) else [value]:
                 flags += [option.opts[0], str(each)]
+    if reference is None:
+        if flags:
+            raise click.UsageError(f"{flags[0]} applies only to a history file; name the file")
+        return None
     join = how.pop("join")
     return find_file([reference, *options.pop("joined")], how, flags, join=join)

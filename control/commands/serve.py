@@ -40,9 +40,9 @@ def serve(
     from labrys.control.report.page import file_page
     from labrys.control.viewer.command import serve_and_print, serve_page
 
-    if path is None:
-        serve_and_print(runs_dir, host=host, port=port, as_json=as_json)
-    elif file := history_file(path, how):
+    if file := history_file(path, how):
         serve_page(file_page(file.as_run()), file.name, host=host, port=port, as_json=as_json)
+    elif path is None:
+        serve_and_print(runs_dir, host=host, port=port, as_json=as_json)
     else:
         raise UsageError(f"{path}: no such history file; to view stored runs, use --runs-dir")

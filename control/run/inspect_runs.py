@@ -112,6 +112,9 @@ def print_ops(
     history: History, path: Path | str, *, as_json: bool, digits: int = 6, **filters: Any
 ) -> None:
     """Print the ops of the history from `path` that pass all filters, one line each."""
+    if not history.ops:
+        click.echo(f"{path} contains no operations", err=True)
+        return
     ops = list(_filtered(history.ops, **filters))
     if not ops:
         click.echo(f"none of the {len(history.ops)} operations in {path} matches", err=True)

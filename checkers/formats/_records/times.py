@@ -9,6 +9,8 @@ _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _FRACTION: Final = re.compile(r"(?<=:\d\d)[.,](\d+)")
 _GO_ZONE: Final = re.compile(r" ([+-]\d{4}) \S+(?: m=\S+)?$")
 """How Go prints the end of a time: ` +0100 CET m=+0.25`."""
+_SLASHED: Final = re.compile(r"^(\d{4})/(\d\d)/(?=\d\d)")
+"""A date as Go's `log` package writes it: `2026/01/31`."""
 _FOREVER: Final = 9e18
 """Programs write the largest integer, or one near it, for a return that never came."""
 _NEVER_TEXTS: Final = ("0001-01-01", "inf", "+inf", "never", "∞")
@@ -25,8 +27,9 @@ def nanoseconds(time: Any, unit_ns: int) -> int:
     if time.isdecimal():
         return int(time) * unit_ns
     fraction = _FRACTION.search(time)  # `datetime` would drop the last three digits
+    text = _GO_ZONE.sub(r"\1", _FRACTION.sub("", time))
     try:
-        moment = datetime.fromisoformat(_GO_ZONE.sub(r"\1", _FRACTION.sub("", time)))
+        moment = datetime.fromisoformat(_SLASHED.sub(r"\1-\2-", text) if "/" in text else text)
     except ValueError:
         raise ValueError(
             f"not a time: {time[:40]!r}; write a number, or as in 2026-01-31T12:00:00.5Z"

@@ -221,3 +221,19 @@ def test_serve_has_the_report_of_a_file_and_nothing_else(tmp_path: Path) -> None
 def test_serve_refuses_a_missing_file(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="no such history file"):
         output(serve, tmp_path / "absent")
+
+
+def test_serve_refuses_a_model_without_a_file(tmp_path: Path) -> None:
+    result = CliRunner().invoke(serve, ["--model", "kv", "--runs-dir", str(tmp_path / "absent")])
+    assert result.exit_code == 2
+    assert "--model applies only to a history file" in result.output
+
+
+def test_dates_may_have_slashes_if_the_year_comes_first(tmp_path: Path) -> None:
+    (file := tmp_path / "log.csv").write_text(DATED.replace("2026-01-01T", "2026/01/02 "))
+    assert "2026-01-02T10:00:00.500Z" in output(history, file)
+
+
+def test_empty_file_has_no_operations(tmp_path: Path) -> None:
+    (file := tmp_path / "empty.jsonl").touch()
+    assert output(history, file) == f"{file} contains no operations\n"
