@@ -22,8 +22,8 @@ def test_page_is_what_the_code_says() -> None:
         "| `op_timeout` | `--op-timeout` | `float` | `2.0` | Time limit for one operation, in "
         "seconds. |",
         "### `restart-storm`",
-        "| `jitter` | `float` | `0.3` | Random variation of the delay, as a part of it: 0.3 is "
-        "up to 30 % more or less. |",
+        "| `jitter` | `float` | `0.3` | Random variation, as a fraction of the delay: 0.3 means "
+        "up to 30 % longer or shorter. |",
         "| `coverage` | Every kind of fault that was asked for must have been seen to take effect, "
         "else unknown. |",
     ],

@@ -104,8 +104,10 @@ def _transfers(options: BankOptions) -> list[Checker]:
 
 BANK = Workload(
     name="bank",
-    description="transfers between the accounts of many banks, by transactions; the total must "
-    "stay the same, and no transfer may be lost",
+    description=(
+        "transactions transfer money between accounts in many banks; each total must stay the "
+        "same, and no transfer may be lost"
+    ),
     model="bank",
     reads=frozenset({"read"}),
     writes=frozenset({"transfer"}),

@@ -41,7 +41,8 @@ class BookingsOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):
     """Options of the bookings workload."""
 
     ops_per_key: int = 50
-    """A room is replaced by a new one after 90 to 100 % of this number of operations."""
+    """The number of operations on a room before a new room replaces it. Each room gets 90 to 100 %
+    of this number."""
 
 
 class BookingOps(Generator, frozen=True):
@@ -109,7 +110,7 @@ def main_ops(options: BookingsOptions, concurrency: int) -> Source:
 
 BOOKINGS: Final = Workload(
     name="bookings",
-    description="rooms are booked by SQL if nothing overlaps; each must have one booking at a time",
+    description=("clients book free rooms with SQL; the bookings of a room must never overlap"),
     model="bookings",
     reads=frozenset({"read"}),
     writes=frozenset({"book"}),

@@ -56,7 +56,8 @@ class CompareOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Options of the compare workload."""
 
     statements_per_table: int = 60
-    """A table is replaced by a new one after 90 to 100 % of this number of statements."""
+    """The number of statements on a table before a new table replaces it. Each table gets 90 to 100
+    % of this number."""
 
 
 class CompareClient(KeyValueClient):
@@ -241,7 +242,7 @@ def _validate(options: CompareOptions, concurrency: int) -> None:
 
 COMPARE = Workload(
     name="compare",
-    description="statements of SQL on small tables must be answered as SQLite answers them",
+    description="clients run SQL statements on small tables; the results must match SQLite's",
     model="sql",
     reads=frozenset({"query"}),
     writes=frozenset({"execute"}),

@@ -22,10 +22,11 @@ class CounterOptions(ReadOptions, frozen=True, forbid_unknown_fields=True):
     """Options of the counter workload."""
 
     level: Level = Level.LINEARIZABLE
-    """When a read must count an addition: linearizable, at once; eventual, in the final reads."""
+    """When reads must include an addition: immediately with `linearizable`, or only in the final
+    reads with `eventual`."""
     converge_s: float | None = None
-    """With level=eventual: for how many seconds the final reads are repeated while the nodes
-    differ or lack something. The default is 30."""
+    """With level=eventual: how many seconds the nodes get to converge. The final reads are repeated
+    during this time while nodes disagree or miss a write. The default is 30."""
 
 
 class CounterClient(KeyValueClient):
@@ -54,7 +55,7 @@ def main_ops(options: ReadOptions, concurrency: int) -> Source:
 
 COUNTER: Workload[CounterOptions] = Workload(
     name="counter",
-    description="adds one to many counters and reads them; linearizable per key",
+    description="increments and reads many counters; linearizable per key",
     model="counter",
     reads=frozenset({"read"}),
     writes=frozenset({"add"}),

@@ -34,7 +34,8 @@ class KeyedOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Options of every workload over many keys."""
 
     ops_per_key: int = 150
-    """A key is replaced by a new one after 90 to 100 % of this number of operations."""
+    """The number of operations on a key before a new key replaces it. Each key gets 90 to 100 % of
+    this number."""
     threads_per_key: int | None = None
     """How many workers share a key; must divide the concurrency. The default is 5 or the closest
     smaller number that divides it."""
@@ -44,8 +45,8 @@ class ReadOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):
     """Options of workloads in which reads can be weaker, and writes repeated."""
 
     consistency: Consistency = Consistency.LINEARIZABLE
-    """Consistency of reads: linearizable, lease, or stale, which the checker then finds to be
-    stale."""
+    """The consistency that reads request from the system. The checker does not relax its rules, so
+    it reports the outdated reads that `stale` allows."""
     sessions: bool = False
     """Whether each client has a session, and repeats a write until it knows the outcome."""
 

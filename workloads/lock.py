@@ -142,8 +142,10 @@ def main_ops(options: LockOptions, concurrency: int) -> Source:
 
 LOCK = Workload(
     name="lock",
-    description="elements are added under a lock that can be lost, with a fencing token; none "
-    "may be lost",
+    description=(
+        "elements are added to a set under a lock with a fencing token; no element may be lost, "
+        "even if a client loses the lock"
+    ),
     model="set-full",
     reads=frozenset({"read"}),
     writes=frozenset({"add"}),

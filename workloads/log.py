@@ -85,7 +85,8 @@ class LogOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):
     """Options of the log workload."""
 
     ops_per_key: int = 500
-    """A key is replaced by a new one after 90 to 100 % of this number of operations."""
+    """The number of operations on a key before a new key replaces it. Each key gets 90 to 100 % of
+    this number."""
 
 
 class LogOps(Generator, frozen=True):
@@ -285,8 +286,10 @@ def read_to_the_end(options: LogOptions, concurrency: int, recorded: Iterable[Op
 
 LOG = Workload(
     name="log",
-    description="messages are sent to many logs, read by offset and received by consumer groups; "
-    "each must get all of them",
+    description=(
+        "messages are sent to many logs, read by offset and received by consumer groups; every "
+        "group must receive every message"
+    ),
     model="log",
     reads=frozenset({"read", "poll"}),
     writes=frozenset({"send", "commit"}),

@@ -68,8 +68,8 @@ def mistakes(workload: Workload[Any]) -> Iterator[str]:
     unlisted, unmade = sorted(made - listed), sorted(listed - made)
     if unlisted and unmade:  # one of them alone may be intended, or rare
         yield (
-            f"its generators make {unlisted[0]!r}, which is neither in reads nor in writes, and "
-            f"never {unmade[0]!r}, which is"
+            f"its generators produce {unlisted[0]!r}, which is not listed in reads or writes, and "
+            f"never produce {unmade[0]!r}, which is listed"
         )
     if not isinstance(workload.model, str):
         yield from _misfits(workload, ops)
@@ -97,11 +97,11 @@ def _misfits(workload: Workload[Any], ops: list[Op]) -> Iterator[str]:
     model, name = checker.model, type(checker.model).__name__
     for op in {op.f: op for op in ops}.values():
         if type(model).action is Model.action and op.f not in model.functions:
-            yield f"its generators make {op.f!r}: add it to {name}.functions"
+            yield f"its generators produce {op.f!r}: add it to {name}.functions"
         if workload.has_no_effect(op) and _changes_state(guarded(model), op):
             yield (
                 f"{op.f!r} is in reads, but it changes the state of {name}; move it to writes, "
-                "since a read that times out is taken to have had no effect"
+                "since a read that times out is assumed to have had no effect"
             )
 
 

@@ -42,7 +42,8 @@ class MixedOptions(ReadOptions, frozen=True, forbid_unknown_fields=True):
     """Options of the mixed workload."""
 
     ops_per_key: int = 80
-    """A key is replaced by a new one after 90 to 100 % of this number of operations."""
+    """The number of operations on a key before a new key replaces it. Each key gets 90 to 100 % of
+    this number."""
 
 
 class MixedOps(Generator, frozen=True):
@@ -136,8 +137,10 @@ def _reads_only(op: Op) -> bool:
 
 MIXED = Workload(
     name="mixed",
-    description="all operations, on keys whose values change their type; linearizable, refusals "
-    "included",
+    description=(
+        "all operations, on keys whose values change type; results and refusals must be "
+        "linearizable"
+    ),
     model="mixed",
     reads=frozenset({"read"}),
     writes=frozenset({*WEIGHTS} - {"read"}),

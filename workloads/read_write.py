@@ -39,10 +39,11 @@ class ReadWriteOptions(RegisterOptions, frozen=True, forbid_unknown_fields=True)
     """Options of the read-write workload."""
 
     level: Level = Level.LINEARIZABLE
-    """When a read must show a write: linearizable, at once; eventual, in the final reads."""
+    """When reads must reflect a write: immediately with `linearizable`, or only in the final reads
+    with `eventual`."""
     converge_s: float | None = None
-    """With level=eventual: for how many seconds the final reads are repeated while the nodes
-    differ or lack something. The default is 30."""
+    """With level=eventual: how many seconds the nodes get to converge. The final reads are repeated
+    during this time while nodes disagree or miss a write. The default is 30."""
 
 
 class _WritesOnce(Generator, frozen=True):

@@ -41,7 +41,7 @@ class Values(StrEnum):
 
 class _TextOptions(ReadOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
     texts: bool = True
-    """Whether empty, long and non-ASCII texts are written, if a probe shows that the system accepts
+    """Whether to write empty, long and non-ASCII strings, if a probe shows that the system accepts
     them."""
 
 
@@ -49,7 +49,8 @@ class RegisterOptions(_TextOptions, frozen=True, forbid_unknown_fields=True):
     """Options of the register workload."""
 
     values: Values = Values.DISTINCT
-    """Which values are written: distinct, or small for five values, as in Jepsen."""
+    """The values to write. With `distinct`, every value is unique. With `small`, there are only
+    five values, as in Jepsen."""
 
 
 class RegisterOps(Generator, frozen=True):

@@ -34,12 +34,14 @@ class SetOptions(ReadOptions, frozen=True, forbid_unknown_fields=True):
     """Options of the set workload."""
 
     ops_per_key: int = 400
-    """A key is replaced by a new one after 90 to 100 % of this number of operations."""
+    """The number of operations on a key before a new key replaces it. Each key gets 90 to 100 % of
+    this number."""
     level: Level = Level.LINEARIZABLE
-    """When a read must return an element: linearizable, at once; eventual, in the final reads."""
+    """When reads must include an element: immediately with `linearizable`, or only in the final
+    reads with `eventual`."""
     converge_s: float | None = None
-    """With level=eventual: for how many seconds the final reads are repeated while the nodes
-    differ or lack something. The default is 30."""
+    """With level=eventual: how many seconds the nodes get to converge. The final reads are repeated
+    during this time while nodes disagree or miss a write. The default is 30."""
 
 
 class DistinctOps(Generator, frozen=True):
@@ -85,8 +87,10 @@ def main_ops(options: SetOptions, concurrency: int) -> Source:
 
 SET = Workload(
     name="set",
-    description="elements are added to many sets, which are read as a whole, also at the end; "
-    "none may be lost",
+    description=(
+        "elements are added to many sets, which are read during and after the test; no element may "
+        "be lost"
+    ),
     model="set-full",
     reads=frozenset({"read"}),
     writes=frozenset({"add"}),

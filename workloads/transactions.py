@@ -51,7 +51,7 @@ class TransactionOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True
     keys: int = 5
     """How many keys are in use at a time."""
     micros: int = 4
-    """The maximal number of micro-operations in a transaction."""
+    """The maximum number of micro-operations in a transaction."""
     updates_per_key: int = 100
     """A key is replaced by a new one after this number of updates."""
     level: str = STRONGEST

@@ -40,7 +40,8 @@ doubles each time, so that the watchers of a slow store still finish."""
 
 
 class Resume(StrEnum):
-    """Where a watch continues after its connection ended."""
+    """Where a watch resumes after it loses its connection: after the last `revision` that it
+    received, after a `bookmark` from the store, or at `now`, which loses changes."""
 
     REVISION = "revision"
     """After the last change that it received."""
@@ -54,10 +55,11 @@ class WatchOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):
     """Options of the watch workload."""
 
     ops_per_key: int = 1000
-    """A key is replaced by a new one after 90 to 100 % of this number of operations."""
+    """The number of operations on a key before a new key replaces it. Each key gets 90 to 100 % of
+    this number."""
     resume: Resume = Resume.REVISION
-    """Where a watch continues after its connection ended: after the last revision that it received,
-    after a bookmark of the store, or from now on, which loses changes."""
+    """Where a watch resumes after it loses its connection: after the last `revision` that it
+    received, after a `bookmark` from the store, or at `now`, which loses changes."""
 
 
 class WatchOps(Generator, frozen=True):

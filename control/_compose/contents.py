@@ -140,7 +140,9 @@ def _exported(name: str, may_pull: bool) -> Image:
         pull(name, _say)
     (facts,) = json.loads(_answer("image", "inspect", name) if found.returncode else found.stdout)
     if (platform := f"{facts['Os']}/{facts['Architecture']}") != "linux/amd64":
-        raise UsageError(f"image {name}: is for {platform}; the simulation needs linux/amd64")
+        raise UsageError(
+            f"image {name}: was built for {platform}; the simulation needs linux/amd64"
+        )
     if facts["Size"] > trees.CACHE_GIB_MAX << 30:
         raise UsageError(
             f"image {name}: is larger than the limit of {trees.CACHE_GIB_MAX} GiB; use --env docker"
@@ -169,7 +171,9 @@ def _entries_of(name: str, image_id: str, built_s: int) -> Iterator[trees.Entry]
                     yield info, content
             export.communicate()  # the rest is padding
         if export.returncode:
-            raise MachineError(f"image {name}: docker export ended with {export.returncode}")
+            raise MachineError(
+                f"image {name}: docker export failed with exit code {export.returncode}"
+            )
     except tarfile.TarError as error:
         raise MachineError(f"image {name}: docker export has failed: {error}") from error
     finally:
@@ -185,7 +189,9 @@ def _answer(*words: str) -> str:
 
 def _docker(*words: str) -> "subprocess.CompletedProcess[str]":
     if shutil.which("docker") is None:
-        raise MachineError("the simulation reads images with the command docker, which is missing")
+        raise MachineError(
+            "the simulation needs the docker command to read images, but it is not installed"
+        )
     command = ["docker", *words]
     return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
 

@@ -74,11 +74,15 @@ class Project(msgspec.Struct, frozen=True):
         for node in self.nodes:
             for mount in self.members[node].service.mounts:
                 if isinstance(mount, Volume) and mount not in self.disks_of(node):
-                    yield f"nodes share {mount.key}, so no disk fault or power failure hits it"
+                    yield (
+                        f"nodes share {mount.key}, so disk faults and power failures do not affect "
+                        "it"
+                    )
                 elif isinstance(mount, Overlay) and not mount.is_read_only:
                     yield (
-                        f"{mount.source} is the project's folder or too large for a disk, so each "
-                        "container keeps its own changes there, and no fault loses them"
+                        f"{mount.source} is the project folder or is too large for a simulated "
+                        "disk, so each container keeps its own changes to it, and faults never "
+                        "lose those changes"
                     )
 
 

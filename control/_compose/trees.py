@@ -61,7 +61,7 @@ def store(name: str, entries: Callable[[], Iterable[Entry]]) -> None:
             "its file system has no extended attributes" if error.errno == errno.ENOTSUP else error
         )
         raise MachineError(
-            f"cannot store an image in {cache()}: {why}; XDG_CACHE_HOME chooses another place"
+            f"cannot store an image in {cache()}: {why}; set XDG_CACHE_HOME to use another folder"
         ) from error
 
 
@@ -162,7 +162,9 @@ def _write(entries: Iterable[Entry], root: Path) -> int:
         path, other = root / info.name, root / info.linkname
         is_inside = path == root or (path.parent in folders and path.name != "..")
         if not is_inside or (info.islnk() and other not in files):
-            raise MachineError(f"cannot store an image whose file {info.name} leads out of it")
+            raise MachineError(
+                f"cannot store an image, because its file {info.name} points outside the image"
+            )
         if info.issym():
             path.symlink_to(info.linkname)
         elif info.islnk():  # as a file of its own, since a writable layer would part them anyway

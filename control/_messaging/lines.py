@@ -96,5 +96,5 @@ def _why_not(line: bytes) -> str:
     if missing := [key for key in _KEYS if key not in found]:
         return f'it has no "{missing[0]}"'
     if others := [key for key in found if key not in Envelope.__struct_fields__]:
-        return f'"{others[0][:50]}" belongs into its "body"'
+        return f'"{others[0][:50]}" belongs in its "body"'
     return 'its "src" and "dest" must be names'

@@ -175,12 +175,13 @@ class Router:
             self.give_in(name, f"{excess}, such as {_shown(whole[-1] if whole else rest)}")
         elif node.counts.bad_lines > flood.BAD_LINES_MAX:
             self.give_in(
-                name, f"{name} has written {node.counts.bad_lines} lines that are no message"
+                name,
+                f"{name} has written {node.counts.bad_lines} lines that are not valid messages",
             )
         elif len(node.unfinished) > flood.LINE_BYTES_MAX:
             self.give_in(
                 name,
-                f"line {node.written + 1} of the output of {name} has no end after "
+                f"line {node.written + 1} of the output of {name} has no newline after "
                 f"{flood.LINE_BYTES_MAX // flood.MIB} MiB: {_shown(node.unfinished[:20])}",
             )
         return targets
@@ -201,7 +202,10 @@ class Router:
         if node.mistake is not None:
             return node.mistake
         if node.unfinished:
-            return f"line {node.written + 1} of its output has no end: {_shown(node.unfinished)}"
+            return (
+                f"line {node.written + 1} of its output does not end with a newline: "
+                f"{_shown(node.unfinished)}"
+            )
         if node.asked > 1:
             return f"it has answered init, and sent nothing more to {_STARTER}"
         if node.written:
@@ -239,7 +243,7 @@ class Router:
         message = lines.parsed(line)
         for key, name in (("src", message.src), ("dest", message.dest)):
             if not (name in self._nodes or name in self._services or lines.is_client(name)):
-                raise ValueError(f'its "{key}" is no node, client or service')
+                raise ValueError(f'its "{key}" is not a node, client or service')
         if message.dest in self._nodes:
             return self._parcel(sender, message.dest, message)
         target = message.dest if message.dest in self._services else CLIENTS
@@ -327,7 +331,9 @@ class Router:
         if client not in self._askers and sender is not None and sender.is_ready:
             for each in self._requests.values():
                 if each.number == number:
-                    each.mistake = f'{parcel.sender} answered to {client}, not to the "src"'
+                    each.mistake = (
+                        f'{parcel.sender} answered to {client} instead of the "src" of the request'
+                    )
         elif client == _STARTER:
             self._take_init_answer(parcel, body)
         elif request is not None and type(number) is not int:
@@ -357,7 +363,10 @@ class Router:
     def _note_mistake(self, name: str, why: str) -> None:
         node = self._nodes[name]
         node.counts.bad_lines += 1
-        node.mistake = node.mistake or f"line {node.written} of its output is no message, as {why}"
+        node.mistake = (
+            node.mistake
+            or f"line {node.written} of its output is not a valid message, because {why}"
+        )
         if node.counts.bad_lines <= _NOTED_MAX:
             self._host.write_log(name, f"{NO_MESSAGE}{node.written}: {why}")
 

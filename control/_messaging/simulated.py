@@ -69,7 +69,8 @@ class _Environment(OwnEnvironment):
     ) -> None:
         if (obstacle := native.obstacle()) is not None:
             raise MachineError(
-                f"--env sim: the native kernel cannot run here: {obstacle}. Use --env {LOCAL.env}"
+                f"--env sim: system-call simulation cannot run here: {obstacle}. Use --env "
+                f"{LOCAL.env}"
             )
         spec = scenario.spec
         self._native = native

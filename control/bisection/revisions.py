@@ -42,8 +42,8 @@ class Releases:
         known = system.releases() if "version" in system.option_defaults else ()
         if not known:
             raise UsageError(
-                f"--version: {short_name(name)} does not say which releases it has; your own "
-                "system needs the option `version`, and `pypi_package` or the method `releases`"
+                f"--version: {short_name(name)} does not list its releases; a custom system needs "
+                "a `version` option, and either `pypi_package` or a `releases` method"
             )
         for end in (first, last):
             noun = f"release of {short_name(name)}"

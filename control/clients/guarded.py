@@ -33,8 +33,8 @@ _EXPECTED = (DefiniteError, IndefiniteError)
 # What an error in each method means, and how to fix it.
 _OPEN = "the operation failed; if the node cannot be reached, open() should raise UnavailableError"
 _INVOKE = (
-    "the outcome of such an operation is unknown, unless the client raises DefiniteError to say "
-    "that it had no effect"
+    "labrys records the outcome as unknown; if the operation certainly had no effect, raise "
+    "DefiniteError"
 )
 _RETURN = "it has to return msgspec.structs.replace(op, type=OpType.OK, value=...)"
 _CLOSE = "close() must not raise, not even after open() has failed"

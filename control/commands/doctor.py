@@ -42,10 +42,10 @@ def doctor(
         from labrys.control.doctor.fault_support import print_table
 
         if quiet:
-            raise UsageError("--quiet: not with --faults, which prints a table")
+            raise UsageError("--quiet: cannot be used with --faults, which prints a table")
         return print_table(what, parse_hosts(hosts), as_json=as_json)
     if hosts:
-        raise UsageError("--hosts: only with --faults")
+        raise UsageError("--hosts: only works with --faults")
     from labrys.control.doctor.machine import examine
 
     return examine(what, runs_dir, quiet=quiet, as_json=as_json)

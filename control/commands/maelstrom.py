@@ -69,8 +69,8 @@ def _assert_plain_dashes(word: str) -> None:
     if odd and flag[0] in dashes:
         name = "".join("-" if c in dashes else c for c in flag).lstrip("-")
         raise UsageError(
-            f"{word}: has a typographic dash ({unicodedata.name(odd[0]).lower()}), as text that is "
-            f"copied from a page may have; type {'-' if len(name) == 1 else '--'}{name}"
+            f"{word}: contains a typographic dash ({unicodedata.name(odd[0]).lower()}), probably "
+            f"copied from a web page; type {'-' if len(name) == 1 else '--'}{name}"
         )
 
 
@@ -347,7 +347,7 @@ def _workload_options(
         else:
             _note(f"{_flag(name)}: has no effect on {workload.removeprefix(_PREFIX)}", flags)
     if "," in options.get("level", ""):
-        raise UsageError(f"--consistency-models {options['level']}: name one, the strongest")
+        raise UsageError(f"--consistency-models {options['level']}: name only the strongest model")
     return options
 
 
@@ -380,7 +380,9 @@ def _clients(text: str, nodes: int | None) -> tuple[int | None, int]:
     """Return the numbers of nodes and of clients; a multiple of the nodes fixes theirs, too."""
     found = re.fullmatch(r"(\d{1,9})(n?)", text)
     if found is None:
-        raise UsageError(f"--concurrency {text}: write a number, or 2n for two at each node")
+        raise UsageError(
+            f"--concurrency {text}: write a number, or e.g. 2n for two clients per node"
+        )
     if not found[2]:
         return nodes, int(found[1])
     return nodes or _NODES, int(found[1]) * (nodes or _NODES)

@@ -24,8 +24,10 @@ _EXAMPLE_CLASSES: Final = {"mydb": "MyDb", "myapp": "MyApp"}
     "--app/--database",
     "is_app",
     default=None,
-    help="Test an application with promises of its own, or a key-value database.  "
-    "[default: a database; with --compose, what the file appears to have]",
+    help=(
+        "Test an application with its own invariants, or a key-value database.  [default: a "
+        "database; with --compose, guessed from the file]"
+    ),
 )
 @click.option(
     "--into",
@@ -218,7 +220,10 @@ def _write_job_here(
         yield "wrote", suite
     specs = [cell.spec for cell in read_suite(suite).cells]
     if is_kept and compose and not any(spec.compose for spec in specs):
-        raise UsageError(f"--compose: {suite} has no test of a compose file; move it away")
+        raise UsageError(
+            f"--compose: the existing {suite} does not test a compose file; move it away so that "
+            "labrys can write a new one"
+        )
     needs = new_ci._needs_of(specs)
     files: dict[Path, str | bytes] = {}
     for package in needs.packages:
@@ -261,7 +266,7 @@ def _assert_well_formed(name: str) -> None:
     if not _NAME.fullmatch(name) or keyword.iskeyword(name) or name in SYSTEMS:
         raise UsageError(
             f"{name!r} cannot be used as a name: use up to 40 lower-case letters, digits and _, "
-            "e.g. mydb, but no Python keyword and no system of labrys"
+            "e.g. mydb, and avoid Python keywords and the names of built-in systems"
         )
 
 

@@ -217,7 +217,9 @@ def _for_image(
 ) -> tuple[str, str]:
     """Return the same for an image. Raises UsageError for what cannot be the name of one."""
     if not _IMAGE_NAME.fullmatch(image):
-        raise UsageError(f"--image {image!r}: is no name of an image; write one like postgres:16")
+        raise UsageError(
+            f"--image {image!r}: is not a valid image name; write one like postgres:16"
+        )
     port = port_of({"image": image})
     system = _IMAGE.format(image=image, port=port, **_parts(class_name, is_app))
     return system + _with_todos(client), f"labrys test --system {_typed(path)} --faults kill,pause"

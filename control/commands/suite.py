@@ -150,5 +150,6 @@ def _assert_nothing_is_run(context: click.Context) -> None:
         source = context.get_parameter_source(str(option.name))
         if option.name not in _WITH_MERGE and source is not click.core.ParameterSource.DEFAULT:
             raise UsageError(
-                f"{option.opts[0]}: not with --merge, which runs no tests; give it to the shards"
+                f"{option.opts[0]}: cannot be used with --merge, which runs no tests; pass it when "
+                "you run the shards"
             )

@@ -70,7 +70,7 @@ def _of_messages() -> Iterator[Row]:
             continue
         words = package.mechanism, package.evidence, package.cure_word
         if issubclass(package, RuleFault) and kind in PACKAGES:
-            words = "a rule of the router", "messages that it has hit", "removing the rule"
+            words = "a rule of the router", "messages affected", "removing the rule"
         why = environments.obstacle(LOCAL.env) or package.obstacle(LOCAL.env)
         yield Row(kind, *words, {LOCAL.env: why})
 

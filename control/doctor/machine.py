@@ -73,8 +73,8 @@ def _conclusion(works: Sequence[str], fits: bool, on_hosts: bool) -> str:
         return f"a test can run here: labrys test --env {works[0]}"
     return (
         "no test of real processes can run here"
-        + (", but on other hosts it can, with --env ssh" if on_hosts else "")
-        + "; a simulated one can: labrys test --env sim"
+        + (", but --env ssh can run one on other hosts" if on_hosts else "")
+        + "; a simulated test works: labrys test --env sim"
     )
 
 
@@ -140,14 +140,14 @@ def _native() -> Fact:
     reason = _requirements.obstacle() or requirements.obstacle()
     found = "programs in any language can be simulated"
     if reason is not None:
-        found = f"the native kernel, which simulates compiled programs, cannot run: {reason}"
+        found = f"system-call simulation, which compiled programs need, cannot run: {reason}"
     return Fact(name="native", ok=reason is None, found=found)
 
 
 def _simulated_containers() -> Fact:
     from labrys.control.sim._containers import requirements
 
-    reason = requirements.obstacle() if _native().ok else "they need the native kernel"
+    reason = requirements.obstacle() if _native().ok else "they need system-call simulation"
     if reason is None and (lack := environments.obstacle(DOCKER.env)):
         reason = f"their images come from Docker: {lack}"
     found = "containers and compose files can be simulated"
@@ -164,7 +164,7 @@ def _search() -> Fact:
     reason = (
         f"{kernel.PURE} is set"
         if kernel.is_turned_off()
-        else "install a C compiler and Python's headers (gcc python3-dev), then labrys again"
+        else "install a C compiler and Python's headers (gcc python3-dev), then reinstall labrys"
     )
     return Fact(
         name="search",

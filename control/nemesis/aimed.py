@@ -34,9 +34,10 @@ class AimedOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only=Tru
     """Options of faults with target nodes."""
 
     targets: tuple[str | tuple[str, ...], ...] = targets.TARGETS
-    """Targets to draw from: one, minority, leader, ..., a node, a role, a target within a role such
-    as `app.one`, or lists that are hit together: `[leader, [n1, n3]]`. `minority-with-leader` and
-    `minority-without-leader` only if you ask for them."""
+    """The targets that each fault chooses from: one, minority, leader, ..., a node, a role, or a
+    target within a role such as `app.one`. Nodes in a nested list are targeted together, as in
+    `[leader, [n1, n3]]`. `minority-with-leader` and `minority-without-leader` are used only if you
+    name them."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for an unknown target."""
@@ -53,7 +54,7 @@ class AimedOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only=Tru
 
     def _check_word(self, word: str, nodes: Sequence[str] | None) -> None:
         if target_words.BETWEEN in word:
-            raise UsageError(f"{word}: only partition and answers have two sides")
+            raise UsageError(f"{word}: only the faults partition and answers accept two sides")
         target_words.check(word, nodes)
 
 
@@ -121,7 +122,8 @@ class AimedFault(TargetedFault):
         if not self._groups:
             most = max(map(len, by_role(env.nodes).values()))
             raise UsageError(
-                f"{self.kind}: {most} node(s) have no minority to target; use 3 nodes or more"
+                f"{self.kind}: a cluster of {most} node(s) has no minority to target; use 3 nodes "
+                "or more"
             )
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:

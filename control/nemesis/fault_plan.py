@@ -230,7 +230,7 @@ def _check_plan(number: int, kind: str, plan: Mapping[str, Any], package: FaultP
         forms = [form - {"fallback"} | {"order"} for form in forms if "fallback" in form]
     if fields not in forms:
         example = msgspec.json.encode(drawn[0]).decode()
-        raise UsageError(f"{where}: this is not a plan for {kind}; an example: {example}")
+        raise UsageError(f"{where}: this is not a valid plan for {kind}; for example: {example}")
     _check_names(number, kind, plan, package.env.nodes)
 
 

@@ -53,8 +53,8 @@ class Ledger:
         self._is_new = not events
         if path.is_symlink():
             raise MachineError(
-                f"{path}: labrys does not write through a link in a run directory; replace it by "
-                "a copy of its file"
+                f"{path}: labrys does not write through a link in a run directory; replace the "
+                "link with a copy of the file"
             )
         try:
             detach(path)

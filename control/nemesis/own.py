@@ -24,7 +24,7 @@ class OwnFault(AimedFault):
     """After the network and processes: an undo may need the database."""
     shade = "#c4c4a0"
     mechanism = "its method apply"
-    evidence = "what its method evidence returns"
+    evidence = "the result of its evidence method"
     cure_word = "its method undo"
     needs_process = True
     without = "faults of your own cannot be simulated; use --env netns or docker"

@@ -40,10 +40,10 @@ class Options(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     """The options that every kind of fault has in a spec."""
 
     interval_s: float | None = None
-    """How long a fault of this kind lasts, and the quiet time after it; None: `fault_interval`."""
+    """Duration of a fault of this kind, and of the pause after it (default: `fault_interval`)."""
     hold_s: float | None = None
-    """How long the fault lasts, if that differs from the interval. The round, which is the fault
-    and the quiet time after it, stays as long as before."""
+    """Duration of the fault, if it should differ from the interval. The pause is adjusted so that
+    the fault and the pause together take as long as before."""
 
     weight: int = 1
     """How often this kind is chosen, relative to the others, when not all kinds are active in every
@@ -206,7 +206,7 @@ class FaultPackage(ABC):
         """Return why `--faults all` leaves this fault out for a system, or None."""
         survived = getattr(system, "survives_faults", None)
         if survived is not None and cls.kind not in survived:
-            return "it is not in its survives_faults"
+            return "the system does not list it in survives_faults"
         return cls.refusal(system, {}) or getattr(system, "_faults_only_by_name", {}).get(cls.kind)
 
     @property

@@ -54,8 +54,8 @@ class _Fence:
         if threading.current_thread() in self._bystanders:
             return
         error = ClusterError(
-            f"{_users_line()}: this would look for the simulated node {node} on the real network; "
-            "use the client of the system, or test it with --env netns"
+            f"{_users_line()}: this code tries to reach the simulated node {node} over the real "
+            "network; use the system's client, or test it with --env netns"
         )
         if not self._has_refused:  # the caller may take it for a node that is down
             self._has_refused = True

@@ -214,7 +214,9 @@ class World:
                 elif heap and heap[0][0] <= until_ns:
                     self.now_ns, _, call, args = pop(heap)
                 elif until_ns == math.inf:
-                    raise InternalError("the simulation waits, but no event is planned")
+                    raise InternalError(
+                        "the simulation is stuck: it is waiting, but no event is scheduled"
+                    )
                 else:
                     self.now_ns = max(self.now_ns, int(until_ns))
                     return False

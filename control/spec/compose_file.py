@@ -126,7 +126,7 @@ def _obstacle(model: Model, name: str, entries: Sequence[str]) -> str | None:
     service = services[name]
     for key, other in borrowed_from(service):
         if other not in services:
-            return f"needs {other} for its `{key}`; start that too"
+            return f"refers to the service {other} in its `{key}`; start that service too"
     owner = _network_owner(services, name)
     mode = services[owner].get("network_mode") or ""
     if name in nodes:
@@ -134,7 +134,7 @@ def _obstacle(model: Model, name: str, entries: Sequence[str]) -> str | None:
         sharing = [entry for entry, node in pairs if _network_owner(services, node) == owner]
         if owner != name and len(sharing) > 1:
             return (
-                f"has the network of {owner}, so no fault could separate the nodes "
+                f"shares the network of {owner}, so no fault could separate the nodes "
                 f"{' and '.join(sharing)}; name only one of them in --services"
             )
         for network in services[owner].get("networks") or ["default"] * (not mode):

@@ -70,7 +70,9 @@ def _assert_in_place(faults: dict[str, dict[str, list[str]]], where: str) -> Non
                 place = _option_of(kind, option, word)
                 right[kind].setdefault(place, []).append(word)
                 if place != option:
-                    said.append(f"{kind}:{word}: {word!r} belongs to {place}, not to {option}")
+                    said.append(
+                        f"{kind}:{word}: {word!r} is a value of the option {place}, not of {option}"
+                    )
     if said:
         raise UsageError(f"{where}: {'; '.join(said)}; write {shlex.quote(in_one_line(right))}")
 

@@ -56,7 +56,7 @@ def _in_yaml() -> dict[str, Any]:
     fields = file.content
     if not isinstance(fields, dict):
         raise UsageError(
-            f"{YAML}: write fields of a spec, such as 'nodes: 3', not {fields!r}{file.hint()}"
+            f"{YAML}: expected spec fields such as 'nodes: 3', not {fields!r}{file.hint()}"
         )
     return fields
 

@@ -135,7 +135,7 @@ def _read_results(path: Path, goes_on: bool, notices: list[str]) -> Results:
         return msgspec.json.decode(data, type=Results)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         notices.append(
-            f"results.json is damaged ({error}){_versions(path)}: what it said is left out"
+            f"results.json is damaged ({error}){_versions(path)}, so its contents are not shown"
         )
     try:
         # Save the one fact that matters most, if the rest is what is broken.
@@ -183,7 +183,7 @@ def spec_fields(content: bytes) -> dict[str, Any]:
             left += value.values()
         elif isinstance(value, list | tuple | set):
             left += value
-    raise ValueError("it has no end, or too much in it")
+    raise ValueError("it is recursive or too large")
 
 
 def _decoded_lines(path: Path, kind: type[T], notices: list[str]) -> Iterator[T]:
@@ -200,7 +200,10 @@ def _decoded_lines(path: Path, kind: type[T], notices: list[str]) -> Iterator[T]
             value = decoder.decode(line)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             if number == len(lines):
-                notices.append(f"{path.name} ends in half a line: the writer was stopped there")
+                notices.append(
+                    f"{path.name} ends in an incomplete line, because the process that wrote it "
+                    "was stopped"
+                )
             else:
                 bad.append(f"line {number}: {error}")
         else:
@@ -211,7 +214,7 @@ def _decoded_lines(path: Path, kind: type[T], notices: list[str]) -> Iterator[T]
 
 def broken_lines(name: str, count: int, first: str, made_by: str = "") -> str:
     """Say that a file has lines that could not be read."""
-    return f"{name} has {count} broken lines{made_by}, left out; the first is {first}"
+    return f"{name} has {count} broken lines{made_by}, which were skipped; the first is {first}"
 
 
 def _versions(path: Path) -> str:

@@ -15,7 +15,7 @@ from labrys.control.suite.summary import Result, Summary, _EarlierNight, _Shrunk
 
 _NAMED_MAX: Final = 6
 """How many tests, and how many other names of a bug, are printed."""
-_STORY: Final = "The shrunk run, in seconds since its clients began:"
+_STORY: Final = "The shrunk run, with times in seconds since the clients started:"
 
 
 class Bug(msgspec.Struct, frozen=True, kw_only=True):

@@ -39,7 +39,8 @@ def find_shards(places: Sequence[Path], suite: str, seed: int | None) -> Shards:
         of_seed = "" if seed is None else f" with seed {seed}"
         raise UsageError(
             f"--merge {' '.join(map(str, places))}: has no shard of the suite {suite}{of_seed}; "
-            "name a folder with the runs directories of `labrys suite --shard I/N`"
+            "name a folder that contains the runs directories written by `labrys suite --shard "
+            "I/N`"
         )
     newest = shards[-1][1]
     by_number = {

@@ -51,7 +51,10 @@ def run_both_and_print(
     """
     say = partial(click.echo, err=as_json)
     if "seed" in changes:
-        raise UsageError("--control seed: test and control have the same seeds; use --count")
+        raise UsageError(
+            "--control seed: the test and the control always use the same seeds; use --count to "
+            "try more seeds"
+        )
     test = resolve(fields)
     first = test.seed
     assert first is not None, "only a resolved spec can be run"
@@ -115,9 +118,10 @@ def conclusion(test: int, control: int, count: int, *, unjudged: tuple[int, int]
         return "no conclusion: no run was invalid; find a test that fails first"
     if chance <= _CONVINCING:
         return (
-            f"the change makes the difference: by chance it would look so in {chance:.1%} of cases"
+            "the change makes the difference: the probability of this result by chance is "
+            f"{chance:.1%}"
         )
-    return f"this may be chance, as in {chance:.0%} of cases; more runs tell: --count {2 * count}"
+    return f"this may be chance (probability {chance:.0%}); run more seeds with --count {2 * count}"
 
 
 def luck(test: int, control: int, count: int) -> float:

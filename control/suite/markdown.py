@@ -132,8 +132,8 @@ def _skipped(summary: Summary) -> Iterator[str]:
     more = len(summary.skipped) - len(told)
     yield ""
     yield (
-        "Not started, and first in the next run of this suite: "
-        f"{', '.join(f'`{name}`' for name in told)}{(f' and {more} more' if more else '')}."
+        "Not started (the next run of this suite starts with these): "
+        f"{', '.join(f'`{name}`' for name in told)}{f' and {more} more' if more else ''}."
     )
 
 

@@ -90,6 +90,6 @@ if __name__ == "__main__":
         main(os.path.abspath(sys.argv[1]))
     except OSError as error:
         sys.exit(
-            f"labrys cannot lay the packages over /usr and /etc: {error}; "
-            "that needs overlayfs, and without root Linux 5.11 or later"
+            f"labrys cannot overlay the packages on /usr and /etc: {error}; this needs overlayfs, "
+            "and either root or Linux 5.11 or later"
         )

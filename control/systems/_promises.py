@@ -26,8 +26,8 @@ def workloads_in(
     for system in systems:
         for mark in marks_of(system).values():
             raise PromiseError(
-                f"{mark.method.name}: marks belong on the class that client() returns, not on the "
-                "system",
+                f"{mark.method.name}: decorators such as @operation belong on the class that "
+                "client() returns, not on the system",
                 mark.method.where,
             )
         used += clients_of(system)

@@ -43,7 +43,7 @@ class AsInstalled(ProcessSystem):
     @classmethod
     def fetched(cls) -> Path:
         """Return the folder with the packages."""
-        hint = f"{cls.__name__} needs the packages of a Debian"
+        hint = f"{cls.__name__} needs a machine that can download Debian packages"
         return packages.debian(cls.packages, hint, with_dependencies=True)
 
     @classmethod

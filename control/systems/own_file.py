@@ -150,18 +150,20 @@ def assert_has_command(system: type[ProcessSystem]) -> None:
         if its.command is ProcessSystem.command and its.image is None:
             serving = next(iter(classes_of(system)))
             raise UsageError(
-                f"{where}: nothing says how it is started; give it a command, a system or an "
-                f"image, or test --compose FILE. The methods of the class are for {serving}, the "
-                "last role or that with serves=True"
+                f"{where}: labrys does not know how to start this role; give it a command, a "
+                "system or an image, or test with --compose FILE. The methods of the class apply "
+                f"only to {serving}, which is the role with serves=True or else the last role"
             )
         if (its.image is None) is not (system.image is None):
             raise UsageError(
-                f"{where}: either all roles run from an image or none; or test --compose FILE"
+                f"{where}: either all roles or none must run from an image; to mix them, test with "
+                "--compose FILE"
             )
     if not classes_of(system) and system.command is ProcessSystem.command and system.image is None:
         raise UsageError(
-            f"{place_of(system)}: {system.__name__}: has no method command(self, node): it returns "
-            "the command that starts the process. Or name an `image`, or test --compose FILE"
+            f"{place_of(system)}: {system.__name__}: has no method command(self, node); add one "
+            "that returns the command to start the process, or set `image`, or test with --compose "
+            "FILE"
         )
 
 
@@ -170,9 +172,9 @@ def _unused_command(system: type[ProcessSystem]) -> str | None:
     for its in classes_of(system).values() or (system,):
         for each, name in own_names.unused(its):
             return (
-                f"{place_of(each)}: labrys ignores {each.__name__}.{name}, which differs in type "
-                f"or arguments from its own `{name}`; if it is meant for labrys, see "
-                "`labrys docs system-class`"
+                f"{place_of(each)}: labrys ignores {each.__name__}.{name}, because its type or "
+                f"arguments differ from the `{name}` that labrys expects; if labrys should use it, "
+                "see `labrys docs system-class`"
             )
     system = next(iter(classes_of(system).values()), system)
     for each in system.__mro__:
@@ -223,7 +225,9 @@ def _load(whole: str) -> OwnFile:
             where = f"{_shown(path)}:{lines.of(name)}"
             _assert_sound(found, where)
             if isinstance(found, PromiseWorkload) and workloads.get(found.name, found) is not found:
-                raise UsageError(f"{where}: a second workload is called {found.name}; pass name=")
+                raise UsageError(
+                    f"{where}: two workloads are called {found.name}; rename one with name="
+                )
             workloads[found.name] = found
     try:
         for found in _promises.workloads_in(vars(module), systems.values()):
@@ -320,7 +324,10 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     needs_client = not is_role and (not roles or roles[_serving(roles)].system is None)
     has_command = system._has_client_command()
     if needs_client and system.client is ProcessSystem.client and not has_command:
-        told = "it returns a client of one worker. Or name a program: client_command(self, node)"
+        told = (
+            "add one that returns a client for one worker, or define client_command(self, node) to "
+            "use an external program"
+        )
         raise wrong("", f"has no method client(self, node, access): {told}")
     for model in (ProcessSystem, *CAPABILITIES):
         for name, meant in inspect.getmembers(model, inspect.isfunction):
@@ -382,7 +389,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
             "survives_faults",
             system.survives_faults,
             system.survives_faults is None or is_words(system.survives_faults),
-            "a list of kinds of faults, e.g. ['kill']",
+            "a list of fault kinds, e.g. ['kill']",
         ),
         ("port", system.port, _is_port(system.port), "a whole number from 1 to 65535"),
         ("health_path", system.health_path, _is_page(system.health_path), "a string such as '/ok'"),
@@ -406,8 +413,8 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     if not isinstance(system.offers, frozenset):  # else it would hide those of a role's system
         system.offers = frozenset(system.offers)
     if has_command and (unknown := ", ".join(sorted(system.offers - OFFERS))):
-        told = "for operations of your own offer `request`; see `labrys docs clients`"
-        raise wrong("offers", f"offers {unknown}, which client_command cannot be asked for: {told}")
+        told = "for custom operations, offer `request`; see `labrys docs clients`"
+        raise wrong("offers", f"offers {unknown}, which a client_command cannot provide: {told}")
     check_results(
         system, lambda name: f"{_shown(path)}:{lines.of(system.__name__, name)}: {system.__name__}"
     )

@@ -38,12 +38,12 @@ def _is_command(value: Any) -> bool:
 
 
 _RESULTS: Final[Mapping[str, _Result]] = {
-    "command": _Result(_is_command, "a list of words, such as ['./db', '--port', '8000']"),
-    "first_start": _Result(_is_command, "a list of words, such as ['./db', '--init']"),
-    "client_command": _Result(_is_command, "a list of words, such as ['./client', '--quiet']"),
+    "command": _Result(_is_command, "a list of strings, such as ['./db', '--port', '8000']"),
+    "first_start": _Result(_is_command, "a list of strings, such as ['./db', '--init']"),
+    "client_command": _Result(_is_command, "a list of strings, such as ['./client', '--quiet']"),
     "health": _Result(
         lambda value: value is None or isinstance(value, str),
-        "None if the node is well, else a string that says what is wrong",
+        "None if the node is healthy, else a string that says what is wrong",
     ),
     "leaders": _Result(_is_names, "the names of nodes, such as ('n1',)"),
     "members": _Result(

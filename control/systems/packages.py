@@ -239,8 +239,8 @@ def _install_pinned(digests: Sequence[str], download: _Download) -> None:
     except MachineError as error:
         if got := re.search(r"Got +([0-9a-f]{64})", str(error)):
             raise MachineError(
-                f"the PyPI package {' '.join(download.names)} is not unpacked: labrys does not "
-                f"know the digest of its wheel, {got[1]}; {download.otherwise}"
+                f"the PyPI package {' '.join(download.names)} was not unpacked, because labrys "
+                f"does not recognize the checksum of its wheel, {got[1]}; {download.otherwise}"
             ) from error
         raise
 

@@ -134,9 +134,9 @@ def workload_with_model(name: str) -> Workload[Any] | None:
         return next(iter(fitting.values()))
     if not file.models:
         raise UsageError(
-            f"--model {name}: names neither a subclass of Model nor the model of exactly one "
-            "Workload.of(CLIENT, model=CLASS); for a client with marked methods, write "
-            "--workload FILE.py with the file that has the client"
+            f"--model {name}: this is neither a subclass of Model nor a class that exactly one "
+            "Workload.of(CLIENT, model=CLASS) uses; for a client with marked methods, pass the "
+            "client's file as --workload FILE.py"
         )
     return None
 

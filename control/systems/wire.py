@@ -60,7 +60,7 @@ class Wire:
     def read_exactly(self, size_bytes: int) -> bytes:
         """Return the next bytes."""
         if size_bytes < 0:
-            raise self.malformed(f"an answer of {size_bytes} bytes")
+            raise self.malformed(f"negative size: {size_bytes} bytes")
         while len(self._unread) < size_bytes:
             self._receive()
         data = bytes(self._unread[:size_bytes])
@@ -75,7 +75,7 @@ class Wire:
             self._receive()
         line = self.read_exactly(end + 1)
         if not line.endswith(b"\r\n"):
-            raise self.malformed(f"a line ends with {line[-100:]!r}")
+            raise self.malformed(f"unexpected line ending: {line[-100:]!r}")
         return line[:-2]
 
     def malformed(self, problem: str) -> IndefiniteError:
@@ -92,7 +92,7 @@ class Wire:
         with self._until_deadline():
             chunk = self._socket.recv(_CHUNK_BYTES)
         if not chunk:
-            raise self._give_up("closed", "the connection ended before the answer did")
+            raise self._give_up("closed", "the connection closed before the response was complete")
         self._unread += chunk
 
     @contextmanager

@@ -144,7 +144,7 @@ def test_a_stack_with_everything_at_once(shapes, tmp_path, monkeypatch):
             assert cluster.client("n3").get("x") == 1
     assert (cluster.run.path / "services/agent/log").exists()
     said = cluster.run.log.read_text()
-    assert "is taken, so app:1 does not publish it" in said
+    assert "is already in use on this machine, so app:1 does not publish it" in said
     assert "ended with exit code" not in said  # what labrys kills or restarts has not died
 
 

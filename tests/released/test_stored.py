@@ -174,7 +174,10 @@ def test_the_spec_of_a_cluster_is_read(labrys):
 @only(THIRD)
 def test_the_losses_and_the_kept_data_of_a_run_are_read(labrys):
     assert "data/log was cut from 33 bytes to 0" in labrys("check", "results/power/latest")[1]
-    assert "2 files of n1, n2 as they were at the end" in labrys("show", "results/power/latest")[1]
+    assert (
+        "2 files from n1, n2, copied at the end of the run"
+        in labrys("show", "results/power/latest")[1]
+    )
 
 
 @only(THIRD)

@@ -107,7 +107,7 @@ def test_an_operation_is_one_request_as_the_page_says(name):
     ],
 )
 def test_an_answer_of_the_wrong_shape_leaves_the_outcome_unknown(name, messenger):
-    with pytest.raises(IndefiniteError, match=r"bad-completion: a wrong answer, .*: \{"):
+    with pytest.raises(IndefiniteError, match=r"bad-completion: invalid response, .*: \{"):
         perform(name, messenger)
 
 

@@ -112,7 +112,11 @@ def test_what_the_protocol_allows_is_valid(name: str, spoil: Spoil) -> None:
         ("lin-kv", changed("code", str), '"code" must be a whole number'),
         ("broadcast", changed("messages", dict.fromkeys), '"messages" must be a list'),
         ("pn-counter", changed("value", float), '"value" must be a whole number'),
-        ("txn-list-append", changed("txn", lambda micros: micros[1:]), "as many micro-operations"),
+        (
+            "txn-list-append",
+            changed("txn", lambda micros: micros[1:]),
+            "micro-operations, as many as",
+        ),
         (
             "txn-list-append",
             in_micros(lambda f, key, value: ["append", key, 1 if f == "r" else value]),

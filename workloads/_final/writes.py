@@ -135,7 +135,9 @@ class Writes:
         """Return a write to `key` with a new value."""
         op = self._write(key, next(self._numbers))
         if op is None:
-            raise ValueError(f"workload {self._workload.name}: final_write gave no write to {key}")
+            raise ValueError(
+                f"workload {self._workload.name}: final_write returned no write for {key}"
+            )
         self._past.last[key] = op
         return op
 

@@ -56,7 +56,7 @@ class AskedStore:
         answer = self._ask("txn", txn=ops)
         done = _field(answer, "txn", list[tuple[str, Any, Any]])
         if _without_reads(done) != _without_reads(ops):
-            raise _wrong(answer, "it has other steps than the request")
+            raise _wrong(answer, "its steps differ from those in the request")
         return done
 
     def attempt(self, f: str, *arguments: Any) -> dict[str, Any]:
@@ -97,7 +97,7 @@ class AskedStore:
         answer = self._ask("poll", offsets={key: offset})
         by_key = _field(answer, "msgs", dict[str, _Messages])
         if by_key.keys() - {key}:
-            raise _wrong(answer, "it has other keys than the request")
+            raise _wrong(answer, "its keys differ from those in the request")
         return by_key.get(key, [])
 
     def poll(self, key: str, group: str) -> Any:
@@ -151,4 +151,4 @@ def _without_reads(steps: Sequence[Sequence[Any]]) -> bytes:
 
 def _wrong(answer: Mapping[str, Any], why: str) -> IndefiniteError:
     shown = msgspec.json.encode(answer).decode()
-    return IndefiniteError(_BAD_COMPLETION, f"a wrong answer, {why}: {shown:.300}")
+    return IndefiniteError(_BAD_COMPLETION, f"invalid response, {why}: {shown:.300}")

@@ -50,10 +50,12 @@ def _counter(name: str, description: str, deltas: range) -> Workload[eventual.Ev
 
 
 G_COUNTER = _counter(
-    "maelstrom-g-counter", "adds 0 to 4 to one counter; in the end every node has the sum", range(5)
+    "maelstrom-g-counter",
+    "adds values from 0 to 4 to one counter; in the end every node must have the sum",
+    range(5),
 )
 PN_COUNTER = _counter(
     "maelstrom-pn-counter",
-    "adds -5 to 4 to one counter; in the end every node has the sum",
+    "adds values from -5 to 4 to one counter; in the end every node must have the sum",
     range(-5, 5),
 )

@@ -15,7 +15,7 @@ class EventualOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Options of every such workload."""
 
     converge_s: float = 10.0
-    """For how many seconds the nodes get no request before the one final read at each node."""
+    """The number of seconds without requests before each node gets its final read."""
 
 
 def validate(options: EventualOptions, concurrency: int) -> None:

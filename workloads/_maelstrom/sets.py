@@ -46,17 +46,17 @@ class GSetOptions(eventual.EventualOptions, frozen=True, forbid_unknown_fields=T
     """Options of the g-set workload."""
 
     stable_median_ms: float | None = None
-    """The limit for the median of the stable latencies: for how long after an element was
-    acknowledged a read could begin and still lack it."""
+    """The limit for the median stable latency. An element's stable latency is the time after its
+    acknowledgement during which reads could still miss it."""
     stable_max_ms: float | None = None
-    """The limit for the longest of them."""
+    """The limit for the maximum stable latency."""
 
 
 class BroadcastOptions(GSetOptions, frozen=True, forbid_unknown_fields=True):
     """Options of the broadcast workload."""
 
     topology: Topology = Topology.GRID
-    """The neighbours that each node is told of."""
+    """The topology that determines each node's neighbours."""
 
 
 def _perform(added: str, listed: str, messenger: Messenger, op: Op) -> Any:
@@ -121,7 +121,7 @@ def _are_linked(topology: Topology, one: int, other: int, count: int) -> bool:
 
 G_SET: Workload[Any] = Workload(
     name="maelstrom-g-set",
-    description="elements are added to one set; in the end every node has all of them",
+    description="elements are added to one set; in the end every node must have all of them",
     model="set-full",
     reads=frozenset({"read"}),
     writes=frozenset({"add"}),
@@ -138,7 +138,7 @@ G_SET: Workload[Any] = Workload(
 BROADCAST = replace(
     G_SET,
     name="maelstrom-broadcast",
-    description="messages are broadcast; in the end every node has all of them",
+    description="messages are broadcast; in the end every node must have all of them",
     writes=frozenset({"broadcast"}),
     options=BroadcastOptions,
     generator=partial(_main_ops, "broadcast"),

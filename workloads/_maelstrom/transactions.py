@@ -31,7 +31,7 @@ class TxnOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     keys: int = 10
     """How many keys are in use at a time."""
     micros: int = 4
-    """The maximal number of micro-operations in a transaction."""
+    """The maximum number of micro-operations in a transaction."""
     updates_per_key: int = 16
     """A key is replaced by a new one after this number of updates."""
     level: str = STRONGEST
@@ -43,7 +43,7 @@ def _perform(update: Update, messenger: Messenger, op: Op) -> Any:
     answer = ask(messenger, "txn", txn=asked)
     done = answer.field(
         "txn",
-        f"a list of as many micro-operations as were sent, {len(asked)}",
+        f"a list of {len(asked)} micro-operations, as many as were sent",
         lambda micros: isinstance(micros, list) and len(micros) == len(asked),
     )
     for sent, got in zip(asked, done, strict=True):

@@ -36,5 +36,7 @@ def assert_at_least_one(options: msgspec.Struct, *names: str) -> None:
 def number_of(key: Any, letter: str) -> int:
     """Return a key as programs get it: 3 for `k3`. Raises ValueError for any other form."""
     if not isinstance(key, str) or not re.fullmatch(f"{letter}(0|[1-9][0-9]*)", key):
-        raise ValueError(f"key {key!r}: must be {letter}0, {letter}1, ...; a node gets the number")
+        raise ValueError(
+            f"key {key!r}: must be {letter}0, {letter}1, ...; nodes receive only the number"
+        )
     return int(key[1:])

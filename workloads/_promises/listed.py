@@ -56,7 +56,7 @@ def check_listed(op: Op, marks: Mapping[str, Mark]) -> None:
     method, value = marks[op.f].method, op.value or {}
     if not isinstance(value, dict) or value.keys() - {_AS} != {*method.parameters}:
         wanted = ", ".join(f"{name}: ..." for name in method.parameters)
-        raise ValueError(f"its value has to be its arguments by name: {{{wanted}}}")
+        raise ValueError(f"its value must map parameter names to arguments: {{{wanted}}}")
     if (op.key is None) is (method.has_key or method.kind is Kind.CREATES):
         raise ValueError("it needs a key" if op.key is None else "it takes no key")
 

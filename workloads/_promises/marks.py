@@ -93,13 +93,15 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
 def _marked(function: Any, kind: Kind, values: Mapping[str, Any]) -> Any:
     if not inspect.isfunction(function):
         raise PromiseError(
-            f"@{kind} is for an ordinary method, and takes the values of each parameter by its "
-            f"name, as in @{kind}(amount=[30, 60])"
+            f"@{kind} must decorate an ordinary method, and takes the values for each parameter as "
+            f"keyword arguments, as in @{kind}(amount=[30, 60])"
         )
     name, original = function.__name__, inspect.unwrap(function)
     try:
         if _ATTRIBUTE in vars(function):
-            raise PromiseError("has two marks; write a second method that calls this one")
+            raise PromiseError(
+                "has two labrys decorators; write a second method that calls this one"
+            )
         if inspect.isgeneratorfunction(original) or inspect.isasyncgenfunction(original):
             raise PromiseError("must return its result, and not yield it")
         parameters = _parameters(function, kind, values)
@@ -120,7 +122,9 @@ def _parameters(function: Any, kind: Kind, values: Mapping[str, Any]) -> list[st
     names = [each.name for each in listed[1:]]
     for name in values:
         if name == KEY:
-            raise PromiseError("labrys chooses `key`; for names of your own, use another parameter")
+            raise PromiseError(
+                "labrys chooses the value of `key`; to pass your own values, use another parameter"
+            )
         if name not in names:
             raise PromiseError(f"has no parameter `{name}`{did_you_mean(name, names)}")
     for each in listed[1:]:

@@ -25,7 +25,7 @@ from labrys.workloads._promises.marks import Mark, did_you_mean, is_optional, ma
 from labrys.workloads.generator import MARKS
 
 _UNPREDICTABLE: Final = {
-    "time": "return ANY for a time",
+    "time": "return ANY in place of a timestamp",
     "random": "use choose() for what the server decides",
     "secrets": "use new_id() for what the server generates",
     "uuid": "use new_id() for what the server generates",
@@ -35,11 +35,13 @@ _UNPREDICTABLE: Final = {
 def check_client(client: type, marks: Mapping[str, Mark], *, has_model: bool) -> None:
     """Raise PromiseError if the marked methods do not make a workload that can fail."""
     if not marks:
-        raise PromiseError(f"{client.__name__} has no method that is marked, such as an @operation")
+        raise PromiseError(f"{client.__name__} has no method with a decorator such as @operation")
     where = next(iter(marks.values())).method.where
     kinds = {mark.method.kind for mark in marks.values()}
     if not __debug__:
-        raise PromiseError("Python runs with -O, which removes every assert; leave it out", where)
+        raise PromiseError(
+            "Python runs with -O, which removes every assert; run it without -O", where
+        )
     for mark in marks.values():
         for problem, line in _mistakes(client, mark, marks):
             raise PromiseError(f"{mark.method.name}: {problem}", line or mark.method.where)
@@ -51,7 +53,7 @@ def check_client(client: type, marks: Mapping[str, Mark], *, has_model: bool) ->
         )
     elif not has_model and not any(_may_assert(mark.function) for mark in marks.values()):
         problem = (
-            "promises nothing: add an `assert`, for example in an @invariant, or a model with "
+            "checks nothing: add an `assert`, for example in an @invariant, or a model with "
             f"Workload.of({client.__name__}, model=...)"
         )
     else:
@@ -64,7 +66,10 @@ def check_model(model: Any, marks: Mapping[str, Mark]) -> None:
     if not isinstance(model, type) or issubclass(model, Model):
         raise PromiseError("model: give a plain class, not an instance or a subclass of Model")
     for mark in marks_of(model).values():
-        problem = "marks belong on the client; in the model, use an ordinary method with `assert`"
+        problem = (
+            "decorators such as @operation belong on the client; in the model, use an ordinary "
+            "method with `assert`"
+        )
         raise PromiseError(f"{model.__name__}.{mark.method.name}: {problem}", mark.method.where)
     for base in model.__mro__[:-1]:
         for name, value in vars(base).items():
@@ -95,8 +100,8 @@ def check_model(model: Any, marks: Mapping[str, Mark]) -> None:
             module = used.__name__ if inspect.ismodule(used) else getattr(used, "__module__", None)
             if module in _UNPREDICTABLE:
                 raise PromiseError(
-                    f"{function.__qualname__} uses `{name}`, but a model has to do the same thing "
-                    f"every time; {_UNPREDICTABLE[module]}",
+                    f"{function.__qualname__} uses `{name}`, but a model must be deterministic; "
+                    f"{_UNPREDICTABLE[module]}",
                     place_of(function),
                 )
 
@@ -110,8 +115,8 @@ def check_all_are_marked(client: type, model: type, marks: Mapping[str, Mark]) -
         is_own = not function.__module__.startswith("labrys.") and name not in ("open", "close")
         if is_own and not (_is_used(model, name) or _is_used(client, name)):
             raise PromiseError(
-                f"{client.__name__}.{name} is in the model too, but has no mark, so it would never "
-                "be called; mark it as an @operation or a @query",
+                f"{client.__name__}.{name} is in the model too, but has no decorator, so it would "
+                "never be called; add @operation or @query",
                 place_of(function),
             )
 
@@ -143,7 +148,10 @@ def _mistakes(
             meant = did_you_mean(taken._method, marks)
             yield f"{name}: `{taken._method}` is not a marked method{meant}", None
         elif source is mark or method.kind is Kind.CREATES:
-            yield f"{name}: this method is called before its object has such a result", None
+            yield (
+                f"{name}: this method would be called before that result exists for its object",
+                None,
+            )
         elif not returns_a_value(getattr(client, taken._method)):
             yield f"{name}: `{taken._method}` returns nothing", None
         elif (source.method.has_key or source.method.kind is Kind.CREATES) != method.has_key:
@@ -202,9 +210,9 @@ def _check_parameters(model: type, name: str, given: tuple[str, ...]) -> None:
             why = "a model describes one object, so its methods take no key"
         elif not given:
             why = (
-                "no @creates gives it that"
+                "no @creates method has that parameter"
                 if name == "__init__"
-                else "the client's method has none"
+                else "the client's method has no parameters"
             )
         raise PromiseError(f"{model.__name__}.{name} takes `{each.name}`, but {why}", where)
 

@@ -55,7 +55,10 @@ def rehearsed(promise: Promise, marks: Mapping[str, Mark], client: type) -> Prom
                 marks[name].method.where,
             )
     if both := sorted(codes & promise.transient):
-        raise PromiseError(f"transient: the model refuses with {both[0]!r}, so that is an answer")
+        raise PromiseError(
+            f"transient: the model itself refuses with {both[0]!r}, so that error is a real "
+            "result; remove it from transient"
+        )
     return msgspec.structs.replace(
         promise,
         model_codes=frozenset(codes),

@@ -36,7 +36,7 @@ class result_of:
     def __init__(self, method: Callable[..., Any] | str, field: str | int | None = None) -> None:
         name = method if isinstance(method, str) else getattr(method, "__name__", None)
         if name is None or not isinstance(field, str | int | None):
-            raise PromiseError('give a method and perhaps a field, as in result_of(place, "id")')
+            raise PromiseError('give a method and optionally a field, as in result_of(place, "id")')
         self._method: str = name
         self._field = field
 

@@ -69,7 +69,8 @@ _REAL: Final = Backend(
     name="",
     env="",
     refused_events=dict.fromkeys(
-        _SIMULATED_EVENTS, "only --env sim sees it; here there are request, ack, log and file"
+        _SIMULATED_EVENTS,
+        "this event needs --env sim; real nodes support request, ack, log and file",
     ),
 )
 
@@ -106,7 +107,8 @@ IMAGE: Final = replace(
 )
 COMPOSE: Final = replace(
     _without_faulty_disks(
-        "its disk must be there before the database; only a system with an `image` waits"
+        "the faulty disk must be mounted before the database starts, which in containers needs a "
+        "system with an `image`"
     ),
     name="compose",
     env="containers",
@@ -125,7 +127,7 @@ ATTACH: Final = replace(
     is_attached=True,
     refused_faults={
         **COMPOSE.refused_faults,
-        "clock": "the containers must be started for the test: use --compose without --attach",
+        "clock": "labrys must start the containers itself; use --compose without --attach",
     },
 )
 SSH: Final = replace(
@@ -138,7 +140,9 @@ SSH: Final = replace(
     uses_hosts=True,
 )
 LOCAL: Final = replace(
-    _without_faulty_disks("a disk that fails needs a mount of its own; use --env sim"),
+    _without_faulty_disks(
+        "a faulty disk needs its own mount, which plain processes do not have; use --env sim"
+    ),
     name="local",
     env="local",
     description="plain processes, for programs written for Maelstrom",
@@ -161,10 +165,12 @@ SIM_RAFTKV: Final = replace(
     description="raftkv inside labrys, with its invariants checked at every step",
     runs_programs=False,
     refused_faults={
-        "answers": "the clients of raftkv have no network there; use --env netns or docker"
+        "answers": (
+            "the simulated clients of raftkv do not use the network; use --env netns or docker"
+        )
     },
     refused_events=dict.fromkeys(
-        ("file", *_SIMULATED_EVENTS), "for raftkv it has only request, ack and log"
+        ("file", *_SIMULATED_EVENTS), "the simulated raftkv supports only request, ack and log"
     ),
 )
 SIM_MAELSTROM: Final = replace(

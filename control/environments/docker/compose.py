@@ -64,8 +64,8 @@ def call(*more: str) -> str:
     words = command()
     if words is None:
         raise MachineError(
-            "there is no docker compose (apt-get install docker-compose); or start the cluster "
-            "yourself, and test it with --attach"
+            "docker compose is not installed; install it (apt-get install docker-compose), or "
+            "start the cluster yourself and test it with --attach"
         )
     with subprocess.Popen(
         [*words, *more],

@@ -83,7 +83,7 @@ class Program:
         self._was_killed = True
         with self._asked("killing"):
             self.container.kill()
-        with self._asked("waiting for the end of"):
+        with self._asked("waiting for"):
             self.container.wait(timeout=KILL_TIMEOUT_S)
         self.state()
 

@@ -51,8 +51,8 @@ def attachable(client: "docker.DockerClient", cluster: Cluster) -> "list[Contain
         )
         if users:
             raise UsageError(
-                f"{service}: another run uses it ({users[0].labels.get(engine.RUN)}); wait for its "
-                "end, or run labrys heal if it is dead"
+                f"{service}: another run is using it ({users[0].labels.get(engine.RUN)}); wait for "
+                "that run to finish, or run labrys heal if it has died"
             )
     return containers
 
@@ -74,7 +74,7 @@ def find(client: "docker.DockerClient", cluster: Cluster) -> "list[Container]":
         fitting = [c for c in there if service in _names_of(c)]
         if len(fitting) != 1:
             names = ", ".join(sorted(str(c.name) for c in fitting or there)) or "none"
-            what = "has several containers" if fitting else "is no running container or service"
+            what = "has several containers" if fitting else "is not a running container or service"
             raise UsageError(f"--services: {service} {what}; name one of these: {names}")
         found += fitting
     return found
@@ -112,7 +112,7 @@ def _owners(containers: "Mapping[str, Container]") -> "dict[str, Container]":
                 )
         if other := next((name for name in found if found[name].name == owner.name), None):
             raise UsageError(
-                f"{other}, {service}: both have the network of {owner.name}, so no fault could "
+                f"{other}, {service}: both share the network of {owner.name}, so no fault could "
                 "separate them; name only one of them in --services"
             )
         found[service] = owner
@@ -123,10 +123,10 @@ def _obstacle(attrs: Mapping[str, Any], network_mode: str) -> str | None:
     """Return why faults in a container cannot be kept to it or judged, or None."""
     host, state = attrs["HostConfig"], attrs["State"]
     if host["LogConfig"]["Type"] == "none":
-        return "keeps no log, in which a crash would show; give it another logging driver"
+        return "keeps no log, so labrys could not detect a crash; use another logging driver"
     return obstacle(
         privileged=host["Privileged"], network_mode=network_mode, pid=host["PidMode"]
-    ) or ("is paused; continue it first" if state["Paused"] else None)
+    ) or ("is paused; unpause it first" if state["Paused"] else None)
 
 
 def obstacle(*, privileged: bool, network_mode: str, pid: str) -> str | None:
@@ -135,8 +135,8 @@ def obstacle(*, privileged: bool, network_mode: str, pid: str) -> str | None:
         return "is privileged: it can change this whole machine; remove `privileged`"
     if network_mode in ("host", "none") or network_mode.startswith(("container:", "service:")):
         return (
-            f"has no network of its own (network_mode: {network_mode}), in which labrys could "
-            "cut it off; connect it by a network of Docker"
+            f"has no network of its own (network_mode: {network_mode}), so labrys cannot partition "
+            "it; connect it to a Docker network"
         )
     if pid == "host":
         return "shares the processes of this machine; remove `pid: host`"

@@ -140,7 +140,7 @@ def _mend(error: OSError) -> str:
     """Return why the engine's socket cannot be used, and how to fix it."""
     if isinstance(error, PermissionError):
         return (
-            "no permission. Join the group docker (sudo usermod -aG docker $USER, then log in "
+            "permission denied. Join the docker group (sudo usermod -aG docker $USER, then log in "
             "again), or use sudo"
         )
     if isinstance(error, FileNotFoundError):

@@ -78,7 +78,7 @@ def probe() -> str | None:
     except MachineError as error:
         return str(error)
     except (DockerException, requests.RequestException) as error:
-        return f"the engine makes no network: {error}"
+        return f"the engine cannot create a network: {error}"
     return None if is_reached else UNREACHED
 
 

@@ -102,8 +102,8 @@ class ImagesEnvironment(Programs, DockerEnvironment):
             return container
         if container.attrs["HostConfig"]["RestartPolicy"]["Name"] not in ("", "no"):
             raise UsageError(
-                f"{node}: after a start by Docker it would lack the faulty disk of `disk` and "
-                "`power`; remove --restart from docker_options"
+                f"{node}: if Docker restarted this container, it would lose the faulty disk that "
+                "`disk` and `power` need; remove --restart from docker_options"
             )
         # The same again, but the gate comes before the program of the image.
         words = [container.attrs["Path"], *container.attrs["Args"]]
@@ -156,7 +156,7 @@ def ports(image: str) -> list[int]:
 
 def _docker(*words: str) -> "subprocess.CompletedProcess[str]":
     if shutil.which("docker") is None:
-        raise MachineError("there is no command docker; install it: apt-get install docker-cli")
+        raise MachineError("the docker command is missing; install it: apt-get install docker-cli")
     return subprocess.run(
         ["docker", *words], stdin=subprocess.DEVNULL, capture_output=True, text=True
     )

@@ -269,7 +269,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
             _others.assert_none_failed([*self._of_project().values()])
             if len(model["services"]) == len(self._nodes):
                 raise
-            hint = "--without SERVICE does not start a service that the test can do without"
+            hint = "if the test does not need a service, skip it with --without SERVICE"
             raise UsageError(f"{error}\n{hint}") from error
         made = self._of_project()
         return [made[entry] for entry in cluster.services]
@@ -465,8 +465,8 @@ def assert_usable(cluster: Cluster) -> None:
         names = [str(c.name) for c in there if c.labels.get(discovery.SERVICE) in nodes]
         if names:
             raise UsageError(
-                f"the cluster in {cluster.folder} is running ({', '.join(names)}); a second one "
-                "could use the same ports and files; stop it, or test it with --attach"
+                f"the cluster in {cluster.folder} is running ({', '.join(names)}); a second copy "
+                "could conflict with its ports and files; stop it, or test it with --attach"
             )
         plan = isolation.isolated(cluster.model, cluster.folder)
         networks.assert_subnets_free(client, plan.model)

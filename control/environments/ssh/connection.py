@@ -204,7 +204,7 @@ def connect(to: Destination, config: paramiko.SSHConfig, *, hops: int = 0) -> Co
     `config` says how to reach the hosts in between; `hops` is how many were passed already.
     """
     if hops > _JUMPS_MAX:
-        raise MachineError(f"{to.place}: more than {_JUMPS_MAX} hosts in between; check ProxyJump")
+        raise MachineError(f"{to.place}: more than {_JUMPS_MAX} jump hosts; check ProxyJump")
     began = time.monotonic()
     for attempt in range(1, _ATTEMPTS + 1):
         try:
@@ -353,7 +353,7 @@ class _KnownOnly(paramiko.MissingHostKeyPolicy):
                 f"{to.place}: its host key has changed: it is {_fingerprint(key)}, but "
                 f"{' or '.join(map(_fingerprint, self._known))} is known. If the host was "
                 f"reinstalled: ssh-keygen -R '{to.known_as}', then ssh {to.host} true; otherwise "
-                "another machine may pretend to be this host"
+                "another machine may be impersonating this host"
             )
         file = to.known_hosts[0] if to.known_hosts else "~/.ssh/known_hosts"
         raise MachineError(

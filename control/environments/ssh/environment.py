@@ -379,8 +379,8 @@ class SshEnvironment:
         pid = marks.get(ownership.OWNER, "?").partition(":")[0]
         if lives or (lives is None and is_connected):
             raise MachineError(
-                f"{what} in use by the run {run} of process {pid} on {there.get('machine')}; "
-                "wait for its end, or use other hosts"
+                f"{what} in use by the run {run} of process {pid} on {there.get('machine')}; wait "
+                "for that run to finish, or use other hosts"
             )
         if lives is False and Path(run, _RESULTS).is_file():
             raise MachineError(
@@ -388,7 +388,7 @@ class SshEnvironment:
                 "not clean up; release it with `labrys heal --runs-dir "
                 f"{Path(run).parent.parent}`"
             )
-        self._say(f"ssh: cleaning {node}, which the dead run {run} left")
+        self._say(f"ssh: cleaning up {node} after the dead run {run}")
 
     def _connected(self, node: str) -> Connection:
         """Return the connection to a host, opened again if it was lost."""
@@ -434,8 +434,7 @@ class SshEnvironment:
             has = ", ".join(re.findall(r" inet (?!127\.)([0-9.]+)/", own))
             raise MachineError(
                 f"{node}: the host {self._hosts[node]} is {address} here, but its own addresses "
-                f"are {has} (is there a router that translates addresses?); use an address that "
-                "the host itself has"
+                f"are {has} (is it behind NAT?); use an address that the host itself has"
             )
         for peer in self._nodes:
             if peer == node:
@@ -548,16 +547,16 @@ def _explain(place: str, node: str, said: str) -> str:
     """Return why a host gives no shell, and the fix."""
     if "sudo" in said:
         return (
-            f"{node}: {place}: no root there: {said}. Log in as root (User root in ~/.ssh/config), "
-            'or allow sudo without a password: echo "$USER ALL=(ALL) NOPASSWD: ALL" | sudo tee '
-            "/etc/sudoers.d/labrys"
+            f"{node}: {place}: cannot become root: {said}. Log in as root (User root in "
+            '~/.ssh/config), or allow sudo without a password: echo "$USER ALL=(ALL) NOPASSWD: '
+            'ALL" | sudo tee /etc/sudoers.d/labrys'
         )
     if _NO_PYTHON in said:
         return (
             f"{node}: {place}: {_NO_PYTHON} there: apt-get install python3, or dnf install "
             "python3.11"
         )
-    return f"{node}: {place}: no shell there: {said}"
+    return f"{node}: {place}: cannot start a shell: {said}"
 
 
 def _assert_distinct(addresses: Mapping[str, str]) -> None:
@@ -566,7 +565,7 @@ def _assert_distinct(addresses: Mapping[str, str]) -> None:
         first = by_address.setdefault(address, node)
         if first != node:
             raise MachineError(
-                f"{node}: its host has the address {address}, like {first}'s; each node needs "
+                f"{node}: its host has the same address, {address}, as {first}'s; each node needs "
                 "its own machine"
             )
 

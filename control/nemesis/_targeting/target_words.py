@@ -73,7 +73,9 @@ def check(
         check_choice("role", role, roles, where=word, list_all=True)
     check_choice("target", name, targets.ALL_TARGETS, where=word)
     if nodes is not None and not is_possible(name, roles[role]):
-        raise UsageError(f"{word}: {len(roles[role])} node(s) have no minority; use {role}.one")
+        raise UsageError(
+            f"{word}: a role with {len(roles[role])} node(s) has no minority; use {role}.one"
+        )
 
 
 def check_together(words: Sequence[str], nodes: Sequence[str] | None) -> None:
@@ -81,7 +83,7 @@ def check_together(words: Sequence[str], nodes: Sequence[str] | None) -> None:
     roles = list(roles_of(nodes or ()))
     for word in words if nodes is not None else ():
         if word in targets.ALL_TARGETS and word != targets.LEADER and roles:
-            raise UsageError(f"{word}: say of which role, as in {roles[0]}{WITHIN}{word}")
+            raise UsageError(f"{word}: name the role too, as in {roles[0]}{WITHIN}{word}")
         check(word, nodes, [targets.LEADER], "node or role" if roles else "node")
     if len(leading := [word for word in words if names_leader(word)]) > 1:
         raise UsageError(f"{' and '.join(leading)}: only one of them may depend on the leader")

@@ -38,26 +38,29 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     """Options of faults that can fall at an event."""
 
     at: tuple[str, ...] | None = None
-    """The events to draw from: `request`, `ack`, `log`, or `time` for none; for `kill` and `power`
-    also `file`, `send`, `unflushed`, `stall` and `maintenance`. By default `time`, but a mix for an
-    application and for crashes of a simulated program other than raftkv."""
+    """The events that can trigger the fault: `request`, `ack`, `log`, or `time` to wait for no
+    event. `kill` and `power` also accept `file`, `send`, `unflushed`, `stall` and `maintenance`.
+    The default is `time`. Applications, and crashes of simulated programs other than raftkv,
+    default to a mix of events."""
     within_s: float | None = None
-    """How long a fault waits for its event before it falls without it: 2 s; in the mix 0.5 s; for
-    `maintenance` 20 s."""
+    """How long a fault waits for its event before it is injected anyway. The default is 2 s, or 0.5
+    s in the default mix of events, or 20 s for `maintenance`."""
     matching: str | None = None
-    """A regular expression: the fault falls at the first event whose place matches, such as a line
-    of the log."""
+    """A regular expression. The fault is injected at the first event whose description (its place)
+    matches, such as a log line."""
     after_s: float | None = None
-    """With `at: [request]`: how long after the request began the fault is injected (default: a
-    random part of the time that such requests take)."""
+    """With `at: [request]`: the delay between the start of the request and the fault (default: a
+    random fraction of the time that such requests take)."""
     optional: bool = False
-    """Whether the run may be valid although an event of `at` never came."""
+    """Whether the run can be valid even if an event in `at` never occurred."""
     within_writes: int | None = None
-    """With `at: [maintenance]`: the number of acknowledged writes that a fault waits for at most.
-    The run ends when they have brought no new place (default: at the time limit)."""
+    """With `at: [maintenance]`: the maximum number of acknowledged writes that a fault waits for.
+    The run ends when this many writes have produced no new crash point. By default, it ends at the
+    time limit."""
     prefer: str | None = None
-    """With `at: [maintenance]`: a regular expression for the places that come first; the others
-    follow once maintenance has come round without such a place (default: in their order)."""
+    """With `at: [maintenance]`: a regular expression for the crash points to try first. The others
+    follow once a maintenance cycle has passed without a match. By default, crash points are tried
+    in order."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for invalid values."""
@@ -68,7 +71,7 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             check_choice("event", event, EVENTS, where="at")
         for name in ("within_s", "matching", "optional"):
             if getattr(self, name) and not asked({"at": self.at}):
-                raise UsageError(f"{name}: has no effect without an event; add at: [{LOG}], say")
+                raise UsageError(f"{name}: has no effect without an event; add e.g. at: [{LOG}]")
         if self.within_s is not None and not 0 < self.within_s <= WITHIN_MAX_S:
             raise UsageError(
                 f"within_s: must be above 0 and at most {WITHIN_MAX_S}, not {self.within_s:g}"

@@ -158,8 +158,8 @@ def check(moves: int | Sequence[Move], kinds: Collection[str], *, has_minority: 
     if isinstance(moves, int):
         if not has_minority and (idle := [kind for kind in (PARTITION, PAUSE) if kind in kinds]):
             raise UsageError(
-                f"--moves: {idle[0]} keeps a minority away, which needs 3 nodes or more; "
-                "leave it out of --faults"
+                f"--moves: {idle[0]} isolates a minority, which needs 3 nodes or more; leave it "
+                "out of --faults"
             )
         return
     for number, move in enumerate(moves, start=1):
@@ -185,7 +185,10 @@ def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> No
     if move.away and not has_minority:
         raise UsageError("away: a minority needs 3 nodes or more; leave it out")
     if move.also in KINDS:
-        raise UsageError(f"also: {move.also} belongs to away, restart or crash")
+        raise UsageError(
+            f"also: {move.also} is not allowed here; use the fields away, restart or crash for "
+            "this fault"
+        )
     if (move.file_of or move.crash) and not move.until_file:
         raise UsageError("file_of and crash have no effect without until_file; use restart")
     if move.until_file and {KILL, POWER}.isdisjoint(kinds):

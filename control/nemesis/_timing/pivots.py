@@ -101,13 +101,17 @@ STYLES: Final = {
 def check(faults: Mapping[str, Mapping[str, Any] | None], nodes: int) -> None:
     """Raise UsageError unless these kinds of faults, with their options, can move a majority."""
     if nodes < NODES_MIN:
-        raise UsageError(f"--pivots: {nodes} node(s) have no minority; use {NODES_MIN} or more")
+        raise UsageError(
+            f"--pivots: a cluster of {nodes} node(s) has no minority; use {NODES_MIN} or more"
+        )
     if (away := next((kind for kind in AWAY if kind in faults), None)) is None:
         raise UsageError(f"--pivots: --faults needs one of {', '.join(AWAY)}")
     for kind, options in faults.items():
         for option in (*_DECIDED, "at") if kind == away else _DECIDED:
             if option in (options or {}):
-                raise UsageError(f"faults: {kind}: {option}: leave it out; --pivots decides that")
+                raise UsageError(
+                    f"faults: {kind}: {option}: --pivots sets this option itself; leave it out"
+                )
 
 
 def is_for_any_node(plan: Mapping[str, Any]) -> bool:

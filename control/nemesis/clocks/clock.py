@@ -74,11 +74,13 @@ class ClockOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     """
 
     modes: tuple[Mode, ...] = (Mode.JUMP, Mode.DRIFT, Mode.STROBE)
-    """Each mode comes up in turn. Jump and strobe change the wall clock, skip the monotonic one."""
+    """The modes take turns. `jump` and `strobe` change the wall clock, and `skip` changes the
+    monotonic clock."""
     clocks: tuple[WhichClock, ...] = (WhichClock.WALL, WhichClock.MONOTONIC)
-    """Which clocks drift, together."""
+    """The clocks that drift. They all drift at the same rate."""
     jump_ms: tuple[float, ...] = (-60_000.0, -1_000.0, 1_000.0, 60_000.0)
-    """How far the wall clock jumps; each fault draws one value, also of the options below."""
+    """How far the wall clock jumps. Each fault draws one value from this list, and from each of the
+    lists below."""
     rates: tuple[float, ...] = (0.9, 1.1)
     """How many seconds a drifting clock counts per second."""
     strobe_ms: tuple[float, ...] = (200.0, 4_000.0)
@@ -130,13 +132,13 @@ class Clock(AimedFault):
 
     kind = "clock"
     start_f = "start-clock"
-    stop_f = "stop-clock"
+    stop_f = "a preloaded library that shifts the time"
     undo_order = 3
     """After processes: they continue and start with the same clocks as before."""
     shade = "#b5d6a7"
     mechanism = "preloaded library and a page of settings"
     evidence = "the clocks as a process on the node reads them"
-    cure_word = "resetting the page"
+    cure_word = "resetting the clocks"
     needs: ClassVar[frozenset[str]] = frozenset({"ptrace"})
     """PostgreSQL and others refuse to run as root."""
     options_type = ClockOptions
@@ -216,7 +218,7 @@ class Clock(AimedFault):
         on_nodes(self.env.nodes, self._remove)
 
     def _prepare(self, node: str, files: Mapping[str, bytes]) -> None:
-        machine = check(node, "asking for its machine", self.env.run(node, "uname -m")).strip()
+        machine = check(node, "reading its processor type", self.env.run(node, "uname -m")).strip()
         if machine != platform.machine():
             raise MachineError(
                 f"{node}: its processor is {machine}, but the clock shim was compiled for "
@@ -239,8 +241,9 @@ class Clock(AimedFault):
             self._put_right(node)
         except ClusterError as error:
             raise MachineError(
-                f"{error}. The preloaded library must load in the node: its C library must not be "
-                f"older than the controller's, and {self.env.home(node)} not be mounted noexec"
+                f"{error}. The node must be able to load the preloaded library: the node's C "
+                f"library must not be older than this machine's, and {self.env.home(node)} must "
+                "not be mounted noexec"
             ) from error
 
     def _put_right(self, node: str) -> str:

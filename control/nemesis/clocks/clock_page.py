@@ -179,7 +179,9 @@ def _processes(path: str) -> tuple[int, list[int], str | None]:
         except PermissionError:
             if _is_own(entry):
                 continue  # protected by other means: it belongs to the machine
-            hidden = "root may not look into other users' processes; allow it CAP_SYS_PTRACE"
+            hidden = (
+                "root is not allowed to inspect other users' processes; grant it CAP_SYS_PTRACE"
+            )
         except OSError:
             continue  # it has ended
     return users, others, hidden

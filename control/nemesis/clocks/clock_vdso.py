@@ -95,17 +95,23 @@ def _vdso(pid: int) -> tuple[int, int]:
 
 def _install(pid: int, memory: int, code: bytes, begin: int, image: bytes) -> int:
     if os.uname().machine != "x86_64" or image[4:5] != b"\x02":
-        raise Unreachable("it does not ask the C library for the time; others only on x86-64")
+        raise Unreachable(
+            "it reads the time without the C library, which labrys can only intercept on x86-64"
+        )
     place = -(-len(image.rstrip(b"\0")) // 64) * 64
     if place + len(code) > len(image):
-        raise Unreachable("it does not ask the C library for the time, and its vDSO has no room")
+        raise Unreachable(
+            "it reads the time without the C library, and its vDSO has no room for a patch"
+        )
     functions = _functions(image)
     entries = struct.unpack_from(
         "=3Q", code, code.index(MAGIC) + place_of_slot(0) + 2 * _SLOT_BYTES
     )
     with _stopped(pid) as counters:
         if any(0 < counter - begin - at < _JUMP.size for counter in counters for at in functions):
-            raise Unreachable("a thread is just asking for the time; the next fault tries again")
+            raise Unreachable(
+                "a thread is reading the time right now; the next fault will try again"
+            )
         os.pwrite(memory, code, begin + place)
         for at, entry in zip(functions, entries, strict=True):
             os.pwrite(memory, _JUMP.pack(0xE9, place + entry - at - _JUMP.size), begin + at)

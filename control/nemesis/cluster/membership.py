@@ -46,12 +46,12 @@ class MembershipOptions(Options, frozen=True, forbid_unknown_fields=True, kw_onl
     """Options of `faults: {membership: ...}`."""
 
     modes: tuple[str, ...] = MODES
-    """How the members change; each mode comes up in turn."""
+    """The kinds of membership change, which take turns."""
     targets: tuple[str, ...] = TARGETS
-    """Nodes that `remove` removes."""
+    """The nodes to remove in the mode `remove`."""
     times: int = 2
-    """How many leaders `leader` removes, one after the other; fewer if too few members would
-    stay."""
+    """The number of successive leaders to remove in the mode `leader`. The fault stops early if too
+    few members would remain."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for unknown words, and if no node can be removed."""

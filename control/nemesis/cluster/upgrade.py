@@ -35,7 +35,7 @@ class UpgradeOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_o
 
 
 class Upgrade(AimedFault):
-    """Changes the version of the targets, one after the other."""
+    """Upgrades or downgrades the targets, one after the other."""
 
     kind = "upgrade"
     start_f = "upgrade"
@@ -44,13 +44,13 @@ class Upgrade(AimedFault):
     """After the network and processes: each node has to become healthy."""
     strike_order = 1
     shade = "#a8d0a0"
-    mechanism = "another version installed, SIGTERM and a new start"
-    evidence = "the version that a node says it has, or else its health"
-    cure_word = "the same with the version of the test"
+    mechanism = "installing another version and restarting"
+    evidence = "the version that a node reports, or else its health"
+    cure_word = "reinstalling the original version"
     options_type = UpgradeOptions
     choices = "to"
     needs_process = True
-    without = "the versions are programs; use --env netns or docker"
+    without = "upgrades cannot be simulated; use --env netns or docker"
     system: ProcessSystem
     _options: UpgradeOptions
 

@@ -27,7 +27,9 @@ def check(word: str, nodes: Sequence[str] | None) -> None:
     """Raise UsageError unless the word names a cut between these nodes."""
     sides = _sides(word)
     if len(sides) > 2:
-        raise UsageError(f"{word}: a cut has two sides: app/db, or app/to/db for one direction")
+        raise UsageError(
+            f"{word}: a partition needs two sides: write app/db, or app/to/db for one direction"
+        )
     target_words.check_together(sides, nodes)
     if len({*sides}) < len(sides) or (nodes is not None and _is_empty(word, nodes)):
         raise UsageError(f"{word}: this cuts nothing; name two different sides, as in app/db")

@@ -29,7 +29,7 @@ class _AnswersOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_
     """Options of `faults: {answers: ...}`."""
 
     targets: tuple[str | tuple[str, ...], ...] = TARGETS
-    """As for `kill`; also `db/app` for the answers of `db` to `app`."""
+    """The same targets as for `kill`. `db/app` drops only the responses from `db` to `app`."""
 
     def _check_word(self, word: str, nodes: Sequence[str] | None) -> None:
         if BETWEEN not in word:
@@ -37,10 +37,13 @@ class _AnswersOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_
             return
         sides = word.split(BETWEEN)
         if len(sides) != 2 or sides[0] == sides[1]:
-            raise UsageError(f"{word}: name who answers, and who else asks, as in db/app")
+            raise UsageError(
+                f"{word}: name two different sides, first the server and then its client, as in "
+                "db/app"
+            )
         target_words.check_together(sides, nodes)
         if target_words.names_leader(sides[1]):
-            raise UsageError(f"{word}: only the side that answers may depend on the leader")
+            raise UsageError(f"{word}: only the first side, the server, may depend on the leader")
 
 
 class Answers(EventFault, AimedRuleFault):
@@ -54,7 +57,7 @@ class Answers(EventFault, AimedRuleFault):
     start_f = "start-losing-answers"
     stop_f = "stop-losing-answers"
     shade = "#c9b8e8"
-    mechanism = "iptables DROP of data from the port for clients, chain LABRYS-ANSWERS"
+    mechanism = "iptables DROP of data from the client port, chain LABRYS-ANSWERS"
     evidence = "packets dropped"
     cure_word = "emptying the chain"
     options_type = _AnswersOptions
@@ -66,7 +69,7 @@ class Answers(EventFault, AimedRuleFault):
     @classmethod
     def _out_of_reach(cls, system: type) -> Mapping[str, str]:
         silent = _without_port(system.roles) if issubclass(system, Stack) else ()
-        return dict.fromkeys(silent, "has no port to answer from; give it one: Role(port=...)")
+        return dict.fromkeys(silent, "has no client port; set one with Role(port=...)")
 
     def __init__(self, env: Environment, system: System, options: AimedOptions) -> None:
         super().__init__(env, system, options)

@@ -20,7 +20,7 @@ class DelayOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     delay_ms: tuple[float, ...] = (20.0, 100.0, 400.0)
     """Delay of each packet; each fault draws one value."""
     jitter: float = 0.3
-    """Random variation of the delay, as a part of it: 0.3 is up to 30 % more or less."""
+    """Random variation, as a fraction of the delay: 0.3 means up to 30 % longer or shorter."""
     reorder: bool = False
     """Whether jitter may change the order of packets. Otherwise each waits for those before it."""
 
@@ -31,7 +31,7 @@ class DelayOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             raise UsageError("delay_ms: give at least one value, each above 0 and at most 60000")
         if not 0 <= self.jitter <= 1:
             raise UsageError(
-                f"jitter: must be a part of the delay, from 0 to 1, not {self.jitter:g}"
+                f"jitter: must be a fraction of the delay, from 0 to 1, not {self.jitter:g}"
             )
 
 

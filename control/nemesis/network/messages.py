@@ -14,9 +14,9 @@ class MessageOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_o
     """Options of `faults: {duplicate: ...}` and of `reorder`."""
 
     percent: tuple[float, ...] = (20.0, 50.0)
-    """Percentage of messages that are hit; each fault draws one value, also of the next option."""
+    """Percentage of messages that are affected; each fault draws one value."""
     within_ms: tuple[float, ...] = (20.0, 200.0, 1000.0)
-    """How much later such a message, or its copy, arrives at most."""
+    """The maximum delay of an affected message or its copy; each fault draws one value."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for invalid values."""
@@ -41,7 +41,7 @@ class _MessageFault(AimedRuleFault):
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
         """See `FaultPackage`."""
         if not getattr(system, "_speaks_lines", False):
-            return "it needs messages that pass through labrys, as those of --system maelstrom do"
+            return "it only works with --system maelstrom, whose messages pass through labrys"
         return super().refusal(system, given)
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:

@@ -60,9 +60,9 @@ class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only
     """Options of `faults: {partition: ...}`."""
 
     shapes: tuple[str, ...] = SHAPES
-    """Shapes of partitions, e.g. halves or isolate-leader; each group of shapes comes up in
-    turn. Also a shape within a role, `db.halves`, or a cut between roles or nodes: `app/db`, and
-    `app/to/db` for one direction."""
+    """Partition shapes, e.g. halves or isolate-leader. The groups of shapes take turns. Write
+    `db.halves` for a shape within a role, `app/db` to separate two roles or nodes, and `app/to/db`
+    to block only one direction."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for a shape that does not exist."""
@@ -73,8 +73,8 @@ class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only
             _check_word(word, nodes)
         if nodes is not None and not _groups_of(self.shapes, nodes):
             raise UsageError(
-                f"{', '.join(self.shapes)}: no role has enough nodes for that; cut between roles, "
-                f"as in partition:{next(_sides.between_roles(nodes))[0]}"
+                f"{', '.join(self.shapes)}: no role has enough nodes for this shape; partition "
+                f"between roles, as in partition:{next(_sides.between_roles(nodes))[0]}"
             )
 
 

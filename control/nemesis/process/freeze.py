@@ -14,7 +14,7 @@ from labrys.control.nemesis.package import Outcome, Planned, each
 
 
 class Freeze(AimedFault):
-    """Freezes all processes of the targets; the undo thaws all nodes."""
+    """Freezes all processes on the targets. When the fault ends, all nodes are thawed."""
 
     kind = "freeze"
     start_f = "freeze"

@@ -6,7 +6,7 @@ from labrys.control.nemesis.process.crash import CrashFault
 
 
 class Kill(CrashFault):
-    """Kills the database of the targets; the undo starts it on all nodes."""
+    """Kills the database on the targets. When the fault ends, it is started on all nodes."""
 
     kind = "kill"
     start_f = "kill"

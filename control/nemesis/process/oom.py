@@ -46,7 +46,8 @@ class OomOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=
 
 
 class Oom(AimedFault):
-    """Makes the kernel kill the database of the targets; the undo starts dead ones on all nodes."""
+    """Makes the kernel's OOM killer kill the database on the targets. When the fault ends, every
+    dead database is restarted."""
 
     kind = "oom"
     start_f = "run-out-of-memory"

@@ -7,7 +7,7 @@ from labrys.control.nemesis.process.processes import ProcessFault
 
 
 class Pause(EventFault, ProcessFault):
-    """Stops the database of the targets; the undo continues it on all nodes."""
+    """Pauses the database on the targets. When the fault ends, it is resumed on all nodes."""
 
     kind = "pause"
     start_f = "pause"

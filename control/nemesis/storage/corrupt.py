@@ -64,7 +64,8 @@ _SAID_CHARS_MAX: Final = 300
 
 
 class Corrupt(Corruption):
-    """Damages the files of dead nodes and starts them; the undo replaces those that refuse."""
+    """Kills nodes, damages their files and restarts them. When the fault ends, nodes that refuse to
+    start are replaced."""
 
     cure_word = "replacing nodes that refuse to start"
     damages = DAMAGES
@@ -87,7 +88,9 @@ class Corrupt(Corruption):
         for word in given.get("damages") or ():
             if word == (RESTORE if replaces else LOSE):
                 only = "without" if replaces else "with"
-                return f"{word}: only for systems {only} data_files, lose_data, ..."
+                return (
+                    f"{word}: only works for systems {only} the methods data_files, lose_data, ..."
+                )
         for word in given.get("files") or ():
             if (word in FILES) is not replaces:
                 known = ", ".join(FILES) if replaces else "names with wildcards, such as '*.log'"
@@ -98,7 +101,10 @@ class Corrupt(Corruption):
     def not_in_all(cls, system: type) -> str | None:
         """See `FaultPackage`: damage that cannot be repaired is only for those who ask for it."""
         if cls.refusal(system, {}) is None and lacking(system, KnowsFiles):
-            return f"{system.__name__} cannot replace damaged nodes; name corrupt to do without"
+            return (
+                f"{system.__name__} cannot replace damaged nodes; name corrupt in --faults to run "
+                "it anyway"
+            )
         return super().not_in_all(system)
 
     def _files(self) -> Mapping[str, int]:

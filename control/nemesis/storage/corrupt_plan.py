@@ -38,15 +38,15 @@ class CorruptOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_o
 
     targets: tuple[str | tuple[str, ...], ...] = TARGETS
     damages: tuple[str, ...] = DAMAGES
-    """What is done to the files, of what the system supports; each kind of damage comes up in turn.
-    `restore-old`, the file as it was when the test began, only if you ask for it."""
+    """The kinds of damage, which take turns if the system supports them. `restore-old` reverts a
+    file to its state at the start of the test, and is used only if you name it."""
     files: tuple[str, ...] = tuple(FILES)
-    """Kinds of files in which bits are flipped, or which are truncated; for a system that only has
-    a `data_dir`, names with wildcards such as `*.wal` (default: all that the test has changed)."""
+    """The kinds of files to flip bits in or truncate. If the system only has a `data_dir`, give
+    file name patterns such as `*.wal` (default: all files that changed during the test)."""
     bits: tuple[int, ...] = (1, 16)
     """How many bits are flipped; each fault draws one value."""
     cut_percent: tuple[float, ...] = (1, 50, 100)
-    """How much of a file is cut off its end, in percent; each fault draws one value."""
+    """The percentage of a file that is cut from its end; each fault draws one value."""
     beyond: bool = False
     """Whether to allow more damage than a correct cluster has to survive."""
 
@@ -60,15 +60,15 @@ class CorruptOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_o
             if not _WILD & {*word}:
                 check_choice("file", word, FILES)
         if not self.bits or not all(1 <= count <= 10_000 for count in self.bits):
-            raise UsageError(f"bits: numbers from 1 to 10000, not {_shown(self.bits)}")
+            raise UsageError(f"bits: must be numbers from 1 to 10000, not {_shown(self.bits)}")
         if not self.cut_percent or not all(0 < part <= 100 for part in self.cut_percent):
             raise UsageError(
-                f"cut_percent: more than 0 and at most 100, not {_shown(self.cut_percent)}"
+                f"cut_percent: must be more than 0 and at most 100, not {_shown(self.cut_percent)}"
             )
         if nodes is not None and len(nodes) < 3 and not self.beyond:
             raise UsageError(
-                f"with {len(nodes)} node(s) none may lose its data; use 3 nodes or more, or "
-                "beyond: true"
+                f"with {len(nodes)} node(s), a correct cluster cannot survive a node losing its "
+                "data; use 3 nodes or more, or set beyond: true"
             )
 
 
@@ -77,7 +77,8 @@ def _shown(values: Sequence[float]) -> str:
 
 
 class Corruption(AimedFault):
-    """Damages the files of dead nodes and starts them."""
+    """Kills nodes, damages their files and restarts them. When the fault ends, nodes that refuse to
+    start are replaced."""
 
     kind = "corrupt"
     start_f = "corrupt"

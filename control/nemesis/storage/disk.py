@@ -42,11 +42,11 @@ class DiskOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only
     """Options of `faults: {disk: ...}`."""
 
     modes: tuple[str, ...] = tuple(mode for mode in fuse.MODES if mode != fuse.LOST_FLUSH)
-    """What goes wrong; each mode comes up in turn. `lost-flush` is not among the defaults."""
+    """The kinds of disk failure, which take turns. `lost-flush` is used only if you name it."""
     operations: tuple[str, ...] = (fuse.WRITE, fuse.FSYNC, ALL)
     """Operations that fail with EIO in the mode `error`; each fault draws one."""
     slow_ms: tuple[float, ...] = (20.0, 100.0, 500.0)
-    """Additional time of each write and flush in the mode `slow`; each fault draws one value."""
+    """Delay added to each write and flush in the mode `slow`; each fault draws one value."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for an invalid mode, operation or time."""

@@ -35,17 +35,17 @@ class PowerOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     """What happens to writes and file names that were not flushed; each fault draws one: `lose`,
     `tear`, `always-tear` or `holes`. Not even a correct database has to survive `holes`."""
     names: str | None = None
-    """When the names of files are durable. `journal`: with any later flush, as on ext4 and XFS; the
-    default. `posix`: only with a flush of their directory, which is stricter than all common file
-    systems; the default for raftkv in the simulation."""
+    """When new file names become durable. With `journal`, the default, any later flush makes them
+    durable, as on ext4 and XFS. With `posix`, only a flush of their directory does, which is
+    stricter than all common file systems. The simulated raftkv defaults to `posix`."""
     expire_s: float | None = None
-    """After how long the kernel writes unflushed changes to the disk: 30 s by default. Simulated
-    disks do so only with this option, and never for raftkv."""
+    """How long the kernel waits before it writes unflushed changes to disk (default: 30 s).
+    Simulated disks write them back only if you set this option, and never for raftkv."""
     lie: bool = False
     """Whether flushes do nothing, as on a disk with a volatile cache. Such a disk loses
     acknowledged writes, so if a majority fails, even a correct database loses data."""
     writeback_ms: float = 500.0
-    """With `lie`: after how long a write is really on the disk."""
+    """With `lie`: how long it takes until a write is really on disk."""
     flush_set_up: bool = True
     """Whether the files that the database wrote during the set-up are durable when the test begins,
     as on a machine that has been running for a while. With false they can be lost too."""
@@ -65,7 +65,7 @@ class PowerOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_onl
 
 
 class Power(CrashFault):
-    """Cuts the power of some nodes; the undo restores it on all and starts the database."""
+    """Cuts the power of the targets. When the fault ends, all nodes are powered on and started."""
 
     kind = "power"
     start_f = "power-off"

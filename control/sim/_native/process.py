@@ -228,8 +228,8 @@ class NativeProcess(GuestProcess):
         said = self._errors.read_text(errors="replace").strip()[-300:]
         why = said or f"exit status {self._real.returncode}"
         raise ClusterError(
-            f"{self.name}: the native kernel has ended ({why}), which says nothing about the "
-            f"program; see labrys doctor, or test it with --env {self.real_env}"
+            f"{self.name}: the system-call simulator exited ({why}), which does not indicate a bug "
+            f"in the program; run labrys doctor, or test it with --env {self.real_env}"
         )
 
     def _report_busy(self) -> NoReturn:

@@ -27,7 +27,7 @@ _WISH: Final = {
 def obstacle() -> str | None:
     """Return why the native kernel cannot run on this machine, or None."""
     if platform.machine() != "x86_64":
-        return f"it needs a processor of the kind x86-64, not {platform.machine()}"
+        return f"it needs an x86-64 processor, not {platform.machine()}"
     release = platform.release()
     if tuple(map(int, re.findall(r"\d+", release)[:2])) < _OLDEST_LINUX:
         return f"it needs Linux {'.'.join(map(str, _OLDEST_LINUX))} or newer, not {release}"

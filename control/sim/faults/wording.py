@@ -11,7 +11,7 @@ _OF_NETWORK: Final = {
     "loss": ("packets that are retransmitted", "losing no more packets"),
     "delay": ("packets that arrive later", "delivering packets at once"),
     "bandwidth": ("packets that wait for a slow link", "removing the limit"),
-    "answers": ("data from the port for clients that waits", "sending it"),
+    "answers": ("responses to clients are held back", "sending it"),
 }
 
 

@@ -85,11 +85,13 @@ class Guests:
         return self.native is not None and self.native.obstacle() is None
 
     def _working(self, what: str) -> Native:
-        obstacle = "this run was made without it" if self.native is None else self.native.obstacle()
+        obstacle = (
+            "this run was recorded without it" if self.native is None else self.native.obstacle()
+        )
         if self.native is None or obstacle is not None:
             raise MachineError(
-                f"--env sim: {what} needs the native kernel, which cannot run here: {obstacle}. "
-                "Test it with --env netns or docker"
+                f"--env sim: {what} needs system-call simulation, which cannot run here: "
+                f"{obstacle}. Test it with --env netns or docker"
             )
         return self.native
 
@@ -103,7 +105,10 @@ class _WatchedProcess(OwnProcess):
 
     def _on_escape(self, what: str, lines: Iterable[tuple[str, int]]) -> None:
         if what.startswith(_BEARABLE) and not self._guests._has_native():
-            self.log(f"labrys: the program {what}; only the native kernel lets that thread run")
+            self.log(
+                f"labrys: the program {what}; that thread could only run in system-call simulation "
+                "(--native)"
+            )
             return
         self._guests._was_refused = True
         super()._on_escape(what, lines)

@@ -69,8 +69,8 @@ def _with_roles(spec: Spec, system: type[ProcessSystem], fields: Mapping[str, An
     total = sum(counts.values())
     if "nodes" in fields and spec.nodes != total:
         raise UsageError(
-            f"--nodes {spec.nodes}: {short_name(spec.system)} has roles; leave it out, and say "
-            f"how many nodes each has, e.g. --roles {roles.notation(counts)}"
+            f"--nodes {spec.nodes}: {short_name(spec.system)} has roles; instead of --nodes, give "
+            f"the number of nodes for each role, e.g. --roles {roles.notation(counts)}"
         )
     return msgspec.structs.replace(spec, roles=counts, nodes=total, services=services)
 
@@ -80,7 +80,7 @@ def _with_hosts(spec: Spec, fields: Mapping[str, Any]) -> Spec:
     if not spec.hosts:
         return spec
     if not backend_of(spec.env).uses_hosts:
-        raise UsageError(f"--hosts: only with --env ssh; the nodes of {spec.env} need no hosts")
+        raise UsageError(f"--hosts: only works with --env ssh; --env {spec.env} does not use hosts")
     check_hosts(spec.hosts)
     count = len(spec.hosts)
     if "nodes" in fields and spec.nodes != count:
@@ -94,7 +94,9 @@ def _with_hosts(spec: Spec, fields: Mapping[str, Any]) -> Spec:
 def _with_services(spec: Spec, fields: Mapping[str, Any]) -> Spec:
     """Return the spec with one node for each service. Raises UsageError."""
     if spec.without and (spec.attach or not spec.compose):
-        raise UsageError("--without: only with --compose, which starts services, not with --attach")
+        raise UsageError(
+            "--without: only works with --compose, because --attach starts no services"
+        )
     if not (spec.compose or spec.services or spec.attach or spec.ports):
         return spec
     env = (ATTACH if spec.attach else SIM if spec.env == SIM.env else COMPOSE).env
@@ -109,9 +111,9 @@ def _with_services(spec: Spec, fields: Mapping[str, Any]) -> Spec:
     if not spec.services:
         raise UsageError("--services: name the service of each node, e.g. --services db1,db2,db3")
     if spec.ports and len(spec.ports) != len(spec.services):
-        raise UsageError(f"--ports: name one for each of {', '.join(spec.services)}")
+        raise UsageError(f"--ports: give one port for each of {', '.join(spec.services)}")
     if wrong := [port for port in spec.ports if not 0 < port < 2**16]:
-        raise UsageError(f"--ports: {wrong[0]} is no port; use one from 1 to 65535")
+        raise UsageError(f"--ports: {wrong[0]} is not a valid port; use one from 1 to 65535")
     spec = _without_unusable_override(spec)
     files = compose_model.files_of(spec.compose)
     # The spec of a run has a node for each entry, and is read without compose.
@@ -120,7 +122,7 @@ def _with_services(spec: Spec, fields: Mapping[str, Any]) -> Spec:
         spec = _with_replicas(spec)
     count = len(spec.services)
     if len({*spec.services}) < count:
-        raise UsageError("--services: one is listed twice; each node needs its own container")
+        raise UsageError("--services: an entry is listed twice; each node needs its own container")
     if "nodes" in fields and spec.nodes != count:
         raise UsageError(
             f"--services: {count} containers for {spec.nodes} nodes; leave out --nodes"
@@ -176,8 +178,8 @@ def with_only_env(spec: Spec, system: type[ProcessSystem]) -> Spec:
         raise UsageError(f"--env {spec.env}: needs --compose FILE or --attach, and --services")
     if not backend.has_network:
         raise UsageError(
-            f"--env {spec.env}: has no network, and is only for --system {_MAELSTROM}; "
-            "use --env netns, docker or sim"
+            f"--env {spec.env}: has no network, so it only works with --system {_MAELSTROM}; use "
+            "--env netns, docker or sim"
         )
     only = system.only_env if system.image is None else DOCKER.env
     is_simulated_too = system.image is not None or (

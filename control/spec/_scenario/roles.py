@@ -21,7 +21,9 @@ def parse_roles(text: str) -> dict[str, int]:
     for word in text.split(","):
         found = re.fullmatch(r"\s*(\w+)=([0-9]{1,9})\s*", word)
         if found is None or found[1] in counts:
-            raise UsageError(f"--roles {text}: write each role once with its nodes: app=2,db=3")
+            raise UsageError(
+                f"--roles {text}: list each role once with its number of nodes, e.g. app=2,db=3"
+            )
         counts[found[1]] = int(found[2])
     return counts
 
@@ -74,8 +76,9 @@ def in_compose(
             )
         if counts.setdefault(name, len(its)) != len(its):
             raise UsageError(
-                f"--roles {name}={counts[name]}: {file} has {len(its)} of them; leave it out, or "
-                "change the replicas there"
+                f"--roles {name}={counts[name]}: the number of containers for this role in {file} "
+                f"is {len(its)}; leave the role out of --roles, or change the replicas in that "
+                "file"
             )
         found += its
     return counts, found
@@ -88,12 +91,17 @@ def assert_placed(counts: Mapping[str, int], flag: str, places: Sequence[str]) -
         return
     fix = f"name one for each of {', '.join(nodes)}, in this order"
     if len(places) != len(nodes):
-        raise UsageError(f"{flag}: {len(places)} for {len(nodes)} nodes; {fix}, or change --roles")
+        raise UsageError(
+            f"{flag}: {len(places)} given for {len(nodes)} nodes; {fix}, or change --roles"
+        )
     for node, place in zip(nodes, places, strict=True):
         ends = [place, *(place[cut.end() :] for cut in re.finditer("[-_]", place))]  # shop-app-1
         alike = [role for role in counts if _named_like(role, ends)]
         if alike and role_of(node) not in alike:
-            raise UsageError(f"{flag}: {place} stands in the place of {node}; {fix}")
+            raise UsageError(
+                f"{flag}: {place} would be used for {node}, but its name suggests another role; "
+                f"{fix}"
+            )
 
 
 def _named_like(role: str, names: Iterable[str]) -> list[str]:

@@ -56,7 +56,7 @@ class FixedTimes:
     def check_flags(self) -> None:
         """Raise UsageError for flags that belong to another timing."""
         if self.spec.pivots is not None:
-            raise UsageError("--pivots: only with --fault-rounds; add --fault-rounds 20, say")
+            raise UsageError("--pivots: only works with --fault-rounds; add e.g. --fault-rounds 20")
 
     def check_faults(self, faults: Faults) -> None:
         """Raise UsageError if these faults have invalid options, or do not suit this timing."""
@@ -109,8 +109,8 @@ class Rounds(FixedTimes):
         fields = ("fault_interval", "fault_quiet", "fault_plan", "operations")
         if flag := _changed_flag(self.spec, fields):
             raise UsageError(
-                f"--fault-rounds, {flag}: use only one of them; in rounds the times follow the "
-                "cluster"
+                f"--fault-rounds, {flag}: use only one of them; with --fault-rounds, the timing "
+                "adapts to the cluster"
             )
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
@@ -133,7 +133,9 @@ class PivotRounds(Rounds):
     def check_faults(self, faults: Faults) -> None:
         """See `FixedTimes`."""
         if len(self.spec.roles) > 1:
-            raise UsageError("--pivots: not with several roles, which have no common majority")
+            raise UsageError(
+                "--pivots: cannot be used with several roles, because they do not form one majority"
+            )
         given = faults if isinstance(faults, Mapping) else dict.fromkeys(faults)
         pivots.check(given, self.spec.nodes)
         super().check_faults(faults)
@@ -151,8 +153,8 @@ class OneAtATime(FixedTimes):
         """See `FixedTimes`."""
         if flag := _changed_flag(self.spec, CLUSTER_FIELDS):
             raise UsageError(
-                f"{flag}: not with the timing {APPLICATION}, which draws its own times; leave it "
-                f"out, or use --fault-timing {CLUSTER}"
+                f"{flag}: cannot be used with --fault-timing {APPLICATION}, which chooses its own "
+                f"times; leave it out, or use --fault-timing {CLUSTER}"
             )
 
     def check_faults(self, faults: Faults) -> None:
@@ -199,8 +201,8 @@ class Moves(FixedTimes):
         """See `FixedTimes`."""
         if not backend_of(self.spec.env).is_simulated:
             raise UsageError(
-                "--moves: only in the simulation, which sees the steps of the nodes; add "
-                "--env sim, or use --fault-rounds with --pivots"
+                "--moves: only works in the simulation, where labrys can observe each step of the "
+                "nodes; add --env sim, or use --fault-rounds with --pivots"
             )
         if flag := _changed_flag(self.spec, NOT_WITH_MOVES):
             raise UsageError(
@@ -212,14 +214,14 @@ class Moves(FixedTimes):
         """See `FixedTimes`."""
         spec = self.spec
         if option := moves.decided_option(faults):
-            raise UsageError(f"faults: {option}: leave it out; --moves decides that")
+            raise UsageError(f"faults: {option}: --moves sets this option itself; leave it out")
         parse_faults(faults, spec.node_names, packages_for(spec.system))
         moves.check(spec.moves or 0, [*faults], has_minority=self._has_minority)
         listed = spec.moves if isinstance(spec.moves, list) else ()
         if any(move.until_file or move.slow_files for move in listed) and not self._has_files:
             raise UsageError(
-                f"moves: until_file, slow_files: not for {short_name(spec.system)}, since they "
-                "need a simulated program with a data_dir; leave them out"
+                f"moves: until_file, slow_files: not available for {short_name(spec.system)}, "
+                "because they need a simulated program with a data_dir; leave them out"
             )
 
     @property

@@ -59,14 +59,19 @@ class KeptData(msgspec.Struct, frozen=True):
         if copied:
             files = counted(sum(kept.files for kept in copied.values()), "file")
             size = _size(sum(kept.size for kept in copied.values()))
-            yield f"{folder}: {files} of {', '.join(copied)} as they were at the end, {size}"
+            yield (
+                f"{folder}: {files} from {', '.join(copied)}, copied at the end of the run, {size}"
+            )
         for problem, nodes in _alike({n: kept.problem for n, kept in self.nodes.items()}).items():
             whose = f" of {', '.join(nodes)}" if len(nodes) < len(self.nodes) else ""
             yield f"not kept{whose}: {problem}"
         for files, nodes in _alike({n: kept.missing() for n, kept in copied.items()}).items():
             yield f"left out of {', '.join(nodes)}: {files}"
         if any(kept.size + kept.left_out_size > self.limit_mib * 2**20 for kept in copied.values()):
-            yield f"the limit is {self.limit_mib:g} MiB a node: keeps_data_mib of the system"
+            yield (
+                f"the limit is {self.limit_mib:g} MiB per node; set keeps_data_mib in the system "
+                "class to raise it"
+            )
 
 
 def data_lines(run_dir: Path, shown_as: Path | str) -> list[str]:

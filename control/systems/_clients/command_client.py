@@ -158,7 +158,10 @@ class CommandClient:
         try:
             body = msgspec.json.decode(line, type=_Message).body
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
-            what = f"printed {_shown(line)}, which is no message ({error}); log to standard error"
+            what = (
+                f"printed {_shown(line)}, which is not a valid message ({error}); log to standard "
+                "error"
+            )
             raise self._given_up(process, _BAD_COMPLETION, what) from None
         replied = body.get("in_reply_to")
         if type(replied) is not int or replied != self._msg_id:
@@ -188,7 +191,7 @@ def assert_starts(system: ProcessSystem) -> None:
             command = shlex.join(first_command(system))
             raise ClusterError(
                 f"the client `{command}` does not work: {error.message}. `labrys docs clients` "
-                "says what it has to do"
+                "describes the protocol"
             ) from None
 
 

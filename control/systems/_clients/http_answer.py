@@ -71,7 +71,7 @@ def read_answer(stream: BufferedIOBase) -> Answer:
     try:
         return _answer(stream)
     except EOFError:
-        raise ValueError("the connection ended before the answer did") from None
+        raise ValueError("the connection closed before the response was complete") from None
     except ValueError as error:
         raise ValueError(f"{_MALFORMED}: {error}") from error
 
@@ -80,7 +80,7 @@ def _answer(stream: BufferedIOBase) -> Answer:
     first = _line(stream)
     version, code = first[:8], first[9:12]
     if version not in (b"HTTP/1.1", b"HTTP/1.0") or not code.isdigit():
-        raise ValueError(f"not an answer of HTTP: {first[:100]!r}")
+        raise ValueError(f"not an HTTP response: {first[:100]!r}")
     status, fields = int(code), _fields(stream)
     is_last = version == b"HTTP/1.0" or b"close" in fields.get(b"connection", b"").lower()
     if status < HTTPStatus.OK:
@@ -108,14 +108,14 @@ def _chunks(stream: BufferedIOBase) -> bytes:
     while size_bytes := int(_line(stream).partition(b";")[0], 16):
         content += _exactly(stream, size_bytes)
         if _line(stream):
-            raise ValueError("a chunk of the answer is longer than it says")
+            raise ValueError("a chunk of the response is longer than its declared size")
     _fields(stream)
     return content
 
 
 def _exactly(stream: BufferedIOBase, size_bytes: int) -> bytes:
     if size_bytes < 0:
-        raise ValueError(f"an answer of {size_bytes} bytes")
+        raise ValueError(f"the response has a negative size: {size_bytes} bytes")
     content = b""
     while len(content) < size_bytes:
         more = stream.read(min(size_bytes - len(content), _CHUNK_BYTES))
@@ -128,7 +128,7 @@ def _exactly(stream: BufferedIOBase, size_bytes: int) -> bytes:
 def _line(stream: BufferedIOBase) -> bytes:
     line = stream.readline(_LINE_BYTES_MAX)
     if len(line) == _LINE_BYTES_MAX:
-        raise ValueError(f"the answer has a line of {_LINE_BYTES_MAX} bytes or more")
+        raise ValueError(f"the response has a line of {_LINE_BYTES_MAX} bytes or more")
     if not line.endswith(b"\n"):
         raise EOFError
     return line.rstrip(b"\r\n")

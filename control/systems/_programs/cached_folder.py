@@ -58,4 +58,7 @@ def _lock(file: IO[str]) -> None:
             return fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             time.sleep(_POLL_S)
-    raise TimeoutError(f"another process has held {file.name} for {_LOCKED_WITHIN_S:g} s; end it")
+    raise TimeoutError(
+        f"another process has held the lock {file.name} for {_LOCKED_WITHIN_S:g} s; stop that "
+        "process"
+    )

@@ -31,12 +31,20 @@ def mistakes(system: type[ProcessSystem]) -> Iterator[tuple[str, str]]:
         for problem in (*_of_name(name, role), *_of_arguments(role)):
             yield name, f"role {name}: {problem}"
         if role.serves and name != _serving(roles):
-            yield name, f"role {name}: only one role serves the clients, and {_serving(roles)} does"
+            yield (
+                name,
+                f"role {name}: only one role can serve the clients, and {_serving(roles)} already "
+                "does",
+            )
     for method, name, moment in _marks(system):
         if not hasattr(system, name):
-            yield method, f"{method} would never run: its Role is no attribute of this class"
+            yield method, f"{method} would never run: its Role is not an attribute of this class"
         elif moment == _LISTENING and name in _without_port(roles):
-            yield method, f"{method} waits until {name} listens; say where: Role(port=...)"
+            yield (
+                method,
+                f"{method} waits until {name} listens, but that role has no port; set one with "
+                "Role(port=...)",
+            )
 
 
 def is_free(name: str) -> bool:
@@ -47,13 +55,17 @@ def is_free(name: str) -> bool:
 def _of_name(name: str, role: Role) -> Iterator[str]:
     if not _NAME.fullmatch(name):
         yield (
-            "use up to 30 small letters, digits and _, with a letter at both ends: its nodes get "
-            "numbers. A service of another name is given by service='...'"
+            "use up to 30 lower-case letters, digits and _, and begin and end with a letter, "
+            "because labrys appends node numbers. If the service has a different name, pass "
+            "service='...'"
         )
     elif not is_free(name):
         yield "labrys uses this name; choose another"
     elif role._name != name:
-        yield f"it is the role {role._name} again; write a Role(...) for each"
+        yield (
+            f"this is the same Role object as {role._name}; create a separate Role(...) for each "
+            "role"
+        )
 
 
 def _of_arguments(role: Role) -> Iterator[str]:

@@ -69,7 +69,11 @@ def among_others(own: type[ProcessSystem], process_name: str) -> type[ProcessSys
 
 def _runs(self: ProcessSystem, node: str) -> str | None:
     """The health of a program without a port, such as a worker."""
-    return None if self.state(node) is State.RUNNING else "it has no port to ask"
+    return (
+        None
+        if self.state(node) is State.RUNNING
+        else "it is not running, and it has no port to probe"
+    )
 
 
 def _command(role: Role, serving: str, name: str) -> Callable[[Any, str], Sequence[object]]:

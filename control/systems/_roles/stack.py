@@ -293,7 +293,10 @@ def _where(owner: type, classes: Mapping[str, type[ProcessSystem]]) -> dict[str,
     """Return what all roles together say about environments."""
     for role, each in classes.items():
         if each._speaks_lines:
-            raise UsageError(f"{owner.__name__}: role {role}: its nodes have no network to share")
+            raise UsageError(
+                f"{owner.__name__}: role {role}: its nodes do not use a network, so other roles "
+                "cannot reach them"
+            )
     bound = {role: each for role, each in classes.items() if each.only_env is not None}
     if len({each.only_env for each in bound.values()}) > 1:
         told = ", ".join(f"{role} only in {each.only_env}" for role, each in bound.items())

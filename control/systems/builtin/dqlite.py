@@ -25,7 +25,7 @@ _POLL_S: Final = 0.05
 
 
 class Dqlite(PackagedSystem):
-    """A cluster of dqlite."""
+    """A dqlite cluster."""
 
     program = "dqlite-demo"
     packages = ("go-dqlite",)

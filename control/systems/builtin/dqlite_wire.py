@@ -86,7 +86,7 @@ class Connection:
     def _answer(self) -> "_Answer":
         words, kind, _, _ = _HEAD.unpack(self._wire.read_exactly(_HEAD.size))
         if words > _WORDS_MAX:
-            raise self._wire.malformed(f"an answer of {words} words")
+            raise self._wire.malformed(f"too large: {words} words")
         answer = _Answer(self._wire.read_exactly(words * _WORD))
         if kind == _FAILURE:
             raise Refusal(answer.word(), answer.text())

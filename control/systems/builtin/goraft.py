@@ -40,7 +40,7 @@ _LEADS_AT_LEAST_S: Final = 0.1
 
 
 class Goraft(ProcessSystem):
-    """Processes of a program with goraft's flags and URLs, one on each node."""
+    """A program with goraft's flags and URLs, running once on each node."""
 
     offers = frozenset({"get", "put", "stale"})
     port = 2020
@@ -106,7 +106,7 @@ class Goraft(ProcessSystem):
         others = [name for name in self.nodes if name != node]
         if answer.ok or any(on_nodes(others, self._takes_write).values()):
             return None
-        return f"no node takes a write: HTTP {answer.status_code} {answer.text[:200].strip()}"
+        return f"no node accepts a write: HTTP {answer.status_code} {answer.text[:200].strip()}"
 
     def _takes_write(self, node: str) -> bool:
         try:

@@ -32,9 +32,11 @@ _LATENCY_MS_MAX: Final = 60_000
 _FIRST_LINE_BYTES: Final = 256
 _INIT_S: Final = 10.0
 """How long `init_ok` may take at first; and a second more for each node, as they share the CPU."""
-_FORGETS: Final = "most such programs store nothing; name it if yours does"
-_KEEPS_MESSAGES: Final = "a program may rely on only partitions losing messages; name it to test it"
-_TRUSTS_CLOCKS: Final = "a program may rely on its clocks; name it to test it"
+_FORGETS: Final = "most Maelstrom programs do not persist data; name it in --faults if yours does"
+_KEEPS_MESSAGES: Final = (
+    "a program may assume that only partitions lose messages; name it in --faults to test it"
+)
+_TRUSTS_CLOCKS: Final = "a program may rely on its clocks; name it in --faults to test it"
 
 
 class Settings(msgspec.Struct, frozen=True, rename="kebab"):
@@ -80,8 +82,8 @@ class Maelstrom(ProcessSystem):
     followers_refuse = True  # Maelstrom accepts a node that answers with errors alone
     _speaks_lines = True
     _refused_faults: ClassVar = {
-        "reset": "messages have no connections; use --faults loss",
-        "oom": "the memory of its nodes has no limit; use --faults kill",
+        "reset": "Maelstrom messages do not use connections; use --faults loss",
+        "oom": "its nodes have no memory limit; use --faults kill",
     }
     _faults_only_by_name: ClassVar = {
         **dict.fromkeys(("kill", "restart-storm", "disk", "power", "corrupt"), _FORGETS),
@@ -200,7 +202,7 @@ class Maelstrom(ProcessSystem):
         except _NotHealthyError as error:
             dead = [node for node in error.nodes if self.state(node) is State.DEAD]
             first, *others = dead or error.nodes
-            why = self._exchange.why_not_ready(first) or "its answer has come only now"
+            why = self._exchange.why_not_ready(first) or "its response arrived too late"
             if dead:
                 how = self._exchange.last_end(first).how
                 said = f"{first} did not start: its program ended{f' with {how}' if how else ''}"
@@ -251,9 +253,9 @@ def _doubt_about(program: str) -> str:
     with suppress(OSError), open(program, "rb") as file:
         line = file.readline(_FIRST_LINE_BYTES)
         if line.startswith(b"#!") and line.endswith(b"\r\n"):
-            return "; its lines end as on Windows, so convert them, e.g. with dos2unix"
+            return "; it has Windows line endings; convert them, e.g. with dos2unix"
         if not line.startswith((b"#!", b"\x7fELF")):
-            return "; it is neither a program for Linux nor a script that begins with #!"
+            return "; it is neither a Linux executable nor a script that begins with #!"
     return ""
 
 

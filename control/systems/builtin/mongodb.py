@@ -33,7 +33,7 @@ _SETTINGS: Final = {
 
 
 class MongoDb(PackagedSystem):
-    """A replica set of MongoDB."""
+    """A MongoDB replica set."""
 
     program = "mongod"
     packages = ()
@@ -59,7 +59,9 @@ class MongoDb(PackagedSystem):
         """Check that the version is a release, and the read concern one of MongoDB's."""
         version = options["version"]
         if not re.fullmatch(r"\d+\.\d+\.\d+", str(version)):
-            raise UsageError(f"--system-option version: write 8.0.23, not {version!r}")
+            raise UsageError(
+                f"--system-option version: expected a version such as 8.0.23, not {version!r}"
+            )
         where, concern = "--system-option read-concern", str(options["read-concern"])
         check_choice("read concern", concern, _READ_CONCERNS, where=where, list_all=True)
 

@@ -86,7 +86,9 @@ class MySql(PackagedSystem):
         """Check that the version is a release, and that MySQL has the other values."""
         version = options["version"]
         if not re.fullmatch(r"\d+\.\d+\.\d+", str(version)):
-            raise UsageError(f"--system-option version: write 9.6.0, not {version!r}")
+            raise UsageError(
+                f"--system-option version: expected a version such as 9.6.0, not {version!r}"
+            )
         for name, choices in _CHOICES.items():
             where = f"--system-option {name}"
             check_choice("value", str(options[name]), choices, where=where, list_all=True)

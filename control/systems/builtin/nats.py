@@ -33,7 +33,7 @@ _IN_USE: Final = 10058
 
 
 class Nats(ProcessSystem):
-    """A cluster of nats-server with JetStream."""
+    """A NATS cluster with JetStream."""
 
     port = 4222
     offers = frozenset({"get", "append", "send", "read", "poll", "commit", "stale"})

@@ -44,7 +44,7 @@ class Patroni(AsInstalled):
         """Check that the time of a failover leaves room for Patroni's other times."""
         ttl = options["ttl"]
         if not isinstance(ttl, int) or (ttl and ttl < _TTL_LEAST_S):
-            raise UsageError(f"--system-option ttl: at least {_TTL_LEAST_S} s, not {ttl}")
+            raise UsageError(f"--system-option ttl: must be at least {_TTL_LEAST_S} s, not {ttl}")
 
     @classmethod
     def fetch(cls, env: str, options: Mapping[str, Option]) -> None:
@@ -59,8 +59,8 @@ class Patroni(AsInstalled):
         ttl = int(options["ttl"] or least)
         if ttl < least:
             raise MachineError(
-                f"--system-option ttl: Patroni {release[0]}.{release[1]}, which the packages of "
-                f"this machine have, takes at least {least} s, not {ttl}; raise it or leave it out"
+                f"--system-option ttl: Patroni {release[0]}.{release[1]}, the version packaged for "
+                f"this machine, needs at least {least} s, not {ttl}; raise it or leave it out"
             )
         return ttl
 

@@ -57,7 +57,7 @@ exec {run} {programs}/postgres -D {data}/db {settings}
 
 
 class Postgres(PackagedSystem):
-    """One server of PostgreSQL."""
+    """A single PostgreSQL server."""
 
     program = "postgres"
     packages = ("postgresql",)

@@ -36,7 +36,9 @@ class PySyncObj(ProcessSystem):
         """Check that the version looks like one of a release."""
         version = str(options["version"])
         if not all(part.isdecimal() for part in version.split(".")):
-            raise UsageError(f"--system-option version: write it as 0.3.17, not {version!r}")
+            raise UsageError(
+                f"--system-option version: expected a version such as 0.3.17, not {version!r}"
+            )
 
     @classmethod
     def fetch(cls, env: str, options: Mapping[str, Option]) -> None:

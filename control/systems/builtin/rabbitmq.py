@@ -59,7 +59,7 @@ class RabbitMq(AsInstalled):
             where = f"--system-option {name}"
             check_choice("value", str(options[name]), choices, where=where, list_all=True)
         if not isinstance(options["net-ticktime"], int) or options["net-ticktime"] < 1:
-            raise UsageError("--system-option net-ticktime: at least 1 s")
+            raise UsageError("--system-option net-ticktime: must be at least 1 s")
 
     @classmethod
     def fetch(cls, env: str, options: Mapping[str, Option]) -> None:
@@ -73,8 +73,8 @@ class RabbitMq(AsInstalled):
             return [_MIRRORED] if is_mirrored else []
         if is_mirrored:
             raise MachineError(
-                "--system-option queues: the packages of this machine have RabbitMQ 4 or later, "
-                "which has no mirrored queues; take queues=quorum, or a machine with Debian 12"
+                "--system-option queues: this machine's packages provide RabbitMQ 4 or later, "
+                "which has no mirrored queues; use queues=quorum, or a machine with Debian 12"
             )
         return [_UNLIMITED]
 
@@ -161,7 +161,7 @@ class RabbitMq(AsInstalled):
                 return f"running: {', '.join(running)}"
             client.enqueue("labrys-health", node)
         except (requests.RequestException, ValueError, KeyError, TypeError) as error:
-            return f"no answer from the management: {type(error).__name__}"
+            return f"no response from the management API: {type(error).__name__}"
         except (DefiniteError, IndefiniteError) as error:
             return f"no message: {error}"
         finally:

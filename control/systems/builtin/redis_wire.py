@@ -62,7 +62,7 @@ class Resp:
         if length < 0:
             return None
         if length > _BULK_MAX:
-            raise ValueError(f"a reply of {length} bytes")
+            raise ValueError(f"the reply is too large: {length} bytes")
         return self._wire.read_exactly(length + 2)[:-2]
 
 

@@ -150,7 +150,7 @@ class MyDb(ProcessSystem):
     cases = (
         ("['0.3.8', '0.3.10', '0.3.11']", 0, "0.3.11 is the first bad release"),
         ("'0.3.8'", 2, "mydb.py:8: MyDb: releases must return a list of versions, the oldest"),
-        ("[]", 2, "does not say which releases it has"),
+        ("[]", 2, "does not list its releases"),
         ("1 / 0", 2, "mydb.py:8: ZeroDivisionError"),
     )
     for number, (result, code, said) in enumerate(cases):
@@ -190,7 +190,7 @@ def test_ctrl_c_prints_what_is_known(bisect, releases, monkeypatch):
     ("words", "said"),
     [
         ((), "either --version GOOD..BAD or --git"),
-        (("--version", "1..2"), "raftkv does not say which releases it has"),
+        (("--version", "1..2"), "raftkv does not list its releases"),
         (("--version", "1..2", "--build", "make"), "--build: only with --git"),
         (("--system", "pysyncobj", "--version", "0.3.8..0.3.1"), "known: 0.3.10, 0.3.11"),
     ],

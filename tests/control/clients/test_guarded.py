@@ -102,8 +102,8 @@ def test_error_that_a_client_should_not_raise_is_told_with_what_it_means() -> No
         "OSError: no route; the operation failed; if the node cannot be reached, open() should "
         "raise UnavailableError",
         "AttributeError: no socket; close() must not raise, not even after open() has failed",
-        "KeyError: 'value'; the outcome of such an operation is unknown, unless the client raises "
-        "DefiniteError to say that it had no effect",
+        "KeyError: 'value'; labrys records the outcome as unknown; if the operation certainly had "
+        "no effect, raise DefiniteError",
     ]
 
 

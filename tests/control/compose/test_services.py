@@ -100,7 +100,7 @@ def test_the_disks_of_a_node_are_the_volumes_that_no_other_node_has(project, con
     assert [disk.target for disk in found.disks_of("n2")] == ["/of/image"]
     assert [note.partition(", so")[0] for note in dict.fromkeys(found.notes())] == [
         "nodes share both",
-        f"{tmp_path}/shop is the project's folder or too large for a disk",
+        f"{tmp_path}/shop is the project folder or is too large for a simulated disk",
     ]
     assert not (tmp_path / "shop/data").exists()
 

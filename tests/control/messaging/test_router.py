@@ -182,11 +182,11 @@ def test_lines_may_come_in_any_pieces_and_have_any_size():
         (b"", "it is empty"),
         (b"[1]", "it is not a JSON object"),
         (b'{"src": "n1", "body": {}}', 'it has no "dest"'),
-        (b'{"src": "n1", "dest": "n2", "body": {}, "type": 1}', '"type" belongs into its "body"'),
+        (b'{"src": "n1", "dest": "n2", "body": {}, "type": 1}', '"type" belongs in its "body"'),
         (b'{"src": "n1", "dest": "n2", "body": 1}', 'its "body" is not an object'),
         (b'{"src": null, "dest": "n2", "body": {}}', 'its "src" and "dest" must be names'),
-        (b'{"src": "n1", "dest": "n9", "body": {}}', 'its "dest" is no node, client or service'),
-        (b'{"src": "", "dest": "n2", "body": {}}', 'its "src" is no node, client or service'),
+        (b'{"src": "n1", "dest": "n9", "body": {}}', 'its "dest" is not a node, client or service'),
+        (b'{"src": "", "dest": "n2", "body": {}}', 'its "src" is not a node, client or service'),
         (b'{"src": "n1", "dest": "n2", "body": {"a": "\xff"}}', "it is not UTF-8"),
         (b'{"src": "n1", "dest": "c1", "body": {"a": 1e999}}', 'its "body" cannot be read'),
         pytest.param(b"[" * 100_000 + b"]" * 100_000, "it is nested too deeply", id="deep"),
@@ -207,8 +207,11 @@ def test_a_line_that_is_no_message_is_invalid_and_the_next_one_passes(line, why)
     ("output", "why"),
     [
         (b"", "it has written nothing to standard output"),
-        (b'{"src"', "line 1 of its output has no end"),
-        (b"ready\n", "line 1 of its output is no message, as it is not JSON: `ready`"),
+        (b'{"src"', "line 1 of its output does not end with a newline"),
+        (
+            b"ready\n",
+            "line 1 of its output is not a valid message, because it is not JSON: `ready`",
+        ),
         (b'{"src":"n1","dest":"c0","body":{"type":"init_ok"}}\n', 'line 1 of its output needs "t'),
     ],
 )
@@ -332,8 +335,13 @@ LINE = b'{"src":"n1","dest":"n2","body":{}}\n'
     [
         ("LINES_PER_S_MAX", LINE * 50, "unknown", "more than 100 lines in one second, such as `{"),
         ("BYTES_PER_S_MAX", b"x" * 50, "unknown", "MiB in one second"),
-        ("LINE_BYTES_MAX", b"x" * 50, "unknown", "line 2 of the output of n1 has no end after"),
-        ("BAD_LINES_MAX", b"y\n" * 50, "invalid", "n1 has written 150 lines that are no message"),
+        ("LINE_BYTES_MAX", b"x" * 50, "unknown", "line 2 of the output of n1 has no newline after"),
+        (
+            "BAD_LINES_MAX",
+            b"y\n" * 50,
+            "invalid",
+            "n1 has written 150 lines that are not valid messages",
+        ),
     ],
     ids=range(4),
 )

@@ -116,11 +116,11 @@ def test_a_hunt_tells_the_bugs_of_a_compiled_node_from_its_right_form(tmp_path, 
 @pytest.mark.parametrize(
     ("env", "loop", "why"),
     [
-        ("local", "exec yes", "lines that are no message"),
+        ("local", "exec yes", "lines that are not valid messages"),
         *(
             pytest.param(*case, marks=pytest.mark.nightly)
             for case in [
-                ("sim", "exec yes", "lines that are no message"),
+                ("sim", "exec yes", "lines that are not valid messages"),
                 ("local", "exec yes $(printf %09999d 0) >&2", "n0 has logged"),
                 ("sim", "exec yes >&2", "n0 has logged"),
                 ("local", f"exec yes '{TO_ITSELF}'", "MiB of messages wait to be read"),
@@ -175,7 +175,7 @@ def test_a_moved_run_finds_the_files_in_its_command_and_names_a_missing_program(
 @pytest.mark.parametrize(
     ("text", "doubt"),
     [
-        ("#!/bin/sh\r\nexit 3\r\n", "its lines end as on Windows"),
+        ("#!/bin/sh\r\nexit 3\r\n", "it has Windows line endings"),
         pytest.param(
             "def main():\n", "nor a script that begins with #!", marks=pytest.mark.nightly
         ),

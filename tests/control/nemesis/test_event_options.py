@@ -12,9 +12,13 @@ from labrys.control.spec.spec import resolve
 @pytest.mark.parametrize(
     ("env", "event", "said"),
     [
-        ("sim", "file", "at: file: not available with --env sim: for raftkv it has only"),
-        ("netns", "stall", "at: stall: not available with --env netns: only --env sim"),
-        ("netns", "send", "at: send: not available with --env netns: only --env sim"),
+        (
+            "sim",
+            "file",
+            "at: file: not available with --env sim: the simulated raftkv supports only",
+        ),
+        ("netns", "stall", "at: stall: not available with --env netns: this event needs --env sim"),
+        ("netns", "send", "at: send: not available with --env netns: this event needs --env sim"),
         ("docker", "unflushed", "at: unflushed: not available with --env docker"),
     ],
 )

@@ -621,7 +621,7 @@ def test_fewer_than_three_nodes_have_no_minority(names: tuple[str, ...]) -> None
     env, system = FakeEnvironment(names), FakeSystem(names)
     (kill,) = build_packages(["kill"], env, system)
     assert "minority" not in {kill.plan(turn, "seed")["targets"] for turn in range(20)}
-    with pytest.raises(UsageError, match="have no minority to target"):
+    with pytest.raises(UsageError, match="has no minority to target"):
         build_packages({"kill": {"targets": ["minority"]}}, env, system)
 
 
@@ -661,7 +661,7 @@ def test_faults_that_need_a_process_of_the_node_are_refused_in_containers_of_a_u
     for kind in ("corrupt", "slow-cpu", "oom", "freeze"):
         with pytest.raises(UsageError, match=f"{kind}: not available with --env containers"):
             assert_possible([kind], "containers")
-    with pytest.raises(UsageError, match=r"disk,power: .* only a system with an `image` waits"):
+    with pytest.raises(UsageError, match=r"disk,power: .* needs a system with an `image`"):
         assert_possible(["disk", "power"], "containers")
     with pytest.raises(UsageError, match="use --compose without --attach"):
         assert_possible(["clock"], "attached")

@@ -107,13 +107,13 @@ def test_the_command_of_a_run_names_the_style() -> None:
 @pytest.mark.parametrize(
     ("fields", "told"),
     [
-        ({"fault_rounds": None}, "--pivots: only with --fault-rounds"),
+        ({"fault_rounds": None}, "--pivots: only works with --fault-rounds"),
         ({"pivots": "log"}, "--pivots: unknown style 'log'.*logs"),
-        ({"nodes": 1}, "--pivots: 1 node.* no minority"),
+        ({"nodes": 1}, "--pivots: a cluster of 1 node.* no minority"),
         ({"faults": ["delay"]}, "--pivots: --faults needs one of partition, pause"),
-        ({"faults": {"kill": {"targets": ["all"]}}}, "kill: targets: leave it out"),
-        ({"faults": {"partition": {"hold_s": 1}}}, "partition: hold_s: leave it out"),
-        ({"faults": {"kill": {"at": ["ack"]}}}, "kill: at: leave it out"),
+        ({"faults": {"kill": {"targets": ["all"]}}}, "kill: targets: --pivots sets this option"),
+        ({"faults": {"partition": {"hold_s": 1}}}, "partition: hold_s: --pivots sets this option"),
+        ({"faults": {"kill": {"at": ["ack"]}}}, "kill: at: --pivots sets this option"),
         ({"faults": {"kill": {}, "pause": {}, "partition": {}, "loss": {"weight": 2}}}, "weight"),
         ({"faults_at_once": 1}, "--pivots, --faults-at-once: use only one"),
     ],

@@ -155,14 +155,14 @@ def test_answers_are_lost_towards_those_who_ask(words, rules):
         ("kill:web.one", "web.one: unknown role 'web'; known: app, cache, db"),
         ("kill:db.two", "db.two: unknown target 'two'"),
         ("kill:.one", "unknown target '.one'"),
-        ("kill:app.minority", r"app.minority: 2 node\(s\) have no minority"),
-        ("disk:db", r"belongs to targets, not to modes; write '{disk: {targets: \[db\]}}'"),
-        ("disk:app.one", r"belongs to targets, not to modes; write '{disk: {targets: \[app.one"),
-        ("kill:app/db", "only partition and answers have two sides"),
+        ("kill:app.minority", r"app.minority: a role with 2 node\(s\) has no minority"),
+        ("disk:db", r"option targets, not of modes; write '{disk: {targets: \[db\]}}'"),
+        ("disk:app.one", r"option targets, not of modes; write '{disk: {targets: \[app.one"),
+        ("kill:app/db", "only the faults partition and answers accept two sides"),
         ("{kill: {targets: [[db, web]]}}", "unknown node or role 'web'"),
         ("partition:web", "unknown partition shape 'web'; known: app, app1"),
         ("partition:app/web", "unknown node or role 'web'"),
-        ("partition:app/db/cache", "a cut has two sides"),
+        ("partition:app/db/cache", "a partition needs two sides"),
         ("partition:db.one/db.one", "this cuts nothing"),
         ("partition:cache/cache.one", "this cuts nothing"),
         ("partition:db.halve", "unknown shape or target 'halve'; did you mean 'halves'"),
@@ -172,8 +172,8 @@ def test_answers_are_lost_towards_those_who_ask(words, rules):
         ("answers:db/web", "unknown node or role 'web'"),
         ("answers:db/", "unknown node or role ''"),
         ("answers:db/db", "as in db/app"),
-        ("answers:one/app", "one: say of which role, as in db.one"),
-        ("answers:app/db.leader", "only the side that answers"),
+        ("answers:one/app", "one: name the role too, as in db.one"),
+        ("answers:app/db.leader", "only the first side, the server"),
     ],
 )
 def test_wrong_word_is_refused(text, message):
@@ -257,7 +257,10 @@ def test_without_a_leader_another_node_of_its_role_is_hit(shop, kind):
     [
         ({"faults": {"kill": {"targets": ["app.leader"]}}}, "no leader of app is known"),
         ({"faults": {"partition": {"shapes": ["db/app.leader"]}}}, "no leader of app is known"),
-        ({"faults": ["kill"], "fault_rounds": 3, "pivots": "logs"}, "not with several roles"),
+        (
+            {"faults": ["kill"], "fault_rounds": 3, "pivots": "logs"},
+            "cannot be used with several roles",
+        ),
         ({"faults": {"corrupt": {"targets": ["app"]}}}, "corrupt acts on the role db"),
         (
             {"fault_plan": [{"at_s": 0, "hold_s": 1, "kind": "kill", "plan": {"nodes": ["db7"]}}]},

@@ -288,7 +288,7 @@ def test_mistakes_in_a_list_are_named(plan: Any, told: str) -> None:
 def test_plan_of_another_kind_or_of_other_nodes_is_refused() -> None:
     kill = PlannedFault(at_s=1, hold_s=1, kind="kill", plan={"shape": "halves"})
     with pytest.raises(
-        UsageError, match=r"fault 1 \(kill\): this is not a plan for kill; an example:"
+        UsageError, match=r"fault 1 \(kill\): this is not a valid plan for kill; for example:"
     ):
         fixed([kill])
     kill = PlannedFault(at_s=1, hold_s=1, kind="kill", plan={"targets": "one", "nodes": ["n5"]})

@@ -45,13 +45,13 @@ def test_whole_files_are_kept_up_to_the_limit_and_the_others_are_named(env, tmp_
     (data / "link").symlink_to(tmp_path)
     os.mkfifo(data / os.fsdecode(b"pipe\xff"))
     lines = kept(Store(env), tmp_path)
-    assert lines[0] == "data: 2 files of n1 as they were at the end, 585.9 KiB"
+    assert lines[0] == "data: 2 files from n1, copied at the end of the run, 585.9 KiB"
     assert lines[1].startswith("not kept of n2: ")
     assert lines[1].endswith("data: No such file or directory")
     assert lines[2:] == [
         "left out of n1: not (683.6 KiB, over the limit), link (a link), "
         r"pipe\xff (no regular file)",
-        "the limit is 1 MiB a node: keeps_data_mib of the system",
+        "the limit is 1 MiB per node; set keeps_data_mib in the system class to raise it",
     ]
     assert (tmp_path / "data/n1/a/small").read_bytes() == b"1"
     assert (tmp_path / "data/n1/fits").read_bytes() == bytes(600_000)

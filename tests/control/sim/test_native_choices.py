@@ -38,8 +38,11 @@ def test_each_system_can_be_simulated(name):
     [
         ({**ETCD, "cores": 0}, "--cores 0: must be at least 1"),
         ({**ETCD, "stall_every": -1}, "--stall-every -1: must be at least 0"),
-        ({**ETCD, "env": "netns", "preempt_every": 0}, "--preempt-every: only in the simulation"),
-        ({"env": "sim", "native": True}, "--native: not with raftkv"),
+        (
+            {**ETCD, "env": "netns", "preempt_every": 0},
+            "--preempt-every: only works in the simulation",
+        ),
+        ({"env": "sim", "native": True}, "--native: cannot be used with raftkv"),
     ],
 )
 def test_a_knob_without_effect_is_refused(fields, error):
@@ -135,7 +138,7 @@ def no_compiler():
 @pytest.mark.parametrize(
     ("name", "stand_in", "words"),
     [
-        ("platform.machine", lambda: "aarch64", "x86-64, not aarch64"),
+        ("platform.machine", lambda: "aarch64", "x86-64 processor, not aarch64"),
         ("platform.release", lambda: "5.4.0-1", "Linux 5.11 or newer, not 5.4.0-1"),
         ("kernel", no_compiler, "no C compiler"),
         ("kernel", lambda: Path("/bin/false"), "has to allow syscall user dispatch"),

@@ -87,7 +87,7 @@ def test_work_that_fails_leaves_the_next_one_alone() -> None:
 
 
 def test_a_wait_for_what_cannot_come_is_an_error() -> None:
-    with pytest.raises(InternalError, match="no event is planned"):
+    with pytest.raises(InternalError, match="no event is scheduled"):
         World(1).wait(Signal())
 
 

@@ -64,7 +64,7 @@ def test_without_defaults_a_command_names_what_differs(folder: Path) -> None:
     [
         ("nods: 3", "labrys.yaml:1: unknown key 'nods'; did you mean 'nodes'?"),
         ("nodes: x", "labrys.yaml:1: nodes: must be a whole number, not a string"),
-        ("- nodes", "labrys.yaml: write fields of a spec, such as 'nodes: 3', not ['nodes']"),
+        ("- nodes", "labrys.yaml: expected spec fields such as 'nodes: 3', not ['nodes']"),
     ],
 )
 def test_wrong_defaults_are_one_clear_error(

@@ -25,8 +25,8 @@ def test_luck_is_the_share_of_splits_that_are_as_unequal(count: int) -> None:
 
 
 def test_conclusion_says_when_more_runs_are_needed() -> None:
-    assert conclusion(5, 0, 5).startswith("the change makes the difference: by chance")
-    assert conclusion(2, 0, 5).endswith("more runs tell: --count 10")
+    assert conclusion(5, 0, 5).startswith("the change makes the difference: the probability")
+    assert conclusion(2, 0, 5).endswith("run more seeds with --count 10")
     assert conclusion(2, 2, 5) == "the change does not help"
 
 

@@ -62,8 +62,11 @@ def test_one_invalid_run_is_the_exit_code_and_json_tells_each(tmp_path: Path) ->
     ("words", "message"),
     [
         (("--leave-cluster",), "--leave-cluster: not with --workload all"),
-        (("--name", "x"), "--workload all: not with --name: each run has the name of its workload"),
-        (("--operations", "[]"), "--workload all: not with --operations"),
+        (
+            ("--name", "x"),
+            "--workload all: cannot be used with --name: each run has the name of its workload",
+        ),
+        (("--operations", "[]"), "--workload all: cannot be used with --operations"),
         (("--option", "colour=red"), "unknown option 'colour'"),
         (("--option", "values=big"), "values: unknown value 'big'"),
         (("--nodes", "4"), "--nodes 4"),
@@ -98,7 +101,7 @@ def test_what_the_system_cannot_do_is_left_out_and_told(monkeypatch: pytest.Monk
     assert "set" in found
     assert "left out bank: raftkv does not support txn" in said
     monkeypatch.setattr(RaftKv, "offers", frozenset({"get"}))
-    with pytest.raises(UsageError, match="raftkv supports no workload of labrys"):
+    with pytest.raises(UsageError, match="raftkv supports no built-in workload"):
         specs(workload="all")
 
 

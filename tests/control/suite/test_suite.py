@@ -113,7 +113,10 @@ def test_state_that_cannot_be_read_stops_nothing(tmp_path: Path) -> None:
     (suite.home / "owed.json").write_text("{")
     done = suite.run()
     assert done.returncode == 0
-    assert "owed.json: cannot read it, so no test comes first\n" in done.stdout
+    assert (
+        "owed.json: cannot read it, so tests that were left over "
+        "from the last run get no priority\n" in done.stdout
+    )
 
 
 def test_until_fail_ends_with_the_first_failure(tmp_path: Path) -> None:
@@ -292,7 +295,11 @@ cat {suite.home}/latest/summary.json
         ("matrix: {env: [sim]}", ("--count", "0"), "--count"),
         ("matrix: {env: [sim]}", ("--shrink", "soon"), "--shrink soon: must be a time"),
         ("matrix: {env: [sim]}", ("--shrink", "1m", "--time-budget", "60"), "leaves no time"),
-        ("matrix: {env: [sim]}", ("--merge", ".", "--count", "2"), "--count: not with --merge"),
+        (
+            "matrix: {env: [sim]}",
+            ("--merge", ".", "--count", "2"),
+            "--count: cannot be used with --merge",
+        ),
         ("matrix: {env: [sim]}", ("--merge", "absent"), "does not exist"),
         (
             "matrix: {env: [sim]}",

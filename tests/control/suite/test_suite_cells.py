@@ -150,7 +150,7 @@ def test_long_names_stay_folders_and_stay_apart(tmp_path: Path) -> None:
         ),
         ("matrix: {nodes: [3]}\nweights: [{nodes: 5, weight: 2}]", "2: weights[0]: matches none"),
         ("matrix: {nodes: [3]}\nseed: -1", "2: seed: -1: must be a whole number"),
-        ("matrix: {nodes: [3]}\nname: ../up", "2: name: '../up' cannot name a folder"),
+        ("matrix: {nodes: [3]}\nname: ../up", "2: name: '../up' cannot be used as a folder name"),
         ("matrix: {nodes: [3], nodes: [5]}", "1:22: not YAML: duplicate key 'nodes'"),
     ],
 )

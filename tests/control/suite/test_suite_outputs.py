@@ -169,7 +169,7 @@ def test_markdown_has_the_heat_table_and_a_block_for_each_finding() -> None:
     for result_ in MIXED.findings:
         assert f"```sh\n{result_.rerun}\n```" in text
     assert "confirmed 2 of 3 times with the same seed\n" in text
-    assert "Not started, and first in the next run of this suite: `late`, `good#2`." in text
+    assert "Not started (the next run of this suite starts with these): `late`, `good#2`." in text
 
 
 def test_markdown_ends_before_the_limit_and_says_what_it_left_out() -> None:

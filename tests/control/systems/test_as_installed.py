@@ -115,5 +115,5 @@ def test_rabbitmq_4_has_no_mirrors_and_must_not_drop_messages(
     assert [policy["name"] for policy in RabbitMq._policies(mirrored)] == ["mirrored"]
     having(tmp_path, monkeypatch, "rabbitmq-server", "1:4.0.5-6")
     assert [each["definition"] for each in RabbitMq._policies(quorum)] == [{"delivery-limit": -1}]
-    with pytest.raises(MachineError, match="has no mirrored queues; take queues=quorum"):
+    with pytest.raises(MachineError, match="has no mirrored queues; use queues=quorum"):
         RabbitMq.fetch("netns", mirrored)

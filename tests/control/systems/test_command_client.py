@@ -120,12 +120,18 @@ def test_the_program_runs_beside_the_file_and_gets_init_and_then_requests(client
         ("kill -SEGV $$", "client-ended: c1 (ended by signal 11|closed)"),
         ("exec >&-; read -r _", "client-ended: c1 closed its standard output"),
         ("""printf '{"body":{"type":"error","code":11,"in_reply_to":2}}'""", "client-ended"),
-        ("echo hello; say write_ok 2", "bad-completion: c1 printed 'hello', which is no message"),
-        (r"""printf '{"body":{"a":"\377"}}\n'""", "bad-completion: .* which is no message"),
-        ("echo '{\"body\":3}'", "bad-completion: .* which is no message"),
+        (
+            "echo hello; say write_ok 2",
+            "bad-completion: c1 printed 'hello', which is not a valid message",
+        ),
+        (
+            r"""printf '{"body":{"a":"\377"}}\n'""",
+            "bad-completion: .* which is not a valid message",
+        ),
+        ("echo '{\"body\":3}'", "bad-completion: .* which is not a valid message"),
         ("say error 1 ',\"code\":11'", "bad-completion: .* in_reply_to is not 2"),
         ("say error 2.0 ',\"code\":11'", "bad-completion: .* in_reply_to is not 2"),
-        ("exec cat /dev/zero", "bad-completion: .* which is no message"),
+        ("exec cat /dev/zero", "bad-completion: .* which is not a valid message"),
     ],
 )
 def test_a_write_without_a_proper_answer_is_unknown_and_the_program_starts_again(
@@ -236,7 +242,7 @@ def test_a_killed_labrys_takes_the_program_and_its_children_along(tmp_path):
             "echo no libfoo >&2; exit 127",
             "c1 (ended with exit code 127|closed.*); it logged: no lib",
         ),
-        ("echo Welcome; sleep 600", "c1 printed 'Welcome', which is no message"),
+        ("echo Welcome; sleep 600", "c1 printed 'Welcome', which is not a valid message"),
         ("say read_ok 1", "c1 answered init with .*read_ok"),
         ("""say error 1 ',"code":10,"text":"no stale reads"'""", "c1 answered .*no stale reads"),
     ],
@@ -282,11 +288,11 @@ def test_a_run_depends_on_the_files_that_the_command_names(tmp_path):
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (HEAD, r"db.py:3: Db: has no method client\(.*Or name a program: client_command"),
+        (HEAD, r"db.py:3: Db: has no method client\(.*or define client_command"),
         (HEAD + "    client_command = ['./c']", "db.py:6: Db: client_command must be a method"),
         (HEAD + "    def client_command(self): ...", r"called as client_command\(self, node\)"),
-        (SYSTEM.replace('"put"', '"book"'), "db.py:4: Db: offers book, which client_command can"),
-        (SYSTEM.replace('["./client", node]', '"./c -v"'), "db.py:6: .* must return a list of wo"),
+        (SYSTEM.replace('"put"', '"book"'), "db.py:4: Db: offers book, which a client_command can"),
+        (SYSTEM.replace('["./client", node]', '"./c -v"'), "db.py:6: .* must return a list of str"),
     ],
 )
 def test_mistakes_in_the_file_are_told_with_their_line(tmp_path, text, said):

@@ -76,7 +76,7 @@ def resolved(path: Path, **fields: object) -> Spec:
         (HEAD + "class B(Db): pass\n", r"db.py: defines Db, B: choose one.*--system .*db.py:Db"),
         (
             HEAD.replace("def command(self, node)", "def comand(self, node)"),
-            r"db.py:3: Db: has no method command\(self, node\): it returns the command",
+            r"db.py:3: Db: has no method command\(self, node\); add one that returns the command",
         ),
         (HEAD.replace("client(", "clint("), r"db.py:3: Db: has no method client\(self, node, acc"),
         (
@@ -235,7 +235,10 @@ def test_damage_that_lasts_is_not_among_all_faults(db: Write) -> None:
 @pytest.mark.parametrize(
     ("options", "told"),
     [
-        ({"damages": ["lose-data"]}, "corrupt: .*: lose-data: only for systems with data_files"),
+        (
+            {"damages": ["lose-data"]},
+            "corrupt: .*: lose-data: only works for systems with .* data_files",
+        ),
         ({"files": ["log"]}, "files: log: Db has names with wildcards, such as '\\*.log'"),
     ],
 )
@@ -368,7 +371,8 @@ def test_workload_is_found_by_name_in_the_systems_file_or_in_its_own(db: Write) 
                 "reads=frozenset(), writes=frozenset(),",
                 "reads={'reads'}, writes={'write'},",
             ),
-            "its generators make 'read', which is neither .*, and never 'reads', which is",
+            "its generators produce 'read', which is not listed .*, "
+            "and never produce 'reads', which is",
         ),
         (('name="mine"', 'name="register"'), "labrys has a workload of this name"),
     ],
@@ -403,8 +407,8 @@ def test_a_workload_is_not_refused_for_what_nobody_can_know(
 @pytest.mark.parametrize(
     ("method", "result", "told"),
     [
-        ("command", "'sleep 5'", "command must return a list of words, .* not 'sleep 5'"),
-        ("health", "True", "health must return None if the node is well, .* not True"),
+        ("command", "'sleep 5'", "command must return a list of strings, .* not 'sleep 5'"),
+        ("health", "True", "health must return None if the node is healthy, .* not True"),
         ("leaders", "'n1'", r"leaders must return the names of nodes, .* not 'n1'"),
     ],
 )

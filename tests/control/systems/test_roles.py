@@ -168,19 +168,19 @@ def test_shrinking_leaves_each_operation_at_its_node():
 @pytest.mark.parametrize(
     ("lines", "said"),
     [
-        (["s3 = Role('redis')"], r"shop.py:4: Shop: role s3: use up to 30 small letters"),
+        (["s3 = Role('redis')"], r"shop.py:4: Shop: role s3: use up to 30 lower-case letters"),
         (["port = Role('redis')"], r"role port: labrys uses this name"),
         (["minority = Role('redis')"], r"role minority: labrys uses this name"),
-        (["db = Role('maelstrom')"], r"role db: its nodes have no network"),
-        (["db = Role(port=1)"], r"role db: nothing says how it is started"),
+        (["db = Role('maelstrom')"], r"role db: its nodes do not use a network"),
+        (["db = Role(port=1)"], r"role db: labrys does not know how to start"),
         (["db = Role(command='db --fast', port=1)"], r"command must be a list of words"),
         (["db = Role('redis', count=0)"], r"count must be a whole number from 1"),
         (["db = Role('postgres', count=2)"], r"role db: 2 nodes: Postgres runs on 1"),
         (["db = Role('postgress')"], r"unknown system 'postgress'"),
         (["db = Role('postgres', options={'isolation': 'none'})"], r"unknown level 'none'"),
-        (["db = Role(image='redis:7', port=1)"], r"all roles run from an image or none"),
-        (["db = cache = Role('redis')"], r"role cache: it is the role db again"),
-        (["a = Role(serves=True)", "b = Role(serves=True)"], r"only one role serves"),
+        (["db = Role(image='redis:7', port=1)"], r"all roles or none must run from an image"),
+        (["db = cache = Role('redis')"], r"role cache: this is the same Role object as db"),
+        (["a = Role(serves=True)", "b = Role(serves=True)"], r"only one role can serve"),
     ],
 )
 def test_a_mistake_in_the_roles_is_named(file_with, lines, said):
@@ -199,11 +199,11 @@ def test_a_mistake_in_the_roles_is_named(file_with, lines, said):
         ({"env": "ssh", "hosts": ["a", "b"]}, "name one for each of database, app1, app2"),
         (
             {"attach": True, "services": ["app-1", "app-2", "database"]},
-            "app-1 stands in the place of database",
+            "app-1 would be used for database",
         ),
         (
             {"attach": True, "services": ["shop-app-1", "shop-app-2", "shop-database-1"]},
-            "shop-app-1 stands in the place of database",
+            "shop-app-1 would be used for database",
         ),
     ],
 )
@@ -235,7 +235,7 @@ def test_a_compose_file_gives_the_containers_of_the_roles(
     fields = {"system": file_with("db = Role(port=1)", f"app = {app}"), "compose": str(file)}
     spec = resolve(fields)
     assert (spec.node_names, spec.services) == (("db", "app1", "app2"), ["db", *containers])
-    with pytest.raises(UsageError, match="has 2 of them"):
+    with pytest.raises(UsageError, match=r"containers for this role in .* is 2;"):
         resolve({**fields, "roles": {"app": 4}})
 
 
@@ -259,7 +259,7 @@ def test_a_built_in_system_that_serves_keeps_its_client_and_options(tmp_path):
         (["@db.once_healthy", "def schema(self, node): pass"], r"called as schema\(self\)"),
         (["@db.once_healthy", "@classmethod", "def schema(cls): pass"], "schema must be a method"),
         (["@Role().once_healthy", "def schema(self): pass"], "schema would never run"),
-        (["w = Role(command=['w'])", "@w.once_listening", "def join(self): pass"], "say where"),
+        (["w = Role(command=['w'])", "@w.once_listening", "def join(self): pass"], "has no port"),
     ],
 )
 def test_a_marked_method_that_could_not_run_is_refused(file_with, lines, said):
@@ -400,7 +400,7 @@ def test_an_upgrade_goes_to_the_role_that_has_versions(file_with, monkeypatch):
 )
 def test_a_fault_spares_the_roles_in_which_it_can_hit_nothing(file_with, kind, target, roles):
     file = file_with("db = Role('redis')", "worker = Role(command=['w'])", "app = Role()")
-    with pytest.raises(UsageError, match=r"worker has no port|app has no method data_dir"):
+    with pytest.raises(UsageError, match=r"worker has no client port|app has no method data_dir"):
         resolve({"system": file, "env": "sim", "faults": {kind: {"targets": [target]}}})
     spec = resolve({"system": file, "env": "sim", "faults": [kind]})
     system = made(spec)

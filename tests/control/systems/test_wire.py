@@ -200,7 +200,9 @@ def test_pings_do_not_prolong_the_timeout():
         assert code_of_failure(nats, client) == nats.timeout
 
 
-@pytest.mark.parametrize(("size", "problem"), [(3, "ends with"), (100_000, "more than 65536")])
+@pytest.mark.parametrize(
+    ("size", "problem"), [(3, "unexpected line ending"), (100_000, "more than 65536")]
+)
 def test_line_must_end_with_cr_lf_and_soon(size, problem):
     with (
         server(lambda link: link.sendall(b"x" * size + b"\n")) as endpoint,

@@ -87,7 +87,7 @@ def test_data_that_outlives_runs_gets_other_unique_values_and_needs_keys(tmp_pat
 @pytest.mark.parametrize(
     ("operation", "words"),
     [
-        ({"f": "spend", "key": "k0", "value": 30}, "its arguments by name: {amount: ...}"),
+        ({"f": "spend", "key": "k0", "value": 30}, "names to arguments: {amount: ...}"),
         ({"f": "balance"}, "it needs a key"),
     ],
 )
@@ -107,8 +107,8 @@ MISTAKES = [
     ("[30, 60]", "lambda rng: time.time_ns()", "@operation", "only from the random.Random"),
     ("[30, 60]", "unique('user')", "@operation", "a string with one {}"),
     ("[30, 60]", "result_of('balanse')", "@operation", "did you mean `balance`?"),
-    ("amount=[30, 60]", "[30, 60]", "@operation", "the values of each parameter by its name"),
-    (SPEND, f"@query\n    {SPEND}", "@query", "has two marks"),
+    ("amount=[30, 60]", "[30, 60]", "@operation", "the values for each parameter as keyword"),
+    (SPEND, f"@query\n    {SPEND}", "@query", "has two labrys decorators"),
     (SPEND, "", "@query", "needs an @operation or a @creates"),
     (CHECK, "return self.balance(key) >= 0", "return self.balance", "write `assert`"),
     (CHECK, "assert (self.balance(key), 'negative')", "assert (", "a tuple is always true"),
@@ -128,14 +128,19 @@ MISTAKES = [
         "def spend(self, key, amount):\n        a",
         "take no key",
     ),
-    ("__init__(self)", "__init__(self, value)", "def __init__", "no @creates gives it that"),
+    (
+        "__init__(self)",
+        "__init__(self, value)",
+        "def __init__",
+        "no @creates method has that parameter",
+    ),
     (CHANGE, "self.lefd -= amount", "self.lefd", "Card.spend(amount="),
     (CHANGE, "self.at = time.time()", "def spend(self, amount)", "uses `time`"),
     (CHANGE, "self.left -= choose([])", "self.left -= ch", "nothing to choose from"),
     (CHANGE, "self.left = f'{new_id()}'", "self.left = f", "stored and returned as it is"),
     (CHANGE, "self.rest = (n for n in ())", "def spend(self, amount)", "cannot be copied"),
     (READ, "def balance(self):\n        self.left += 1", "def balance(self):", "it is a @query"),
-    (READ, f"@invariant\n    {READ}", "@invariant\n    def bal", "marks belong on the client"),
+    (READ, f"@invariant\n    {READ}", "@invariant\n    def bal", "@operation belong on the client"),
     (
         "    only_nodes = 1",
         "    @query\n    def size(self): ...",
@@ -157,14 +162,16 @@ def test_mistake_is_reported_with_its_line(tmp_path, old, new, line, words):
 
 
 def test_client_that_cannot_fail_is_refused(tmp_path):
-    with pytest.raises(UsageError, match="Cards promises nothing"):
+    with pytest.raises(UsageError, match="Cards checks nothing"):
         scenario_of(tmp_path, CLIENT.replace(CHECK, "self.balance(key)") + SYSTEM)
 
 
 def test_method_of_the_model_that_lost_its_mark_is_refused(tmp_path):
     more = "    def refund(self, key=None): ...\n"
     text = CLIENT + more + MODEL.replace("CARDS =", f"{more}CARDS =") + SYSTEM
-    with pytest.raises(UsageError, match=r"Cards\.refund is in the model too, but has no mark"):
+    with pytest.raises(
+        UsageError, match=r"Cards\.refund is in the model too, but has no decorator"
+    ):
         scenario_of(tmp_path, text)
 
 

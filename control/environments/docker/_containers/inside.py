@@ -33,7 +33,7 @@ def run_among(env: object, node: str, argv: Sequence[str], timeout_s: float) -> 
         said = helper.logs().decode(errors="replace")
         if code == 0:
             return said
-        raise ClusterError(f"{node}: looking into its container failed: {said.strip()[-300:]}")
+        raise ClusterError(f"{node}: cannot inspect its container: {said.strip()[-300:]}")
     raise ClusterError(f"{node}: its container has ended")
 
 
@@ -60,5 +60,5 @@ def archive_of(env: object, node: str, folder: str, timeout_s: float) -> Iterato
 def _program(env: object, node: str) -> Program:
     assert isinstance(env, Programs), f"{env} has no containers"
     if node not in env._programs:
-        raise ClusterError(f"{node}: its container was never made")
+        raise ClusterError(f"{node}: its container was never created")
     return env._programs[node]

@@ -174,7 +174,7 @@ def _volumes(
             originals[key] = Original(name)
         elif options and part.get("driver", "local") != "local":
             raise UsageError(
-                f"volume {key}: the options of its driver {part['driver']} may lead to real data; "
+                f"volume {key}: the options of its driver {part['driver']} may point to real data; "
                 f"remove them, or to use them in the test, {_how_to_share('volume', key)}"
             )
         elif "device" in options and options.get("type") != "tmpfs":
@@ -210,13 +210,14 @@ def _networks(model: Model, prefix: str, shared: _Shared, notes: list[str]) -> d
         elif part.get("external"):
             if any(place.get("ipv4_address") for place in members):
                 raise UsageError(
-                    f"network {key}: is external, and a network of the test's own would lack the "
-                    f"fixed addresses in it; remove `ipv4_address`, or to join {name}, {how}"
+                    f"network {key}: is external, and the network that labrys would create in its "
+                    "place cannot provide its fixed addresses; remove `ipv4_address`, or to join "
+                    f"{name}, {how}"
                 )
             networks[key] = {"name": name}  # only for aliases: `labelled` drops the name
             notes.append(
-                f"the test gets a new network instead of {name}, without the containers in that; "
-                f"to join the real one, {how}"
+                f"the test gets a new network instead of {name}, so it cannot reach the containers "
+                f"on that network; to join the real one, {how}"
             )
         elif not {*_HOST_NETWORK_OPTIONS}.isdisjoint(part.get("driver_opts") or ()):
             raise UsageError(

@@ -63,11 +63,12 @@ def await_jobs(
         if not waiting:
             return []
         if poll == _LOOK_EVERY:
-            say(f"compose: waiting for the end of {_names(waiting)}")
+            say(f"compose: waiting for {_names(waiting)} to finish")
         sleep(_POLL_S)
     say(
-        f"compose: {_names(waiting)}: neither ended nor listened on a port within "
-        f"{ENDS_WITHIN_S:g} s, so clients begin; `restart: unless-stopped` saves this wait"
+        f"compose: {_names(waiting)}: neither exited nor listened on a port within "
+        f"{ENDS_WITHIN_S:g} s, so the clients start now; set `restart: unless-stopped` to skip "
+        "this wait"
     )
     return waiting
 
@@ -81,8 +82,8 @@ def assert_no_jobs(services: "Sequence[Container]") -> None:
             continue  # that was told: a fault may have ended it, and it is not under test
         if was_job:
             raise ClusterError(
-                f"compose: the job {_names([service])} ran during the test; let a service depend "
-                f"on it with `condition: {_COMPLETED}`, then clients wait for its end"
+                f"compose: the job {_names([service])} ran during the test; to make the clients "
+                f"wait for it, let a service depend on it with `condition: {_COMPLETED}`"
             )
 
 

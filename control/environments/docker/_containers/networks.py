@@ -96,5 +96,6 @@ def assert_subnets_free(client: docker.DockerClient, model: Model) -> None:
             if other := next((taken[each] for each in taken if each.overlaps(subnet)), None):
                 raise UsageError(
                     f"network {name}: its subnet {subnet} is in use by the network {other}; if "
-                    "that is of your own cluster, remove it with `docker compose down`"
+                    "that network belongs to your own cluster, remove it with `docker compose "
+                    "down`"
                 )

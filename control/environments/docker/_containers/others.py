@@ -59,7 +59,7 @@ class Others:
                 has_ended = jobs.has_ended(container)
             except ClusterError as error:
                 head, _, log = str(error).partition("\n")
-                hint = f"--without {_service_of(name)} does not start it"
+                hint = f"to test without it, use --without {_service_of(name)}"
                 raise ClusterError(f"{head}; {hint}\n{log}") from error
             program = self._programs[name] = Program(name, container, was_killed=has_ended)
             if not has_ended:

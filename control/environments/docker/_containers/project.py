@@ -121,8 +121,8 @@ def on_free_ports(model: Model, published: Collection[int], say: Callable[[str],
                     ports.append({**port, "published": number})
                 else:
                     say(
-                        f"compose: port {wanted} of this machine is taken, so {entry} does not "
-                        "publish it; clients have to use the addresses of the containers"
+                        f"compose: port {wanted} is already in use on this machine, so {entry} "
+                        "does not publish it; clients have to use the containers' addresses"
                     )
             services[name] = {**service, "ports": [*map(_in_short, ports)]}
     return {**model, "services": services}

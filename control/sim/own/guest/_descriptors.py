@@ -187,7 +187,9 @@ def install() -> None:
     os.close = _Either(os.close, close_file)
     os.dup = _Either(os.dup, lambda file: files[file].add_file())
     os.fstat = _Either(os.fstat, _describe)
-    os.dup2 = _Either(os.dup2, refuse("gives a socket or pipe the number of another file"))
+    os.dup2 = _Either(
+        os.dup2, refuse("duplicates a socket or pipe onto the descriptor of another file")
+    )
     os.lseek = _Either(os.lseek, lambda *_: fail(errno.ESPIPE))
     for name in ("pread", "pwrite"):
         setattr(os, name, _Either(getattr(os, name), lambda *_: fail(errno.ESPIPE)))

@@ -155,7 +155,7 @@ def _check(end: Endpoint, flags: int, wrong_end: int) -> None:
     if end._pipe == wrong_end:
         fail(errno.EBADF)
     if flags & real.MSG_OOB:
-        refuse("uses urgent data of TCP")()
+        refuse("uses TCP urgent data")()
 
 
 def _blocks(end: Endpoint, timeout: float | None, flags: int) -> bool:

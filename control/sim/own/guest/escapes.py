@@ -57,7 +57,7 @@ def refuse(what: str) -> Callable[..., Any]:
     def refused(*_args: object, **_more: object) -> None:
         frames = list(_frames(sys._getframe(1)))
         if facts.kernel < 0 or any(frame.f_globals.get("__name__") in _CURIOUS for frame in frames):
-            raise OSError(errno.ENOSYS, f"{what}: not in a simulation")
+            raise OSError(errno.ENOSYS, f"{what}: not supported in a simulation")
         kernel.end("escape", what, _lines(frames))
 
     return refused

@@ -24,7 +24,9 @@ def live(wish: dict[str, Any]) -> NoReturn:
     threads.PID = wish["first_pid"]
     _disk.begin(wish)
     if error := library.labrys_enter_mounts(wish["mounts_of"].encode()):
-        kernel.end("escape", f"cannot be kept from this machine's files: {os.strerror(error)}", [])
+        kernel.end(
+            "escape", f"cannot be isolated from this machine's files: {os.strerror(error)}", []
+        )
     os.environ.clear()
     os.environ.update(wish["environ"])
     os.chdir(wish["home"])

@@ -48,13 +48,15 @@ class Socket:
             family, kind = int(real.AF_INET if family == -1 else family), type & ~_FLAGS
             is_internet = family in (real.AF_INET, real.AF_INET6)
             if not is_internet or kind not in (real.SOCK_STREAM, real.SOCK_DGRAM):
-                refuse("opens a socket of the file system, or of another kind than TCP and UDP")()
+                refuse(
+                    "opens a Unix domain socket, or another socket that is neither TCP nor UDP"
+                )()
             end = Endpoint(takes_datagrams=kind == real.SOCK_DGRAM)
             if end.takes_datagrams:
                 end._take_linux_buffers()
             end._family, fileno = family, end.add_file()
         elif fileno not in files:
-            refuse("makes a socket of a real file")()
+            refuse("creates a socket from a real file descriptor")()
         elif files[fileno]._pipe is not None:
             fail(errno.ENOTSOCK)
         self._file = fileno
@@ -323,7 +325,7 @@ def socketpair(*kind: int) -> tuple[Socket, Socket]:
     """See `socket.socketpair`."""
     type = kind[1] if kind[1:] else real.SOCK_STREAM
     if type & ~_FLAGS != real.SOCK_STREAM:
-        refuse("opens a pair of sockets for datagrams")()
+        refuse("opens a datagram socket pair")()
     one, other = (Socket(type=type, fileno=end.add_file()) for end in _twins())
     return one, other
 

@@ -89,8 +89,8 @@ class Answers:
         self._open[command] -= 1
         if self._open[command] < 0:
             raise Violation(
-                f"answers: {command!r:.200} is in the committed log more often than clients asked "
-                "for it, without those who were told that it had no effect"
+                f"answers: {command!r:.200} is in the committed log more often than clients "
+                "requested it, not counting requests that were reported as failed"
             )
 
 

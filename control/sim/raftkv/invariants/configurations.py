@@ -54,9 +54,9 @@ class Configurations:
         for (_, before), (index, after) in pairwise(configurations):
             if are_disjoint(before, after):
                 raise Violation(
-                    f"configuration safety: {raft.id} is leader of term {raft.term}, and its "
-                    f"configuration at {index} has a majority without any member of a majority "
-                    f"of the one before: {told(raft)}"
+                    f"configuration safety: {raft.id} is leader of term {raft.term}, and a "
+                    f"majority of its configuration at {index} does not overlap with a majority of "
+                    f"the previous one: {told(raft)}"
                 )
 
     def _fit(self, raft: Raft) -> None:

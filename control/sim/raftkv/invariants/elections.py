@@ -55,7 +55,7 @@ def check_request(raft: Raft, disk: PersistedState, request: VoteRequest) -> Non
     if (request.last_term, request.last_index) != disk.newest:
         raise Violation(
             f"election safety: {raft.id} asks for votes with a log up to {request.last_index} of "
-            f"term {request.last_term}, but has one {_told(disk)}"
+            f"term {request.last_term}, but its actual log goes {_told(disk)}"
         )
 
 

@@ -193,7 +193,7 @@ class Invariants:
             _assert_order(node, index, previous, entry.term)
             if self._born.setdefault((index, entry.term), fact) != fact:
                 raise Violation(
-                    f"log matching: {node} has another entry at {index} in term {entry.term}"
+                    f"log matching: {node} has a different entry at {index} in term {entry.term}"
                 )
             previous = entry.term
 
@@ -205,7 +205,7 @@ class Invariants:
             previous = entry.term
             fact = self._born.get((index, entry.term))
             if fact is not None and fact[1] != entry.command:
-                raise Violation(f"log matching: {node} restarted with another entry at {index}")
+                raise Violation(f"log matching: {node} restarted with a different entry at {index}")
 
     def apply(self, raft: Raft, applied: int, first: int, entries: Sequence[Entry]) -> list[int]:
         """Check entries that a node applies after index `applied`; return the indexes that are
@@ -288,6 +288,6 @@ class Invariants:
 def _assert_order(node: NodeId, index: int, previous: int, term: int) -> None:
     if term < previous:
         raise Violation(
-            f"log matching: the log of {node} has an entry of term {term} at {index}, behind one "
-            f"of term {previous}"
+            f"log matching: the log of {node} has an entry of term {term} at {index}, after one of "
+            f"term {previous}"
         )

@@ -45,7 +45,7 @@ def test_a_service_needs_exactly_one_running_container() -> None:
     there = engine_with(container("a_db_1", service="db"), container("b_db_1", service="db"))
     with pytest.raises(UsageError, match=r"db has several containers.*: a_db_1, b_db_1$"):
         find(there, Cluster(("db",)))
-    with pytest.raises(UsageError, match=r"db9 is no running container .*: a_db_1, b_db_1$"):
+    with pytest.raises(UsageError, match=r"db9 is not a running container .*: a_db_1, b_db_1$"):
         find(there, Cluster(("db9",)))
 
 
@@ -60,10 +60,10 @@ def test_nodes_have_any_networks_or_that_of_another_container() -> None:
     [
         (container("c", "back", Privileged=True), "is privileged: .*remove `privileged`"),
         (container("c", "host", NetworkMode="host"), r"no network of its own .*mode: host\)"),
-        (container("c", NetworkMode="container:b"), "db1, db2: both have the network of b"),
+        (container("c", NetworkMode="container:b"), "db1, db2: both share the network of b"),
         (container("c", "back", LogConfig={"Type": "none"}), "keeps no log"),
         (container("c", "back", PidMode="host"), "remove `pid: host`"),
-        (container("c", "back", paused=True), "is paused; continue it first"),
+        (container("c", "back", paused=True), "is paused; unpause it first"),
         (container("c", "back", ipv6="fd00::2"), "db2: has an IPv6 address"),
     ],
 )

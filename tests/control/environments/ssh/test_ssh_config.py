@@ -138,7 +138,7 @@ class TestHosts:
         [
             (
                 {"env": "netns", "hosts": ["a"]},
-                "--hosts: only with --env ssh; the nodes of netns need no hosts",
+                "--hosts: only works with --env ssh; --env netns does not use hosts",
             ),
             (
                 {"env": "ssh", "hosts": ["a", "b", "c"], "nodes": 5},

@@ -268,7 +268,7 @@ def test_hosts_on_the_way_are_gone_through_and_checked(home: Path, sshd: Sshd) -
     with pytest.raises(MachineError, match=r"^gate .*its host key is not known"):
         connected()
     configure(home, sshd, "Host n1 gate\n  ProxyJump gate\n")
-    with pytest.raises(MachineError, match="more than 8 hosts in between"):
+    with pytest.raises(MachineError, match="more than 8 jump hosts"):
         connected()
 
 

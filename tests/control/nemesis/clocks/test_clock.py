@@ -134,7 +134,8 @@ def test_node_whose_clock_does_not_obey_is_refused(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(platform, "machine", lambda: json.dumps(_seen()))
     env.answers = dict.fromkeys(FIVE, Output(0, json.dumps(_seen()), ""))
     with pytest.raises(
-        MachineError, match=r"has no effect: the clock is \+0.0 ms off\. The preloaded library"
+        MachineError,
+        match=r"has no effect: the clock is \+0.0 ms off\. The node must be able to load",
     ):
         clock(env).set_up()
 
@@ -190,7 +191,7 @@ def test_processes_that_may_not_be_looked_into_are_told(
     monkeypatch.setattr(os, "geteuid", lambda: 12345)
     users, others, hidden = clock_page._processes(str(tmp_path))
     assert (users, others) == (0, [])
-    assert "allow it CAP_SYS_PTRACE" in str(hidden)
+    assert "grant it CAP_SYS_PTRACE" in str(hidden)
 
 
 class Preloading(Clock):
@@ -216,7 +217,7 @@ def test_database_is_started_with_what_all_its_faults_need(tmp_path: Path) -> No
         both = {"LD_PRELOAD": "/home/n2/clock_shim.so:/other.so", **page}
         assert environ(clock(), other) == both
         other.elsewhere = True
-        with pytest.raises(InternalError, match="two faults want LABRYS_CLOCK_PAGE"):
+        with pytest.raises(InternalError, match="two faults set LABRYS_CLOCK_PAGE"):
             environ(clock(), other)
 
 

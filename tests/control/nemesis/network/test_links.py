@@ -72,7 +72,10 @@ def test_links_flap_by_the_jump_to_a_chain_that_is_cut_at_first() -> None:
         ({"loss": {"percent": [101]}}, "each above 0 and at most 100"),
         ({"loss": {"targets": ["nobody"]}}, "unknown target 'nobody'"),
         ({"delay": {"delay_ms": [0]}}, "delay_ms: give at least one value, each above 0"),
-        ({"delay": {"jitter": 1.5}}, "jitter: must be a part of the delay, from 0 to 1, not 1.5"),
+        (
+            {"delay": {"jitter": 1.5}},
+            "jitter: must be a fraction of the delay, from 0 to 1, not 1.5",
+        ),
         ({"delay": {"jiter": 1}}, "did you mean 'jitter'?"),
         ({"bandwidth": {"kbit_s": [0]}}, "kbit_s: give at least one value, each from 1 to 1000000"),
         ({"bandwidth": {"kbit_s": []}}, "kbit_s: give at least one"),

@@ -306,9 +306,9 @@ def test_a_new_run_does_not_begin_with_damaged_data(env: LoopbackEnvironment) ->
         ({"damages": ["flips"]}, "unknown damage 'flips'; did you mean 'flip'"),
         ({"files": []}, "files: give at least one of log, snapshot, meta"),
         ({"files": ["logs"]}, "unknown file 'logs'; did you mean 'log'"),
-        ({"bits": [0]}, "bits: numbers from 1 to 10000, not 0"),
-        ({"bits": []}, "bits: numbers from 1 to 10000, not nothing"),
-        ({"cut_percent": [101]}, "cut_percent: more than 0 and at most 100, not 101"),
+        ({"bits": [0]}, "bits: must be numbers from 1 to 10000, not 0"),
+        ({"bits": []}, "bits: must be numbers from 1 to 10000, not nothing"),
+        ({"cut_percent": [101]}, "cut_percent: must be more than 0 and at most 100, not 101"),
         ({"targets": ["leaders"]}, "unknown target 'leaders'"),
     ],
 )

@@ -438,7 +438,10 @@ def test_a_torn_history_shows_what_was_written(tmp_path: Path) -> None:
     path.write_bytes(path.read_bytes()[:-20])
     data = report_data(read_run(folder))
     assert len(data.ops.index) == 55
-    assert "history.jsonl ends in half a line: the writer was stopped there" in data.notices
+    assert (
+        "history.jsonl ends in an incomplete line, because the process that wrote it was stopped"
+        in data.notices
+    )
 
 
 def test_an_empty_directory_gives_a_report_without_a_verdict(tmp_path: Path) -> None:

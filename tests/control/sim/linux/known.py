@@ -7,8 +7,8 @@ limit in `docs/simulator-limits.md`.
 REFUSED = {
     "python": {
         "urgent data": ["connections.urgent_data", "connections.urgent_data@remote"],
-        "a pair of sockets for datagrams": ["datagrams.unix_pair_keeps_borders"],
-        "a socket of the file system": [
+        "a datagram socket pair": ["datagrams.unix_pair_keeps_borders"],
+        "a Unix domain socket": [
             "datagrams.unix_abstract_name",
             "datagrams.unix_datagrams_by_name",
             "datagrams.unix_full_backlog",
@@ -31,8 +31,8 @@ REFUSED = {
             "processes.signal_wakes_a_loop",
         ],
         "one buffered file": ["servers.two_threads_read_one_file_object"],
-        "goes past Python": ["servers.sqlite_waits_for_a_lock"],
-        "the number of another file": ["polling.pipe_takes_the_number_of_a_file"],
+        "bypasses the simulation": ["servers.sqlite_waits_for_a_lock"],
+        "the descriptor of another file": ["polling.pipe_takes_the_number_of_a_file"],
         "waits for a real file": [
             "polling.closed_pipe",
             "polling.epoll_errors",

@@ -154,7 +154,8 @@ def test_a_program_on_the_users_path_is_found_in_a_script(spec_of, run, binary, 
 def test_a_machine_without_the_kernel_gets_one_error(spec_of, run, monkeypatch):
     monkeypatch.setattr(requirements, "obstacle", lambda: "it needs Linux 5.11")
     assert run(spec_of()).results["errors"] == [
-        "set-up: --env sim: registers needs the native kernel, which cannot run here: it needs "
+        "set-up: --env sim: registers needs system-call simulation, "
+        "which cannot run here: it needs "
         "Linux 5.11. Test it with --env netns or docker"
     ]
 

@@ -68,10 +68,13 @@ def test_methods_that_ask_nodes_reach_the_simulated_ones(tmp_path):
 @pytest.mark.parametrize(
     ("call", "why"),
     [
-        ("socket.socket().connect_ex(self.endpoint('n1'))", "db.py:8: this would look"),
-        ("socket.socket(2, 2).sendto(b'x', self.endpoint('n1'))", "db.py:8: this would look"),
-        ("subprocess.run(DIAL, shell=True)", "db.py:8: this would look"),
-        ("self.run(node, DIAL)", "a script has the files of its node, but no network"),
+        ("socket.socket().connect_ex(self.endpoint('n1'))", "db.py:8: this code tries to reach"),
+        (
+            "socket.socket(2, 2).sendto(b'x', self.endpoint('n1'))",
+            "db.py:8: this code tries to reach",
+        ),
+        ("subprocess.run(DIAL, shell=True)", "db.py:8: this code tries to reach"),
+        ("self.run(node, DIAL)", "can use its node's files, but not the network"),
     ],
 )
 def test_other_methods_are_refused(tmp_path, call, why):
@@ -91,4 +94,4 @@ DIALS = msgspec.structs.replace(WORKLOADS["register"], name="dials", client=clie
 """
     code, said = run(tmp_path, text, "--system", system, "--workload", "db.py:dials")
     assert code == 4, said
-    assert "db.py:9: this would look for the simulated node n1" in said
+    assert "db.py:9: this code tries to reach the simulated node n1" in said

@@ -333,7 +333,7 @@ def test_terms_and_leaders_are_read_in_the_log() -> None:
 @pytest.mark.parametrize("version", ["3.3.15", "new", "3.4.16; rm"])
 def test_release_that_labrys_cannot_start_is_refused(version: str) -> None:
     assert Etcd.parse_options({"version": "3.10.1"})["version"] == "3.10.1"
-    with pytest.raises(UsageError, match=r"a release from 3\.4 on, such as"):
+    with pytest.raises(UsageError, match=r"must be 3\.4 or later, such as"):
         Etcd.parse_options({"version": version})
 
 

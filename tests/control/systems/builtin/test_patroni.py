@@ -34,5 +34,5 @@ def test_without_a_leader_nothing_is_sent() -> None:
 
 
 def test_wrong_options_are_refused() -> None:
-    with pytest.raises(UsageError, match="ttl: at least 9 s, not 3"):
+    with pytest.raises(UsageError, match="ttl: must be at least 9 s, not 3"):
         Patroni.parse_options({"ttl": 3})

@@ -41,7 +41,7 @@ def test_wheel_is_unpacked_only_with_its_digest(
         )
         wheel.writestr(f"{info}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true")
         wheel.writestr(f"{info}/RECORD", "")
-    with pytest.raises(MachineError, match="is not unpacked: labrys does not know the digest"):
+    with pytest.raises(MachineError, match=r"was not unpacked, .* recognize the checksum"):
         Etcd.fetch("netns", {"version": "3.5.1"})
     assert not list(packages.cache().rglob("etcd"))
     pin(file, monkeypatch)
@@ -63,5 +63,7 @@ def test_release_without_a_digest_must_be_on_path(tmp_path: Path) -> None:
     assert "2.10.27" not in Nats.releases()
     program(tmp_path / "bin/nats-server", "echo nats-server: v2.10.27")
     assert Nats._server({"version": "2.10.27"}) == tmp_path / "bin/nats-server"
-    with pytest.raises(MachineError, match=r"digest it knows: .*put nats-server 2\.10\.2 on PATH"):
+    with pytest.raises(
+        MachineError, match=r"checksum it knows: .*put nats-server 2\.10\.2 on PATH"
+    ):
         Nats.fetch("netns", {"version": "2.10.2"})

@@ -106,7 +106,7 @@ def test_journal_can_be_left_out(system: PySyncObj, tmp_path: Path) -> None:
 
 def test_version_that_is_none_is_refused() -> None:
     with pytest.raises(
-        UsageError, match=r"--system-option version: write it as 0\.3\.17, not '>1'"
+        UsageError, match=r"--system-option version: expected a version such as 0\.3\.17, not '>1'"
     ):
         PySyncObj.parse_options({"version": ">1"})
 

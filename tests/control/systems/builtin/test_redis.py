@@ -295,7 +295,9 @@ def test_release_runs_where_its_libraries_are(
     options = Redis.parse_options({"version": "8.8.0"})
     Redis.fetch("netns", options)
     assert asked == ["redis-server=8.8.0"]
-    with pytest.raises(UsageError, match="version: use --env netns, not docker"):
+    with pytest.raises(
+        UsageError, match="version: choosing a version needs --env netns, not docker"
+    ):
         Redis.fetch("docker", options)
 
 

@@ -47,7 +47,7 @@ def test_nothing_is_executed_once_more_than_it_was_asked_for(request_: object) -
     answers = asked(request_)
     (command,) = map(encode_request, getattr(request_, "commands", [request_]))
     answers.execute(command, DONE)
-    with pytest.raises(Violation, match="more often than clients asked"):
+    with pytest.raises(Violation, match="more often than clients requested"):
         answers.execute(command, DONE)
 
 
@@ -58,7 +58,7 @@ def test_only_what_has_no_effect_is_called_so(answer: Answer, is_definite: bool)
     if not is_definite:
         answers.execute(encode_request(PUT), DONE)
         return
-    with pytest.raises(Violation, match="told that it had no effect"):
+    with pytest.raises(Violation, match="reported as failed"):
         answers.execute(encode_request(PUT), DONE)
 
 

@@ -25,7 +25,9 @@ CANDIDATE = raft("n2", Role.CANDIDATE)
 
 def test_a_candidate_names_the_end_of_its_log() -> None:
     request = VoteRequest(5, 10, 0, False, False)
-    with pytest.raises(Violation, match="a log up to 10 of term 0, but has one up to 10 of term 4"):
+    with pytest.raises(
+        Violation, match="a log up to 10 of term 0, but its actual log goes up to 10 of term 4"
+    ):
         check_request(CANDIDATE, disk(4, 10), request)
     check_request(CANDIDATE, disk(0, 10), request)
     # Since a late request was written, its sender may have followed a leader.

@@ -192,7 +192,7 @@ def test_an_entry_that_was_changed_on_a_disk_is_seen() -> None:
     promises.find("n1", told)
     changed = kept(5)
     changed.write("n1", Persist(5, 2, None, 1, (Entry(1, b"a"), Entry(2, b"c"))))
-    with pytest.raises(Violation, match="log matching: n1 restarted with another entry at 2"):
+    with pytest.raises(Violation, match="log matching: n1 restarted with a different entry at 2"):
         promises.find("n1", changed)
 
 
@@ -208,9 +208,9 @@ def test_terms_never_fall_in_a_log() -> None:
     invariants = Invariants()
     disk = PersistedState(BASE, HardState(3))
     entries = (Entry(2, b"a"), Entry(3, b"b"), Entry(2, b"c"))
-    with pytest.raises(Violation, match="an entry of term 2 at 3, behind one of term 3"):
+    with pytest.raises(Violation, match="an entry of term 2 at 3, after one of term 3"):
         invariants.store("n1", disk, Persist(3, 3, None, 1, entries))
-    with pytest.raises(Violation, match="an entry of term 2 at 3, behind one of term 3"):
+    with pytest.raises(Violation, match="an entry of term 2 at 3, after one of term 3"):
         invariants.find("n1", disk)
 
 
