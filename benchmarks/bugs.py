@@ -47,25 +47,27 @@ _FLAGS = ",\n".join(f"`{name}` needs `{' '.join(flags)}`" for name, flags in FLA
 _INTRODUCTION = f"""\
 # The seeded bugs
 
-`labrys-node --bug NAME` runs the node with a deliberate fault, and so do `labrys test` and `labrys
-hunt` with the same flag. Each fault is a small override of one part of the node, in `node/bugs/`;
-most were shipped in real systems. They show what a hunt finds.
+`labrys-node --bug NAME` runs the built-in store with a deliberate bug. `labrys test` and
+`labrys hunt` take the same flag. Each bug is a small override of one part of the node, in
+`node/bugs/`. Most of them have occurred in real systems.
 
-A hunt is `labrys hunt --bug NAME` and nothing else: the seed draws workload, nodes, faults, rhythm,
-load and sizes. Only {_FLAGS}.
+[The yardstick](../benchmarks/yardstick/README.md#results) reports how many of these bugs a hunt
+finds. The table below shows how hard each bug is to find with `labrys hunt --bug NAME`, where the
+seed chooses the workload, nodes, faults, timing, load and sizes. No other flags are used, except
+that {_FLAGS}.
 """
 _COLUMNS = """\
-The figures are those of commit 529e4ad6, where a hunt without invariants had no
-[small seeds](hunt-reference.md).
+The table was measured at commit 529e4ad6. Hunts with `--no-invariants` did not use
+[small seeds](hunt-reference.md) at that commit, so they now find more bugs than the table shows.
 
-- *Seeds*: how many it took until one was invalid; *over N* if none of N was. Of several hunts,
-  which begin at seeds far from each other, the median, and in brackets the least and the most.
-- *CPU s*: the processor time of a hunt.
-- *By clients alone*: the seeds with `--no-invariants`, which judges only what clients saw, as with
-  a database whose inside is unknown.
-- *Seen by*: the checker that reported the bug, and for `raft` the violated invariant.
-- *Shrunk to*: what `labrys shrink` leaves of the run: faults, and operations of clients (in
-  brackets those on the key that failed). Empty where that was not measured.
+- *Seeds*: the number of seeds until a run was invalid. *Over N* means that none of N seeds found
+  the bug. For several hunts from different first seeds, this is the median, followed by the range.
+- *CPU s*: the CPU time of a hunt, in seconds.
+- *By clients alone*: the number of seeds with `--no-invariants`, which checks only the client
+  history, as for a black-box database.
+- *Seen by*: the checker that reported the bug. For `raft`, the violated invariant follows.
+- *Shrunk to*: the faults and client operations that remain after `labrys shrink`. The number in
+  parentheses counts the operations on the failing key. An empty cell was not measured.
 """
 
 
@@ -220,23 +222,14 @@ def page(measured: Mapping[str, Sequence[Mapping[str, Any]]]) -> Iterator[str]:
     yield _INTRODUCTION
     yield from _method(measured)
     yield _COLUMNS
-    for invariants, how in ((True, ""), (False, " by clients alone")):
-        hunted = [_with(measured.get(name, ()), invariants=invariants) for name in BUGS]
-        told = [hunts for hunts in hunted if hunts]
-        found = [needed for needed in map(_median, told) if needed <= SEEDS]
-        if found:
-            yield (
-                f"A hunt finds {len(found)} of {len(told)} bugs{how}, "
-                f"half of them within {_of(statistics.median_high(found), 'seed')}."
-            )
     sizes = [size for hunts in measured.values() if (size := _size(hunts)) is not None]
     if sizes:
         faults = statistics.median_high(size["faults"] for size in sizes)
         on_key = [s["operations"] if s["on_key"] is None else s["on_key"] for s in sizes]
         yield (
-            f"Of {len(sizes)} that were shrunk, {_of(faults, 'fault')} and "
-            f"{_of(statistics.median_high(on_key), 'operation')} are left in the median, "
-            "on the key that failed if it is about one."
+            f"The median of the {len(sizes)} shrunk runs has {_of(faults, 'fault')} and "
+            f"{_of(statistics.median_high(on_key), 'operation')}.\nIf a finding is about one key, "
+            "only the operations on that key are counted."
         )
     yield ""
     yield (
@@ -251,12 +244,12 @@ def page(measured: Mapping[str, Sequence[Mapping[str, Any]]]) -> Iterator[str]:
                 f"| {subject} | `{name}` | {bug.description} | {_seeds(hunts)} | {_cost(hunts)} "
                 f"| {_seeds(alone)} | {_seers(hunts)} | {_shrunk(hunts)} |"
             )
-    yield "\n## What goes wrong in each\n"
+    yield "\n## How each bug works\n"
     for subject, bugs in SUBJECTS.items():
         yield f"### {subject[0].upper()}{subject[1:]}\n"
         for name, bug in bugs.items():
             yield f"- **`{name}`** {bug.mechanism} *Seen in:* {bug.seen_in.rstrip('.')}."
-            yield f"  *Should be seen by:* {bug.seen_by}."
+            yield f"  *Should be detected by:* {bug.seen_by}."
         yield ""
 
 
@@ -268,8 +261,8 @@ def _method(measured: Mapping[str, Sequence[Mapping[str, Any]]]) -> Iterator[str
     some = "" if len(counts) == 1 else "up to "
     yield (
         f"`python -m benchmarks.bugs --hunts {max(counts)} --seeds {seeds}` measures the figures "
-        f"and writes this page:\n{some}{_of(max(counts), 'hunt')} of at most {seeds} seeds for "
-        "each bug, with invariants and without."
+        f"and writes this page.\nIt runs {some}{_of(max(counts), 'hunt')} of at most {seeds} seeds "
+        "for each bug, both with and without invariants."
     )
 
 

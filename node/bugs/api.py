@@ -35,11 +35,11 @@ _INDEFINITE, _DEFINITE = b'"definite":false', b'"definite":true'
 
 
 class CasAtPropose(Service):
-    """Compares when it takes a compare-and-set in, and then only sets.
+    """Evaluates a compare-and-set when it is proposed, and then replicates a plain write.
 
-    What is still on its way through the log is not seen.
+    The comparison misses writes that are in the log but not yet applied.
 
-    Seen in: a class of bugs of stores that check a condition before they replicate.
+    Seen in: stores that check a condition before they replicate.
     Seen by: linearizable
     """
 
@@ -55,12 +55,11 @@ class CasAtPropose(Service):
 
 
 class AnswerByIndex(Service):
-    """Tells whoever waits at an index that it succeeded, whatever entry was committed there.
+    """Reports success to the client waiting for a log index, whichever entry was committed there.
 
-    A deposed leader answers so for entries that another one has overwritten.
+    A deposed leader thus acknowledges writes that another leader has overwritten.
 
-    Seen in: a class of bugs of services on top of Raft; goraft, whose clients wait for an index,
-    waits for ever instead.
+    Seen in: services built on Raft; goraft's clients also wait for an index, but hang instead.
     Seen by: linearizable
     """
 
@@ -85,7 +84,7 @@ class AnswerByIndex(Service):
 class AckOnForward(Service):
     """A follower answers a write with success as soon as it has passed it on to the leader.
 
-    Seen in: a class of bugs: a proxy that answers before the one behind it.
+    Seen in: proxies that respond before their backend does.
     Seen by: linearizable
     """
 
@@ -100,9 +99,9 @@ class AckOnForward(Service):
 
 
 class MixReplies(Service):
-    """Takes a leader's answer for that to the oldest request that waits for one.
+    """Matches each response from the leader to the oldest pending request, not to its own request.
 
-    Seen in: a class of bugs of proxies that count on answers in the order of the questions.
+    Seen in: proxies that expect responses in the order of the requests.
     Seen by: linearizable
     """
 
@@ -130,7 +129,7 @@ class FullMeansFailed(Service):
 
 
 class TooLongMeansFailed(Service):
-    """Tells the client of a follower that nothing was written when the answer is too long for it.
+    """A follower reports a write as failed when the leader's response is too long to forward.
 
     Seen in: labrys 0.2.0, whose hunts had no answer that was long enough.
     Seen by: linearizable, with transactions that write and read
@@ -141,11 +140,11 @@ class TooLongMeansFailed(Service):
 
 
 class TxnInPieces(Service):
-    """Executes the operations of a transaction one by one, each when the one before it is done.
+    """Executes the operations of a transaction as separate commands, one after the other.
 
-    What comes between them sees half of it, and what goes wrong between them leaves half of it.
+    Other clients can see a partial transaction, and a failure can leave it half applied.
 
-    Seen in: a class of bugs of stores whose transactions are no more than batches.
+    Seen in: stores whose transactions are only batches.
     Seen by: transactions, bank
     """
 

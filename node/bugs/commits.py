@@ -22,12 +22,12 @@ class _CommitsAlone(Leadership):
 
 
 class EarlyAck(UncheckedRaft):
-    """Takes an entry for committed as soon as it is in the leader's own log.
+    """Treats an entry as committed as soon as it is in the leader's own log.
 
-    A leader that acknowledges alone does not check whether it still has a majority, either.
+    The leader also never checks whether it still has a majority.
 
-    Seen in: every store with asynchronous replication that is taken for more, such as Redis with
-    Sentinel.
+    Seen in: every store with asynchronous replication that is assumed to be safe, such as Redis
+    with Sentinel.
     Seen by: raft (durability), linearizable
     """
 
@@ -43,9 +43,9 @@ class _CommitsAnyTerm(Leadership):
 
 
 class CommitOldTerm(UncheckedRaft):
-    """Commits whatever a majority holds, of any term, and opens its term without an entry.
+    """Commits entries of any term once a majority has them, and appends no entry when elected.
 
-    A later leader may still lack it, and cut it: figure 8 of the Raft paper.
+    A later leader may lack such an entry and overwrite it, as in figure 8 of the Raft paper.
 
     Seen in: goraft, which does not compare the entry's term.
     Seen by: raft (commit rule)
@@ -90,9 +90,10 @@ class CountLateSuccess(UncheckedRaft):
 
 
 class CountLateDisk(UncheckedRaft):
-    """Counts what its disk confirms as its copy, whatever term it was written in.
+    """Counts a completed disk write as its own copy of an entry, even if it is from an earlier
+    term.
 
-    Another leader may have replaced the entry meanwhile, and this node leads again.
+    Another leader may have replaced the entry before this node became leader again.
 
     Seen in: etcd's raft, whose notes on asynchronous storage writes describe this ABA problem.
     Seen by: raft (acknowledgements)
@@ -103,9 +104,9 @@ class CountLateDisk(UncheckedRaft):
 
 
 class SkipTheRest(UncheckedRaft):
-    """Takes all committed entries for executed after the first part of them.
+    """Applies only the first batch of newly committed entries, and skips the rest.
 
-    That happens only when more is committed at once than is executed at once.
+    This only happens when more entries are committed at once than fit in one batch.
 
     Seen in: etcd #10063, CockroachDB #28918: entries beyond the size limit were never applied.
     Seen by: raft (monotone commit), linearizable
@@ -135,7 +136,7 @@ BUGS = {
         "the leader's disk confirms an entry that was replaced since", CountLateDisk
     ),
     "skip-the-rest": variant(
-        "what is too much to be executed at once is forgotten", SkipTheRest, _LetsTheSkippedWait
+        "committed entries beyond one batch are skipped", SkipTheRest, _LetsTheSkippedWait
     ),
     "own-copy-at-once": variant("the leader's copy counts before it is on disk", OwnCopyAtOnce),
 }

@@ -17,9 +17,9 @@ from labrys.node.storage.frames import HEADER_BYTES, Damaged, frame_size, is_sou
 
 
 class LoseTail(Storage):
-    """Comes back without the newest entries, as if they had never been flushed.
+    """Restarts without its newest entries, as if they had never been flushed.
 
-    Seen in: a class of bugs: of the store, or of a disk that lies about what it has flushed.
+    Seen in: faulty stores, and disks that lie about what they have flushed.
     Seen by: raft (persisted state, leader completeness)
     """
 
@@ -69,9 +69,9 @@ class NewUnflushed(_Wrapped):
 
 
 class SkipFsync(Storage):
-    """Acknowledges entries, terms and votes as soon as the kernel has them: never flushes the log.
+    """Never flushes its log: acknowledges entries, terms and votes once the kernel has them.
 
-    Whatever is left of it after a power failure is taken for the whole.
+    After a power failure, it treats whatever is left of the log as complete.
 
     Seen in: NATS JetStream 2.12.1, which flushes every two minutes; PySyncObj's journal.
     Seen by: raft (persisted state, durability)
@@ -85,12 +85,12 @@ class SkipFsync(Storage):
 
 
 class IgnoreFlushError(Storage):
-    """Continues when a flush fails, as if the next one made up for it.
+    """Ignores a failed flush, as if the next flush would write the data.
 
-    The kernel may have dropped what it could not write, and calls the next flush a success.
+    The kernel may have dropped that data, and still reports success for the next flush.
 
     Seen in: PostgreSQL up to 11.1, which called fsync again and believed it.
-    Seen by: raft (persisted state), on disks that err
+    Seen by: raft (persisted state), on disks that return errors
     """
 
     def __init__(
@@ -120,13 +120,13 @@ class _HopefulFile:
 
 
 class TrustPageCache(Storage):
-    """Takes what it reads after a restart for durable, although the flush before it failed.
+    """Treats everything that it reads after a restart as durable, even if its flush failed.
 
-    The kernel still has the data in memory and calls it clean, so one more flush writes nothing.
-    The node acknowledges entries that the next power failure takes away.
+    The kernel still caches the data but marks it as clean, so another flush writes nothing. The
+    node then acknowledges entries that the next power failure destroys.
 
     Seen in: the first release of this node; Rebello et al. describe the class (ATC 2020).
-    Seen by: raft (persisted state), on disks that err and then lose their power
+    Seen by: raft (persisted state), on disks that return errors and then lose power
     """
 
     def __init__(
@@ -144,9 +144,9 @@ class _Trusting(_Wrapped):
 
 
 class CutTheMiddle(Storage):
-    """Takes damage in the middle of the log for a torn end, and cuts off all that follows.
+    """Mistakes damage in the middle of the log for a torn write, and truncates the log there.
 
-    The node forgets what it has acknowledged, and votes and leads without it.
+    The node forgets entries that it has acknowledged, but still votes and becomes leader.
 
     Seen in: NATS JetStream 2.12.1; the stores that Alagappan et al. studied (FAST 2018).
     Seen by: raft (persisted state, leader completeness), with damaged files
@@ -158,9 +158,9 @@ class CutTheMiddle(Storage):
 
 
 class LeaveTornTail(CutTheMiddle):
-    """Leaves a torn end where it is and writes behind it; the next start reads up to it only.
+    """Appends after a torn write instead of removing it. The next start stops reading there.
 
-    Seen in: a class of bugs of goraft's kind, which read anything there as entries after a restart.
+    Seen in: stores like goraft, which read any bytes in the log as entries after a restart.
     Seen by: raft (persisted state)
     """
 
@@ -171,9 +171,10 @@ class LeaveTornTail(CutTheMiddle):
 
 
 class SkipChecksum(Storage):
-    """Uses the records that it reads back without checking them, and skips what cannot be decoded.
+    """Does not verify the checksums of log records, and skips records that it cannot decode.
 
-    It still looks where records end, and at the members: else it would lose its tail or be cut off.
+    It still checks record boundaries and membership entries, because it would otherwise lose the
+    end of its log or be cut off from the cluster.
 
     Seen in: goraft; NATS JetStream 2.12.1.
     Seen by: raft (log matching, state machine safety), with damaged files
@@ -240,5 +241,5 @@ BUGS = {
     "cut-the-middle": variant(
         "damage in the middle of the log is cut off like a torn end", CutTheMiddle
     ),
-    "leave-torn-tail": variant("new entries are written behind a torn end", LeaveTornTail),
+    "leave-torn-tail": variant("new entries are written after a torn write", LeaveTornTail),
 }

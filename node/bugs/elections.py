@@ -13,13 +13,13 @@ from labrys.node.storage.durable_log import Received, Storage
 
 
 class ForgetVote(Storage):
-    """Does not write term and vote down, only that the node is no observer any more.
+    """Does not persist its term and vote, only the fact that it is no longer an observer.
 
-    After a restart the node votes again in a term in which it has voted, or follows a leader of
-    old. Without pre-vote and leader stickiness, which make up for much of it.
+    After a restart, the node votes twice in one term or follows an outdated leader. Pre-vote and
+    leader stickiness are disabled, because they would hide much of this.
 
     Seen in: PySyncObj, whose journal holds neither term nor vote.
-    Seen by: raft (persisted state, terms that fall, election safety)
+    Seen by: raft (persisted state, decreasing terms, election safety)
     """
 
     def write(self, batches: Sequence[Persist]) -> list[Received]:
@@ -33,10 +33,10 @@ def _without_vote(batch: Persist) -> Persist:
 
 
 class VoteTwice(UncheckedRaft):
-    """Votes for whoever asks, also for a second candidate of the same term.
+    """Votes for every candidate that asks, even for a second one in the same term.
 
-    Seen in: suspected behind two leaders of one term in Jepsen's runs of dqlite (canonical/raft
-    #386).
+    Seen in: the suspected cause of two leaders in one term in Jepsen's runs of dqlite
+    (canonical/raft #386).
     Seen by: raft (election safety, persisted state)
     """
 
@@ -45,10 +45,10 @@ class VoteTwice(UncheckedRaft):
 
 
 class VoteBeforeDisk(UncheckedRaft):
-    """Grants a vote before it is on disk: who is killed in between may vote once more.
+    """Grants a vote before it is on disk, so a node that is killed in between can vote again.
 
-    Seen in: a class of bugs; that of PySyncObj, whose votes never reach the disk, with a flush that
-    comes late.
+    Seen in: a general class of bugs, and a milder form of PySyncObj's, whose votes never reach the
+    disk.
     Seen by: raft (persisted state)
     """
 
@@ -64,9 +64,9 @@ def sent_early(effects: Effects, kind: type) -> Effects:
 
 
 class AnyLogWins(UncheckedRaft):
-    """Votes for a candidate without a look at its log.
+    """Votes for a candidate without checking its log.
 
-    Seen in: a class of bugs, against section 5.4.1 of the Raft paper.
+    Seen in: a general class of bugs; it violates section 5.4.1 of the Raft paper.
     Seen by: raft (leader completeness)
     """
 
@@ -75,12 +75,11 @@ class AnyLogWins(UncheckedRaft):
 
 
 class LeadAfterStepDown(WithoutPreVote):
-    """Becomes leader when the votes are enough, although it is no longer a candidate.
+    """Becomes leader once it has enough votes, even if it is no longer a candidate.
 
-    The votes of one term then make it leader of a newer one, for which it has no votes. There is no
-    pre-vote.
+    Votes from one term then make it the leader of a later term. Pre-vote is disabled.
 
-    Seen in: goraft, whose becomeLeader does not look again whether it is still a candidate.
+    Seen in: goraft, whose becomeLeader does not check whether it is still a candidate.
     Seen by: raft (election safety, persisted state)
     """
 
@@ -100,11 +99,11 @@ class LeadAfterStepDown(WithoutPreVote):
 
 
 class SpeakAfterStepDown(UncheckedRaft):
-    """Sends one more round as if it led, in the newer term that has just deposed it.
+    """After being deposed, sends one more round of entries as the leader of the new term.
 
-    Followers believe it, and put its entries in the place of those of the true leader.
+    Followers accept them and overwrite the real leader's entries.
 
-    Seen in: goraft, whose heartbeat does not look at the role again.
+    Seen in: goraft, whose heartbeat does not check the role again.
     Seen by: raft (election safety)
     """
 
@@ -121,10 +120,10 @@ class SpeakAfterStepDown(UncheckedRaft):
 
 
 class CountLateVotes(WithoutPreVote):
-    """Counts a vote in whatever campaign it arrives.
+    """Counts a vote without checking which election it belongs to.
 
-    A vote that was asked for in an earlier term elects a leader in this one, whose majority may
-    have voted for another.
+    A late vote from an earlier term can elect a leader, although the majority may have voted for
+    another node in this term.
 
     Seen in: goraft, which does not compare the term of the answer.
     Seen by: raft (election safety)
@@ -138,13 +137,13 @@ class CountLateVotes(WithoutPreVote):
 
 BUGS = {
     "forget-vote": variant(
-        "term and vote are lost on restart, and no pre-vote makes up for it",
+        "term and vote are lost on restart, and pre-vote is disabled",
         ForgetVote,
         WithoutPreVote,
     ),
     "vote-twice": variant("two candidates of one term get the same vote", VoteTwice),
     "vote-before-disk": variant("a vote is given before it is on disk", VoteBeforeDisk),
-    "any-log-wins": variant("a vote is given without a look at the candidate's log", AnyLogWins),
+    "any-log-wins": variant("a vote is given without checking the candidate's log", AnyLogWins),
     "lead-after-step-down": variant(
         "a node that is no longer a candidate becomes leader", LeadAfterStepDown
     ),

@@ -31,9 +31,9 @@ class _WallClockLeadership(Leadership):
 
 
 class WallClockLease(UncheckedRaft):
-    """Measures its lease by the wall clock: set back, the clock makes the lease longer.
+    """Measures its lease with the wall clock, so setting the clock back extends the lease.
 
-    Seen in: every Go program before there was Go 1.9, which had no other clock.
+    Seen in: Go programs before Go 1.9, which had no other clock.
     Seen by: raft (leases), linearizable, with lease reads
     """
 
@@ -62,12 +62,12 @@ class _LeaseFromAnswer(Leadership):
 
 
 class LeaseFromAnswer(UncheckedRaft):
-    """Lets the lease begin when a majority has answered, and last an election timeout.
+    """Starts its lease, which lasts one election timeout, when a majority has responded.
 
-    The followers count that timeout from when they were asked, so with slow answers the lease lasts
-    longer. It leaves nothing for clocks that run at different rates, either.
+    The followers start their timeout when they receive the request, so slow responses make the
+    lease last too long. There is also no margin for clock drift.
 
-    Seen in: Consul of 2014, whose lease lasted as long as its followers waited.
+    Seen in: Consul in 2014, whose lease lasted as long as its followers' timeout.
     Seen by: raft (leases), linearizable, with lease reads
     """
 
@@ -80,9 +80,9 @@ class _LeaseAcrossPause(Leadership):
 
 
 class LeaseAcrossPause(UncheckedRaft):
-    """Checks the lease by the time of its last turn, and answers after a pause.
+    """Checks its lease against an outdated timestamp, so it still answers after a pause.
 
-    Seen in: etcd #20418, where a process that was paused went on with a lease that was over.
+    Seen in: etcd #20418, where a paused process continued with an expired lease.
     Seen by: raft (leases), linearizable, with lease reads
     """
 
@@ -95,9 +95,9 @@ class _LeaseAfterTransfer(Leadership):
 
 
 class LeaseAfterHandingOver(UncheckedRaft):
-    """Keeps its lease when it has told another node to campaign at once.
+    """Keeps its lease after it has told another node to start an election immediately.
 
-    Seen in: a class of bugs, against sections 3.10 and 6.4.1 of the Raft dissertation.
+    Seen in: a general class of bugs; it violates sections 3.10 and 6.4.1 of the Raft dissertation.
     Seen by: raft (leases), linearizable, with lease reads
     """
 
@@ -106,7 +106,7 @@ class LeaseAfterHandingOver(UncheckedRaft):
 
 BUGS = {
     "lease-wall-clock": variant(
-        "the lease of lease reads is measured by the wall clock", WallClockLease, _TellsTheTimeOfDay
+        "the read lease is measured with the wall clock", WallClockLease, _TellsTheTimeOfDay
     ),
     "lease-from-answer": variant("the lease begins when it is confirmed", LeaseFromAnswer),
     "lease-across-pause": variant(

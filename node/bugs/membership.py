@@ -24,11 +24,12 @@ class _ChangesAtOnce(Leadership):
 
 
 class ChangeAtOnce(UncheckedRaft):
-    """Puts the new members in the place of the old ones in one step, several at a time.
+    """Replaces several members in a single step.
 
-    Majorities of the old and of the new members may not overlap.
+    A majority of the old members may not overlap with a majority of the new ones.
 
-    Seen in: a class of bugs, against which chapter 4 of the Raft dissertation has joint consensus.
+    Seen in: a general class of bugs, which joint consensus prevents (chapter 4 of the Raft
+    dissertation).
     Seen by: raft (configuration safety)
     """
 
@@ -45,9 +46,9 @@ class _CountsEverybody(Configuration, frozen=True):
 
 
 class CountLearners(UncheckedRaft):
-    """Counts all members in one majority: learners, and both sides of a change together.
+    """Counts learners, old members and new members together in a single majority.
 
-    Seen in: a class of bugs, against sections 4.2.1 and 4.3 of the Raft dissertation.
+    Seen in: a general class of bugs; it violates sections 4.2.1 and 4.3 of the Raft dissertation.
     Seen by: raft (durability, election safety)
     """
 
@@ -57,9 +58,9 @@ class CountLearners(UncheckedRaft):
 
 
 class OldMembersIgnored(UncheckedRaft):
-    """Decides by the new members alone while a change is under way.
+    """Needs only a majority of the new members while a membership change is in progress.
 
-    Seen in: a class of bugs, against section 4.3 of the Raft dissertation.
+    Seen in: a general class of bugs; it violates section 4.3 of the Raft dissertation.
     Seen by: raft (durability, election safety)
     """
 
@@ -71,8 +72,8 @@ class OldMembersIgnored(UncheckedRaft):
 class NextStepTooEarly(UncheckedRaft):
     """Begins the next step of a membership change before the last one is committed.
 
-    Seen in: a class of bugs; Ongaro's correction of 2015 for changes of one member is about two
-    changes from one base that overlap.
+    Seen in: a class of bugs; Ongaro's 2015 correction for single-member changes concerns two
+    overlapping changes from the same configuration.
     Seen by: raft (configuration safety)
     """
 
@@ -82,9 +83,10 @@ class NextStepTooEarly(UncheckedRaft):
 
 
 class RejoinAsVoter(UncheckedRaft):
-    """Votes and acknowledges at once without its data, as if it had never voted before.
+    """Votes and acknowledges right after losing its data, as if it had never voted before.
 
-    Seen in: RethinkDB 2.2.3, whose reconfiguration let nodes forget; etcd #6982 warns of it.
+    Seen in: RethinkDB 2.2.3, whose reconfiguration let nodes lose their state; etcd #6982 warns of
+    it.
     Seen by: raft (durability, leader completeness)
     """
 

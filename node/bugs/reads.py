@@ -13,9 +13,9 @@ from labrys.node.raft.server_state import ServerState
 
 
 class StaleRead(UncheckedRaft):
-    """Answers reads at once, whether or not it leads.
+    """Answers reads immediately, whether or not it is the leader.
 
-    Seen in: etcd and Consul of 2014, where a deposed leader answered; jgroups-raft #208.
+    Seen in: etcd and Consul in 2014, where a deposed leader answered; jgroups-raft #208.
     Seen by: raft (reads), linearizable
     """
 
@@ -40,12 +40,12 @@ class _ConfirmsReadsAtOnce(Leadership):
 
 
 class ReadBeforeOwnCommit(UncheckedRaft):
-    """A new leader names an index for reads before it has committed an entry of its term.
+    """A new leader chooses a read index before it has committed an entry in its own term.
 
-    It may not know yet that its predecessor committed more.
+    It may not know yet that its predecessor committed more entries.
 
-    Seen in: a class of bugs, against section 6.4 of the Raft dissertation; etcd holds such reads
-    back.
+    Seen in: a general class of bugs; it violates section 6.4 of the Raft dissertation; etcd holds
+    such reads back.
     Seen by: raft (reads), linearizable
     """
 
@@ -53,9 +53,9 @@ class ReadBeforeOwnCommit(UncheckedRaft):
 
 
 class ReadBeforeApply(UncheckedRaft):
-    """Answers when the index of a read is confirmed, and does not wait until it is applied.
+    """Answers as soon as the read index is confirmed, without waiting until it is applied.
 
-    Seen in: a class of bugs, against section 6.4 of the Raft dissertation.
+    Seen in: a general class of bugs; it violates section 6.4 of the Raft dissertation.
     Seen by: raft (reads), linearizable
     """
 
@@ -77,9 +77,9 @@ class _CountsOlderRounds(Leadership):
 
 
 class CountOlderRounds(UncheckedRaft):
-    """Takes answers to a heartbeat from before the read for a confirmation.
+    """Confirms a read with responses to a heartbeat that was sent before the read began.
 
-    Meanwhile another leader may have been elected.
+    Another leader may have been elected in the meantime.
 
     Seen in: etcd #20418, where answers to an earlier request confirmed a later one.
     Seen by: raft (reads), linearizable

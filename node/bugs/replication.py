@@ -12,9 +12,9 @@ from labrys.node.raft.messages import AppendReply, AppendRequest, Entry, NodeId
 
 
 class NeverCut(UncheckedRaft):
-    """Keeps a conflicting end of its log: an entry that has its index is taken for the right one.
+    """Keeps conflicting entries, because it assumes that any entry at the right index is correct.
 
-    Seen in: a class of bugs of the willemt and RedisLabs family of Raft libraries.
+    Seen in: a class of bugs in the willemt and RedisLabs family of Raft libraries.
     Seen by: raft (log matching, state machine safety)
     """
 
@@ -24,11 +24,11 @@ class NeverCut(UncheckedRaft):
 
 
 class CutOnEveryAppend(UncheckedRaft):
-    """Drops all that follows the previous index of any request, also of one that comes late.
+    """Truncates its log after the previous index of every append request, even a delayed one.
 
-    Entries that were acknowledged are gone until they are sent again.
+    Acknowledged entries are lost until the leader sends them again.
 
-    Seen in: PySyncObj, which always cuts behind the previous index.
+    Seen in: PySyncObj, which always truncates after the previous index.
     Seen by: raft (persisted state)
     """
 
@@ -39,9 +39,10 @@ class CutOnEveryAppend(UncheckedRaft):
 
 
 class IgnorePreviousTerm(UncheckedRaft):
-    """Appends wherever the index before is there, of whatever term it is.
+    """Appends entries if the previous index exists, without checking its term.
 
-    Seen in: a class of bugs, against the consistency check of section 5.3 of the Raft paper.
+    Seen in: a general class of bugs; it violates the consistency check in section 5.3 of the Raft
+    paper.
     Seen by: raft (log matching)
     """
 
@@ -53,10 +54,10 @@ class IgnorePreviousTerm(UncheckedRaft):
 
 
 class AckBeforeDisk(UncheckedRaft):
-    """Acknowledges entries when it has received them, and writes them down afterwards.
+    """Acknowledges entries on receipt, and only then writes them to disk.
 
-    Seen in: a class of bugs of stores with a thread for the disk, against which etcd's note on
-    asynchronous storage writes warns.
+    Seen in: stores with a separate disk thread; etcd's note on asynchronous storage writes warns
+    about it.
     Seen by: raft (persisted state, durability)
     """
 
@@ -82,7 +83,7 @@ class CommitBeyondVouched(UncheckedRaft):
 class ApplyOnAppend(UncheckedRaft):
     """A follower applies entries as it receives them, committed or not.
 
-    Seen in: a class of bugs; aborted reads of this kind were in Redis-Raft of 2020.
+    Seen in: a general class of bugs; Redis-Raft had aborted reads of this kind in 2020.
     Seen by: raft (durability, state machine safety)
     """
 
@@ -94,12 +95,14 @@ class ApplyOnAppend(UncheckedRaft):
 BUGS = {
     "never-cut": variant("conflicting entries at the end of the log are kept", NeverCut),
     "cut-on-every-append": variant(
-        "each request cuts the log behind its entries", CutOnEveryAppend
+        "each request truncates the log after its entries", CutOnEveryAppend
     ),
     "ignore-previous-term": variant(
-        "entries are appended behind one of another term", IgnorePreviousTerm
+        "entries are appended after a mismatched term", IgnorePreviousTerm
     ),
-    "ack-before-disk": variant("a follower acknowledges before its disk", AckBeforeDisk),
+    "ack-before-disk": variant(
+        "a follower acknowledges entries before they are on disk", AckBeforeDisk
+    ),
     "commit-beyond-vouched": variant(
         "a follower commits entries that may differ from the leader's", CommitBeyondVouched
     ),

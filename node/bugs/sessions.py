@@ -14,10 +14,10 @@ from labrys.node.state_machine.machine import Machine
 
 
 class ExecuteAgain(Machine):
-    """Executes a command as often as it stands in the log.
+    """Executes a command every time that it appears in the log, including retries.
 
-    Seen in: goraft, where a set that is sent again is a second entry; stores without sessions.
-    Seen by: raft (exactly-once sessions), linearizable, with clients that send again
+    Seen in: goraft, where a retried write becomes a second entry; stores without sessions.
+    Seen by: raft (exactly-once sessions), linearizable, with clients that retry
     """
 
     def _once(self, once: Once) -> Outcome:
@@ -27,12 +27,12 @@ class ExecuteAgain(Machine):
 
 
 class ForgetAnswers(Machine):
-    """Keeps its sessions in snapshots, but not the outcomes of their commands.
+    """Stores sessions in snapshots, but not the results of their commands.
 
-    After a restart or an install, what is sent again is executed again.
+    After a restart or a snapshot installation, a retried command is executed again.
 
-    Seen in: a class of bugs, against section 6.3 of the Raft dissertation.
-    Seen by: raft (state machine safety), with clients that send again
+    Seen in: a general class of bugs; it violates section 6.3 of the Raft dissertation.
+    Seen by: raft (state machine safety), with clients that retry
     """
 
     @classmethod
@@ -44,11 +44,11 @@ class ForgetAnswers(Machine):
 
 
 class DuplicateSaysOk(Machine):
-    """Answers a command that was sent again with success, whatever its outcome was the first time.
+    """Reports success for a retried command, whatever its original result was.
 
-    Seen in: eliben's part5kv, which keeps the last number of a client and no answer, likely; a
-    class of bugs.
-    Seen by: raft (exactly-once sessions), linearizable, with clients that send again
+    Seen in: probably eliben's part5kv, which keeps a client's last request number but not its
+    result.
+    Seen by: raft (exactly-once sessions), linearizable, with clients that retry
     """
 
     def _once(self, once: Once) -> Outcome:
@@ -59,11 +59,11 @@ class DuplicateSaysOk(Machine):
 
 
 class ExecuteForgotten(Machine):
-    """Executes a command again whose answer is no longer kept.
+    """Executes a retried command again if its result has been discarded.
 
     Seen in: Apache Ratis, RATIS-1873: requests that came again after their entry in the retry cache
     had expired were executed twice.
-    Seen by: raft (exactly-once sessions), with clients that send again
+    Seen by: raft (exactly-once sessions), with clients that retry
     """
 
     def _once(self, once: Once) -> Outcome:
@@ -74,9 +74,9 @@ class ExecuteForgotten(Machine):
 
 
 class LocalExpiry(Machine):
-    """Lets sessions end by the clock of each replica, not by the time that stands in the log.
+    """Expires sessions by each replica's own clock instead of the timestamps in the log.
 
-    Seen in: a class of bugs, against section 6.3 of the Raft dissertation.
+    Seen in: a general class of bugs; it violates section 6.3 of the Raft dissertation.
     Seen by: raft (state machine safety), with clients that have sessions
     """
 

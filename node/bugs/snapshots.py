@@ -16,7 +16,7 @@ from labrys.node.storage.snapshots import CorruptSnapshot, Snapshots
 
 
 class OffByOne(UncheckedRaft):
-    """Says that a snapshot ends one entry earlier than it does: that entry is applied twice.
+    """Labels a snapshot with an index that is one too low, so that entry is applied twice.
 
     Seen in: RedisLabs/raft #49.
     Seen by: raft (state machine safety)
@@ -31,11 +31,11 @@ class OffByOne(UncheckedRaft):
 
 
 class WithoutMembers(UncheckedRaft):
-    """Notes the oldest members that it remembers in a snapshot, not those of its index.
+    """Stores its oldest known membership in a snapshot, not the one at the snapshot's index.
 
-    Who starts from the snapshot follows members of old.
+    A node that starts from the snapshot uses an outdated membership.
 
-    Seen in: a class of bugs, against section 7 of the Raft paper.
+    Seen in: a general class of bugs; it violates section 7 of the Raft paper.
     Seen by: raft (configuration safety)
     """
 
@@ -45,9 +45,9 @@ class WithoutMembers(UncheckedRaft):
 
 
 class NewestMembers(UncheckedRaft):
-    """Notes its newest members in a snapshot, even if they are not committed yet.
+    """Stores its newest membership in a snapshot, even if it is not committed yet.
 
-    When another leader takes them back, nothing is left to return to.
+    If another leader reverts the change, the node no longer has the previous membership.
 
     Seen in: canonical/raft #250, the library of dqlite.
     Seen by: raft (configuration safety)
@@ -59,9 +59,9 @@ class NewestMembers(UncheckedRaft):
 
 
 class StaleMembers(UncheckedRaft):
-    """Keeps uncommitted members that it knows when a leader's snapshot replaces its log.
+    """Keeps an uncommitted membership when the leader's snapshot replaces its log.
 
-    The snapshot covers their entry, which another leader has overwritten.
+    The snapshot covers that membership entry, which another leader has overwritten.
 
     Seen in: openraft #1808, with disjoint majorities and lost entries.
     Seen by: raft (configuration safety)
@@ -76,9 +76,9 @@ class StaleMembers(UncheckedRaft):
 
 
 class InstallOlder(UncheckedRaft):
-    """Replaces its state by a leader's snapshot although it has got further in the meantime.
+    """Installs the leader's snapshot although its own state is already newer.
 
-    The entries between the two are never executed again.
+    The entries between the two states are never applied again.
 
     Seen in: openraft #543; NuRaft #407, found by the Jepsen tests of ClickHouse Keeper.
     Seen by: raft (state machine safety), linearizable
@@ -90,7 +90,7 @@ class InstallOlder(UncheckedRaft):
 
 
 class DropTail(UncheckedRaft):
-    """Drops the entries behind a leader's snapshot, although they fit and were acknowledged.
+    """Drops the entries after an installed snapshot, although they match and were acknowledged.
 
     Seen in: Zeebe, camunda #6092.
     Seen by: raft (persisted state)
@@ -103,7 +103,7 @@ class DropTail(UncheckedRaft):
 
 
 class KeepTail(UncheckedRaft):
-    """Keeps the entries behind a leader's snapshot, although they contradict it.
+    """Keeps the entries after an installed snapshot, although they conflict with it.
 
     Seen in: openraft #753; hashicorp/raft #704.
     Seen by: raft (log matching)
@@ -121,8 +121,8 @@ class Fuzzy(Machine):
 
     Later writes are in the snapshot already, and applied again after a restart.
 
-    Seen in: a class of bugs; of the same kind is etcd #13766, whose data and applied index could be
-    saved apart.
+    Seen in: a general class of bugs; etcd #13766 is similar, because its data and applied index
+    could be saved separately.
     Seen by: raft (state machine safety)
     """
 
@@ -139,11 +139,11 @@ class _Unfrozen(Frozen):
 
 
 class Torn(Storage):
-    """Gives a snapshot its name before it is flushed, and believes what it finds under one.
+    """Renames a snapshot into place before flushing it, and trusts any file with that name.
 
-    A power failure leaves half a snapshot, which is taken for the whole.
+    After a power failure, a partial snapshot is loaded as if it were complete.
 
-    Seen in: a class of bugs: files that get their name before their content is durable.
+    Seen in: programs that rename a file before its content is durable.
     Seen by: raft (state machine safety, persisted state), linearizable
     """
 
@@ -192,11 +192,11 @@ BUGS = {
         "a snapshot has members that are not committed yet", NewestMembers
     ),
     "snapshot-stale-members": variant(
-        "members that a snapshot has replaced stay in force", StaleMembers
+        "a membership that a snapshot replaced stays active", StaleMembers
     ),
     "snapshot-older": variant("a snapshot replaces a newer state", InstallOlder),
     "snapshot-drops-tail": variant("a snapshot removes entries that follow it", DropTail),
-    "snapshot-keeps-tail": variant("a snapshot leaves entries that contradict it", KeepTail),
+    "snapshot-keeps-tail": variant("entries that conflict with a snapshot are kept", KeepTail),
     "snapshot-fuzzy": variant("a snapshot holds writes from after its index", Fuzzy),
     "snapshot-torn": variant(
         "a snapshot is used although it was never flushed", Torn, _TornMachine

@@ -10,9 +10,9 @@ from labrys.node.state_machine.machine import Machine
 
 
 class LocalCache(Machine):
-    """Judges a compare-and-set by a cache of what this process has executed itself.
+    """Evaluates a compare-and-set against a cache of the commands that this process has executed.
 
-    After a start from a snapshot the cache is empty, so nodes come to different results.
+    The cache is empty after a start from a snapshot, so the nodes get different results.
 
     Seen in: etcd #14571, where what was applied depended on a cache that was not loaded again.
     Seen by: raft (state machine safety)
@@ -35,10 +35,9 @@ class LocalCache(Machine):
 
 
 class HalfRefused(Machine):
-    """Leaves what a transaction wrote before one of its operations was refused.
+    """Keeps a transaction's earlier writes when one of its operations is refused.
 
-    Seen in: etcd #18679, where a transaction that failed in the middle ended with what it had done
-    so far.
+    Seen in: etcd #18679, where a transaction that failed in the middle kept its earlier writes.
     Seen by: linearizable, with operations that are refused
     """
 
