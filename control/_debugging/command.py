@@ -11,6 +11,7 @@ import msgspec
 
 from labrys.checkers.verdict import EXIT_CODES, Verdict
 from labrys.control._debugging.moments import VIOLATION, Moments, Violation, seconds
+from labrys.control._debugging.stack_summary import own_code_first
 from labrys.control._debugging.watched_replay import Replayed, Stop, replayed
 from labrys.control._messaging.journal import read_trace
 from labrys.control.choices import check_choice
@@ -106,7 +107,7 @@ def look(
         until_ns += MS_NS
     is_short = spec._is_listed  # as of a shrunk run
     span = _span(wish, moments, until_ns, is_short=is_short) if wish.diagram else None
-    halt = _Halt(run, wish.debug, say)
+    halt = _Halt(run, wish.debug, say, suspect=violation.node if violation else None)
     at_first_line = None if wish.debug is None else halt.at_first_line
     stop = None if until_ns is None else Stop(until_ns, is_at_invariant, halt.act, at_first_line)
     if violation is not None:
@@ -242,7 +243,14 @@ def _page(
 class _Halt:
     """What happens where a replay stops."""
 
-    def __init__(self, run: RunDirectory, debug: str | None, say: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        run: RunDirectory,
+        debug: str | None,
+        say: Callable[[str], None],
+        *,
+        suspect: str | None,
+    ) -> None:
         self.nodes: list[Inspection] = []
         self.folder: Path | None = None
         self.awaited: str | None = None
@@ -254,6 +262,7 @@ class _Halt:
         self._run = run
         self._debug = debug
         self._say = say
+        self._suspect = suspect
 
     def act(self, env: BaseEnvironment[Any], session: Session) -> bool:
         """See `Stop`."""
@@ -265,7 +274,8 @@ class _Halt:
             if machine.process is not None and machine._born_ns == self._begun_ns:
                 self.missed_ns, self._begun_ns = self._begun_ns, None
                 return False
-        self._say(f"stopped    at {now} s\n\n{_text(shown, is_brief=True)}")
+        stacks = _text(own_code_first(shown, self._suspect), is_brief=True)
+        self._say(f"stopped    at {now} s\n\n{stacks}")
         self.folder = self._run.path / f"until-{now}"
         self._keep(env, self.folder)
         self._say(f"files      {self.folder}")

@@ -31,6 +31,8 @@ class Violation(NamedTuple):
     """From the first of these to the last."""
     log_line: tuple[str, str] | None = None
     """The node, and the line without its time."""
+    node: str | None = None
+    """The node that served the operation or logged the line."""
 
 
 class Moments:
@@ -78,11 +80,19 @@ class Moments:
             at_ns, line = self._logged(finding)
             # What shows only at the end, as a cluster that stays down, has come from the faults.
             first_ns = at_ns if line else min(self._began_ns.get(HEAL, 0), at_ns)
-            return Violation(sentence, at_ns, span=(first_ns, at_ns), log_line=line)
+            node = line[0] if line else None
+            return Violation(sentence, at_ns, span=(first_ns, at_ns), log_line=line, node=node)
         times = [op.time for op in shown]
         at_ns = next((op.time for op in ops if op.index == finding.moment), max(times))
         indices = frozenset(op.index for op in shown)
-        return Violation(sentence, min(at_ns + 1, self.end_ns), indices, (min(times), max(times)))
+        last = max(shown, key=lambda op: (op.index == finding.moment, op.time))
+        node = next(
+            each.invoke.node
+            for each in self._history.operations
+            if last is each.invoke or last is each.completion
+        )
+        span = min(times), max(times)
+        return Violation(sentence, min(at_ns + 1, self.end_ns), indices, span, node=node)
 
     def _logged(self, finding: Finding) -> tuple[int, tuple[str, str] | None]:
         """Return the time of its line in a log, and that line; without one, the end of the run."""

@@ -177,6 +177,16 @@ def test_raftkv_runs_to_a_breakpoint(stale, monkeypatch, capsys):
     assert told.difference is None
 
 
+@pytest.mark.parametrize("is_native", [False, True])
+def test_each_stack_begins_with_the_programs_own_frame(tmp_path, is_native):
+    if is_native and (reason := _requirements.obstacle()):
+        pytest.skip(reason)
+    run = on_the_python_guest(tmp_path, operations=WRITE_THEN_READ, native=is_native)
+    told, text = looked(run, until="violation")
+    assert re.search(r"\(inside socket.accept\)\n +<module>  node.py:18\n +\.\.\. \d", text)
+    assert re.search(r"socket.accept .*\n +<module>", Path(told.files, "stacks.txt").read_text())
+
+
 def test_tracing_a_program_leaves_the_run_as_it_was_and_shows_it_in_order(forgetful):
     told, _ = looked(forgetful, diagram=True, since="+0")
     assert told.difference is None
