@@ -6,16 +6,16 @@ const byId = (id) => document.getElementById(id);
 const data = JSON.parse(byId("data").textContent);
 const ROW = 20; // as in diagram.css
 const FIRST_LANE = 140;
-const LANE = data.lanes.length > 6 ? 56 : data.lanes.length > 4 ? 72 : 96;
+const NAME_CHARS = Math.max(...data.lanes.map((name) => name.length));
+const LANE = data.lanes.length > 6 ? 64 : data.lanes.length > 4 ? 72 : 96;
 const TEXT_LEFT = FIRST_LANE + LANE * (data.lanes.length - 1) + 28;
 const CLIENTS = data.lanes[0];
 const FRAME = ["fault", "undone", "phase", "start", "end", "gap"]; // no filter hides these
 
-if (!data.command) byId("detail").textContent = "Click a row for the whole message.";
-
 const unfolded = new Set();
 let shown = [];
 let chosen = null;
+let isRawOpen = false;
 
 const laneX = (node) => FIRST_LANE + LANE * data.lanes.indexOf(node);
 const seconds = (ns) => (Math.floor(ns / 1000) / 1e6).toFixed(6);
@@ -39,6 +39,7 @@ function who(row) {
 function passes(row) {
   if (row.is_evidence || FRAME.includes(row.kind)) return true;
   if (isOfClients(row) && !byId("clients").checked) return false;
+  if (row.has_other_key && !byId("other-keys").checked) return false;
   if (["disk", "log"].includes(row.kind) && !byId(row.kind).checked) return false;
   const words = `${who(row)} ${row.why ?? ""} ${row.text} ${row.whole ?? ""}`;
   return words.toLowerCase().includes(byId("search").value.toLowerCase());
@@ -47,7 +48,7 @@ function passes(row) {
 function folded(rows) {
   const lines = [];
   for (const row of rows) {
-    if (!row.is_idle || byId("idle").checked || unfolded.has(row)) lines.push(row);
+    if (!row.is_idle || row.is_evidence || byId("idle").checked || unfolded.has(row)) lines.push(row);
     else if (lines.at(-1)?.kind === "fold") lines.at(-1).rows.push(row);
     else lines.push({ kind: "fold", at_ns: row.at_ns, rows: [row] });
   }
@@ -56,7 +57,8 @@ function folded(rows) {
     if (line.rows.length === 1) return line.rows[0];
     const lost = line.rows.filter((row) => row.kind === "send" && row.fate).length;
     const fates = lost ? `, ${lost} of them lost or late` : "";
-    return { ...line, text: `${line.rows.length} repeated messages${fates}` };
+    const kinds = new Set(line.rows.map((row) => (row.is_handshake ? "handshake" : "repeated")));
+    return { ...line, text: `${line.rows.length} ${[...kinds].join(" and ")} messages${fates}` };
   });
 }
 
@@ -98,7 +100,7 @@ function drawMessage(svg, row, y) {
   } else if (!row.fate) {
     // It ends above the first row that came after its arrival.
     const toY = Math.max(y + 6, ROW * placeOf(row.arrived_ns) - 2);
-    arrow(svg, x, y, toX, toY, isOfClients(row) ? "client" : "send");
+    arrow(svg, x, y, toX, toY, row.is_evidence ? "evidence" : isOfClients(row) ? "client" : "send");
   } else {
     path(svg, `M${x} ${y}H${short}`, `${row.fate} dashed`);
     if (row.fate === "late") path(svg, ring(short, y, 4), "late hollow");
@@ -141,7 +143,7 @@ function drawLanes(svg) {
   }
   for (const span of data.spans.filter((each) => each.kind === "fault")) {
     const [top, bottom] = extent(span, "fault", "undone");
-    path(svg, `M6 ${top}V${bottom}`, "in-force");
+    path(svg, `M6 ${top}V${bottom}`, "active");
   }
 }
 
@@ -155,10 +157,11 @@ function draw() {
   svg.setAttribute("height", ROW * shown.length);
   drawLanes(svg);
   shown.forEach((row, place) => {
-    const line = add(rows, "div", "", `row ${row.kind}${row.is_evidence ? " evidence" : ""}`);
+    const line = add(rows, "div", "", `event${row.is_evidence ? " evidence" : ""}`);
+    line.dataset.kind = row.kind;
     add(line, "time", seconds(row.at_ns));
-    add(line, "span", `${who(row).padEnd(12)} `, "who");
-    if (row.why) add(line, "span", `${row.why}  `, `why ${row.fate}`);
+    add(line, "span", `${who(row).padEnd(2 * NAME_CHARS + 3)} `, "who");
+    if (row.why) add(line, "span", `${row.why}  `, `fate ${row.fate}`);
     add(line, "span", row.text);
     line.classList.toggle("chosen", row === chosen);
     line.onclick = () => choose(row);
@@ -178,15 +181,23 @@ function choose(row) {
   byId("rows").children[shown.indexOf(row)].classList.add("chosen");
   const detail = byId("detail");
   detail.replaceChildren();
+  detail.classList.remove("soft");
+  detail.scrollTop = 0;
   add(detail, "pre", [who(row), row.why, row.text].filter(Boolean).join("  "));
-  if (row.whole) add(detail, "pre", row.whole);
   const stopAt = (ns, node, words) => {
     if (!data.command) return; // real processes cannot be stopped there again
     const debug = data.nodes.includes(node) ? ` --debug ${node}` : "";
-    add(detail, "pre", `${data.command} --until ${seconds(ns)}${debug}  # ${words}`, "command");
+    add(detail, "pre", `${data.command} --until ${seconds(ns)}${debug}  # stop ${words}`, "replay");
   };
   if (row.kind !== "arrival") stopAt(row.at_ns, row.node === CLIENTS ? "" : row.node, "before this");
   if (row.arrived_ns && row.target !== CLIENTS) stopAt(row.arrived_ns, row.target, "before it arrives");
+  if (row.whole) {
+    const raw = add(detail, "details", "");
+    add(raw, "summary", isMessage(row) ? "Raw message" : "Full text");
+    add(raw, "pre", row.whole);
+    raw.open = isRawOpen;
+    raw.ontoggle = () => { isRawOpen = raw.open; };
+  }
 }
 
 function scrollToPlace(place) {
@@ -197,7 +208,7 @@ function tellFaults() {
   const ns = shown[Math.floor(byId("scroller").scrollTop / ROW)]?.at_ns;
   const holds = (span) => span.kind === "fault" && span.since_ns < ns && ns < (span.until_ns ?? Infinity);
   const faults = data.spans.filter(holds).map((span) => span.text);
-  byId("in-force").textContent = faults.length ? `in force here: ${faults.join("; ")}` : "";
+  byId("active-faults").textContent = faults.length ? `Active faults: ${faults.join("; ")}` : "";
 }
 
 function goToEvidence(direction) {
@@ -212,13 +223,48 @@ function goToEvidence(direction) {
 
 function drawAgain() {
   draw();
-  scrollToPlace(placeOf(chosen?.at_ns ?? data.focus_ns ?? 0));
+  if (shown.includes(chosen)) scrollToPlace(shown.indexOf(chosen));
+  else showStart();
 }
 
-byId("sentence").textContent = data.sentence || "What happened between the nodes";
-for (const note of data.notes) add(byId("notes"), "p", note);
-for (const node of data.lanes) add(byId("lanes"), "b", node).style.left = `${laneX(node)}px`;
+// Shows the request that went wrong. As far as they fit, its response and the earlier evidence are
+// shown too. Without a finding, the page starts at the first operation, after the set-up.
+function showStart() {
+  const scroller = byId("scroller");
+  if (data.focus_ns === null) {
+    scroller.scrollTop = ROW * (shown.findIndex((row) => row.kind === "invoke") - 1);
+    return;
+  }
+  const evidence = shown.filter((row) => row.is_evidence);
+  const last = evidence.findLast((row) => row.at_ns <= data.focus_ns) ?? evidence[0];
+  const failing = evidence.filter((row) => row.op !== undefined && row.op === last.op);
+  const request = failing.find((row) => row.kind === "send" && row.node === CLIENTS) ?? failing[0] ?? last;
+  if (request) choose(request);
+  if (!failing.length) {
+    scrollToPlace(request ? shown.indexOf(request) : placeOf(data.focus_ns));
+    return;
+  }
+  const fitting = Math.floor(scroller.clientHeight / ROW) - 2;
+  const [from, to] = [shown.indexOf(failing[0]), shown.indexOf(failing.at(-1))];
+  const top = Math.min(from, Math.max(shown.indexOf(evidence[0]), to + 1 - fitting));
+  scroller.scrollTop = ROW * (Math.max(top, shown.indexOf(request) + 1 - fitting) - 1);
+}
+
+const root = document.documentElement;
+const dark = matchMedia("(prefers-color-scheme: dark)");
+const setTheme = (isDark) => { root.dataset.theme = isDark ? "dark" : "light"; };
+setTheme(dark.matches);
+dark.onchange = () => setTheme(dark.matches);
+byId("theme").onclick = () => setTheme(root.dataset.theme !== "dark");
+
+byId("sentence").textContent = data.sentence;
+byId("sentence").hidden = byId("verdict").hidden = !data.sentence;
+if (data.sentence) byId("top").classList.replace("v-none", "v-invalid");
+for (const note of data.notes) add(byId("notes"), "li", note);
+byId("notes").hidden = !data.notes.length;
+for (const node of data.lanes) add(byId("lane-names"), "b", node).style.left = `${laneX(node)}px`;
 document.body.style.setProperty("--text-left", `${TEXT_LEFT}px`);
+byId("other-keys").parentElement.hidden = !data.rows.some((row) => row.has_other_key);
 byId("earlier").onclick = () => goToEvidence(-1);
 byId("later").onclick = () => goToEvidence(1);
 byId("earlier").hidden = byId("later").hidden = !data.rows.some((row) => row.is_evidence);
@@ -226,4 +272,4 @@ byId("scroller").onscroll = tellFaults;
 byId("controls").oninput = drawAgain;
 byId("controls").onsubmit = (event) => event.preventDefault();
 drawAgain();
-document.documentElement.dataset.state = "ready";
+root.dataset.state = "ready";

@@ -12,14 +12,15 @@ from typing import Final
 import msgspec
 
 from labrys.control.report._diagram.rows import Diagram
-from labrys.control.report.page import csp_hash
+from labrys.control.report.page import asset, csp_hash
 
 DIAGRAM: Final = "diagram.html"
 
 
 def diagram_page(diagram: Diagram, *, title: str, command: str) -> str:
     """Return the page; `command` replays its run exactly, if any does."""
-    script, style = _asset("diagram.js"), _asset("diagram.css")
+    script = _asset("diagram.js")
+    style = "\n".join((asset("page.css"), asset("top.css"), _asset("diagram.css")))
     data = msgspec.json.encode({**msgspec.structs.asdict(diagram), "command": command})
     return Template(_asset("diagram.html")).substitute(
         title=html.escape(title),

@@ -1,7 +1,7 @@
 """The rows of a diagram: the events of a trace, the operations and the faults, in order of time."""
 
 from bisect import bisect_left
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from typing import Final, NamedTuple
 
@@ -13,13 +13,14 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.text import counted
 from labrys.control.nemesis._timing import moves
 from labrys.control.report._diagram.folding import Folding
+from labrys.control.report._diagram.matching import Call, matched
 from labrys.control.report._diagram.payloads import WHOLE_BYTES_MAX, Describe, Payloads, cut, whole
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.report.labels import error_text, one_line, value_text
 from labrys.control.store._files.trace import CLIENTS, Event, Kind, Message, Trace
 
 ROWS_MAX: Final = 4000
-"""Of more, those are kept that are nearest to the finding."""
+"""If there are more rows, the page keeps the ones nearest to the finding."""
 _LATE_NS: Final = 50_000_000
 """A message that takes longer gets a second row, where it arrives."""
 _CLIENTS_FARTHER: Final = 4
@@ -56,7 +57,13 @@ class Row(msgspec.Struct, omit_defaults=True):
     arrived_ns: int | None = None
     whole: str = ""
     is_idle: bool = False
+    """Whether it is folded at first, as a repeated message or a handshake."""
     is_evidence: bool = False
+    is_handshake: bool = False
+    op: int | None = None
+    """The index of the invocation that it belongs to, if that is known."""
+    has_other_key: bool = False
+    """Whether its operation uses a key that the finding does not involve."""
 
 
 class Span(msgspec.Struct):
@@ -95,9 +102,15 @@ def diagram_of(
     """Return the diagram of the span of a trace."""
     payloads = Payloads(describe)
     spans = [*_downs(trace.lives), *_faults(ledger, nodes)]
-    others = (*_operations(history, trace, focus), *_fault_rows(spans, trace.since_ns))
+    others = (*_operations(history, trace), *_fault_rows(spans, trace.since_ns))
     rows = [row for row in others if trace.since_ns <= row.at_ns <= trace.until_ns]
-    rows += _merged(_events(trace, payloads, focus))
+    calls = [
+        Call(each.invoke, None if each.completion is None else each.completion.time)
+        for each in history.operations
+    ]
+    sent = (e.message for e in trace.events if e.kind is Kind.SEND and e.message is not None)
+    rows += _merged(_events(trace, payloads, focus, dict(matched(calls, sent))))
+    _relate(rows, history, focus)
     rows.sort(key=lambda row: (row.at_ns, _RANKS.get(row.kind, 1)))
     notes = []
     if len(rows) > ROWS_MAX:
@@ -107,7 +120,9 @@ def diagram_of(
         )
         rows = [*_bounded(rows, focus)]
     if payloads.problem is not None:
-        notes.append(f"describe_message failed, so some messages are bytes: {payloads.problem}")
+        notes.append(
+            f"describe_message failed, so some messages are not described: {payloads.problem}"
+        )
     spans = [
         span
         for span in spans
@@ -118,7 +133,20 @@ def diagram_of(
     return Diagram(lanes, rows, spans, one_line(focus.sentence), focus.at_ns, notes, nodes)
 
 
-def _events(trace: Trace, payloads: Payloads, focus: Focus) -> Iterator[Row]:
+def _relate(rows: Iterable[Row], history: History, focus: Focus) -> None:
+    """Mark the rows of the finding's operations, and the rows of operations on other keys."""
+    key_of = {each.invoke.index: each.invoke.key for each in history.operations}
+    keys = {key_of[index] for index in focus.ops if index in key_of}
+    for row in rows:
+        if row.op is not None:
+            row.is_evidence = row.op in focus.ops
+            key = key_of.get(row.op)
+            row.has_other_key = bool(keys) and None not in (key, *keys) and key not in keys
+
+
+def _events(
+    trace: Trace, payloads: Payloads, focus: Focus, invokes: Mapping[Message, Op]
+) -> Iterator[Row]:
     folding = Folding()
     for event in trace.events:
         message = event.message
@@ -127,7 +155,8 @@ def _events(trace: Trace, payloads: Payloads, focus: Focus) -> Iterator[Row]:
             yield _note(event, focus)
         elif event.kind is Kind.SEND:
             row = _message(event, message, payloads, is_whole=trace.is_whole)
-            row.is_idle = folding.is_idle(event, row.text, row.fate)
+            row.op = invokes[message].index if message in invokes else None
+            row.is_idle = folding.is_idle(event, row.text, row.fate) or row.is_handshake
             yield row
         else:
             folding.see(event)
@@ -150,17 +179,19 @@ def _note(event: Event, focus: Focus) -> Row:
 
 
 def _message(event: Event, message: Message, payloads: Payloads, *, is_whole: bool) -> Row:
-    row = Row(event.at_ns, event.kind, payloads.line(message), message.sender, message.target)
+    line = payloads.line(message)
+    row = Row(event.at_ns, event.kind, line.text, message.sender, message.target)
     row.whole, row.arrived_ns = whole(message), message.arrived_ns
     if message.refusal:
         row.fate, row.why = "refused", message.refusal
     elif message.arrived_ns is None and message.was_dropped:
         row.fate, row.why = "lost", "lost" if is_whole or message.words else "lost so far"
     elif message.arrived_ns is None:
-        row.fate, row.why = "open", "on its way"
+        row.fate, row.why = "open", "in transit"
     elif (taken_ns := message.arrived_ns - message.sent_ns) > _LATE_NS:
-        how = "held up by a loss" if message.was_dropped else "delayed"
+        how = "retransmitted" if message.was_dropped else "delayed"
         row.fate, row.why = "late", f"{how}: takes {taken_ns / 1e9:.3f} s"
+    row.is_handshake = line.is_handshake and not row.fate  # a handshake in trouble stays visible
     return row
 
 
@@ -174,7 +205,7 @@ def _merged(rows: Iterable[Row]) -> Iterator[Row]:
             yield from same
 
 
-def _operations(history: History, trace: Trace, focus: Focus) -> Iterator[Row]:
+def _operations(history: History, trace: Trace) -> Iterator[Row]:
     invokes: dict[int | str, Op] = {}
     for op in history.ops:
         if op.type is OpType.INVOKE:
@@ -184,9 +215,8 @@ def _operations(history: History, trace: Trace, focus: Focus) -> Iterator[Row]:
         if op.is_client:
             invoke = invokes[op.process]
             kind, text = ("invoke", _asked(op)) if op is invoke else ("op", _ended(invoke, op))
-            row = Row(op.time, kind, cut(one_line(text)), CLIENTS, invoke.node or "")
-            row.is_evidence = op.index in focus.ops
-            yield row
+            text = cut(one_line(text))
+            yield Row(op.time, kind, text, CLIENTS, invoke.node or "", op=invoke.index)
         elif op.f == PHASE:
             yield Row(op.time, "phase", f"{op.value} phase")
         elif (number := moves.number_of(op)) is not None:
@@ -266,6 +296,12 @@ def _bounded(rows: Sequence[Row], focus: Focus) -> Iterator[Row]:
         if is_kept:
             yield from some
         else:
-            is_idle = all(row.is_idle for row in some)
-            what = counted(len(some), "repeated message" if is_idle else "event")
+            nouns = {_noun(row) for row in some}
+            what = counted(len(some), nouns.pop() if len(nouns) == 1 else "event")
             yield Row(some[0].at_ns, "gap", f"{what} left out")
+
+
+def _noun(row: Row) -> str:
+    if row.is_handshake:
+        return "handshake message"
+    return "repeated message" if row.is_idle else "event"

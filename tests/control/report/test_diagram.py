@@ -164,3 +164,39 @@ def test_no_value_of_a_run_becomes_markup():
     assert "<img" not in page
     data = json.loads(re.search(r'id="data">(.*?)</script>', page)[1])
     assert data["rows"][0]["text"] == data["sentence"] == text
+
+
+def test_requests_and_responses_are_matched_with_their_operations_unless_that_is_ambiguous():
+    nodes, ops = Nodes(), []
+
+    def record(kind, process, key):
+        ops.append(Op(kind, process, "read", key=key, index=len(ops), time=nodes.now_ns, node="n1"))
+
+    for process, key in enumerate("abcc"):  # all four have to connect first
+        record(OpType.INVOKE, process, key)
+    nodes.wait(1)
+    for key in "cba":
+        nodes.send(f"GET /{key}".encode(), "clients", "n1")
+    for process, key in ((1, "b"), (0, "a")):
+        nodes.send(f"value of {key}".encode(), "n1", "clients")
+        record(OpType.OK, process, key)
+    diagram = nodes.diagram(ops, focus=Focus("Stale", nodes.now_ns, frozenset({0, 5})))
+    sent = [row for row in diagram.rows if row.kind == "send"]
+    assert [row.op for row in sent] == [None, 1, 0, 1, 0]
+    assert [row.text for row in sent if row.is_evidence] == ["GET /a", "value of a"]
+    assert [row.text for row in sent if row.has_other_key] == ["GET /b", "value of b"]
+
+
+def test_a_handshake_is_folded_unless_it_fails():
+    nodes = Nodes()
+    ssl_request = b"\0\0\0\x08\x04\xd2\x16\x2f"
+    nodes.send(ssl_request)
+    nodes.send(b"N", "n2", "n1")
+    nodes.send(b"R\0\0\0\x08\0\0\0\0E\0\0\0\x12SFATAL\0Mfull\0\0", "n2", "n1")
+    nodes.tracer.lost("n1", "n2", ssl_request)
+    assert [(row.text, row.is_idle) for row in nodes.diagram().rows] == [
+        ("SSLRequest", True),
+        ("encryption declined", True),
+        ("AuthenticationOk · ErrorResponse: FATAL full", False),
+        ("SSLRequest", False),
+    ]
