@@ -53,8 +53,10 @@ def test_buttons_and_keys_step_through_the_prefix(show: Show) -> None:
     way.locator("[data-action=back]").click()
     expect(state(way)).to_have_text("1")
     expect(way).to_contain_text("after step 1 of 3")
-    expect(way.locator("[data-possible='3']")).to_contain_text("w 2 op 3 would leave 2")
-    expect(way.locator("[data-possible='2']")).to_contain_text("outcome unknown would leave 7")
+    expect(way.locator("[data-possible='3']")).to_contain_text("w 2 op 3 would make the state 2")
+    expect(way.locator("[data-possible='2']")).to_contain_text(
+        "outcome unknown would make the state 7"
+    )
     expect(way.locator("[data-refused]")).to_contain_text("the register holds 1")
     way.focus()
     way.page.keyboard.press("ArrowLeft")
@@ -114,7 +116,7 @@ def test_a_cycle_is_drawn_with_a_reason_on_every_edge(show: Show) -> None:
         str(reasons.first.locator("div").text_content())
     )
     expect(page.locator("#anomaly-0")).to_contain_text(
-        "The strongest that allows it: strong-snapshot-isolation"
+        "The strongest levels that allow it: strong-snapshot-isolation"
     )
 
 

@@ -51,13 +51,13 @@ def skew(x: str = "x") -> list[Op]:
 def test_a_prefix_is_stepped_through(page: Page, tmp_path: Path) -> None:
     opened(page, write_report(make_run(tmp_path / "run")).as_uri())
     card = page.locator("#anomaly-0")
-    expect(card).to_contain_text("all 4 steps placed")
+    expect(card).to_contain_text("after step 4 of 4")
     back = card.get_by_role("button", name="one step back")
-    forth = card.get_by_role("button", name="one step on")
+    forth = card.get_by_role("button", name="one step forward")
     expect(forth).to_be_disabled()
     last = card.inner_text()
     back.click()
-    expect(card).not_to_contain_text("all 4 steps placed")
+    expect(card).not_to_contain_text("after step 4 of 4")
     expect(card).to_contain_text("1201")
     back.press("Enter")
     back.press("Enter")
@@ -80,7 +80,7 @@ def test_a_cycle_is_drawn_with_a_reason_on_every_edge(page: Page, tmp_path: Path
         expect(edge).to_contain_text("rw")
     before = picture(page)
     drawing.get_by_role("button").first.press("Enter")
-    expect(page.locator("#detail")).to_contain_text("kept")
+    expect(page.locator("#detail")).to_contain_text("selected")
     assert picture(page) != before
 
 

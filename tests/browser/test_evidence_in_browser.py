@@ -22,4 +22,4 @@ def test_evidence_and_kept_data_stand_beside_the_cause(page: Page, tmp_path: Pat
     expect(page.locator("#evidence")).to_be_in_viewport(ratio=1)
     expect(page.locator("#evidence .mono")).to_have_text("<i>wal</i> is gone")
     expect(page.locator("#verdicts .evidence")).to_contain_text("Power failure")
-    expect(page.locator("#kept-data")).to_contain_text("2 files of n1")
+    expect(page.locator("#kept-data")).to_contain_text("2 files from n1")

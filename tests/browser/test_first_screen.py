@@ -70,6 +70,26 @@ def test_the_cause_stands_once_above_its_picture_and_the_timeline(
         expect(screen.locator("#finding .wrong .bar")).to_have_text(wrong)
 
 
+def test_commands_and_hashes_are_folded_until_they_are_opened_or_printed(
+    screen: Page, tmp_path: Path
+) -> None:
+    run = make_run(tmp_path / "run", operation_count=20)
+    results = msgspec.json.decode((run / "results.json").read_bytes())
+    (run / "results.json").write_bytes(msgspec.json.encode({**results, "revision": "56d10961b6ba"}))
+    top = opened(screen, write_report(run).as_uri()).locator("#top")
+
+    def visible() -> list[bool]:
+        return [text in top.inner_text() for text in (" ok, ", "labrys check", "56d10961b6ba")]
+
+    assert visible() == [True, False, False]
+    screen.evaluate("dispatchEvent(new Event('beforeprint'))")
+    assert all(visible())
+    screen.evaluate("dispatchEvent(new Event('afterprint'))")
+    assert visible() == [True, False, False]
+    screen.get_by_text("Commands and run details").click()
+    assert all(visible())
+
+
 def test_no_badge_covers_a_label_and_only_what_is_wrong_is_red(
     screen: Page, tmp_path: Path
 ) -> None:

@@ -56,6 +56,7 @@ def test_a_run_that_left_nothing_is_drawn(page: Page, tmp_path: Path) -> None:
 def test_the_commands_can_be_copied(page: Page, context: BrowserContext, report: str) -> None:
     context.grant_permissions(["clipboard-read", "clipboard-write"])
     opened(page, report)
+    page.get_by_text("Commands and run details").click()
     line = page.locator("#top").get_by_text(RERUN, exact=True).locator("..")
     line.get_by_role("button").click()
     expect(line.get_by_role("button")).to_have_text("copied")
@@ -156,7 +157,7 @@ def test_the_cause_and_the_timeline_come_before_the_details(page: Page, report: 
     fine = page.locator("#fine")
     expect(fine.locator("summary").first).to_contain_text("stats")
     expect(fine.locator("#checker-stats")).to_be_hidden()
-    page.locator("#checker-links").get_by_role("button", name="valid").click()
+    page.locator("#checker-links").get_by_role("button", name="passed").click()
     expect(fine.locator("#checker-stats")).to_be_visible()
 
 
@@ -301,7 +302,7 @@ def test_logs_follow_the_cursor_and_are_filtered(page: Page, report: str) -> Non
     expect(logs.locator(".line")).to_contain_text("no line of ours")
     logs.get_by_label("how loud").select_option("0")
     expect(count).to_have_text(everything)
-    logs.get_by_label("text in the logs").fill("saw term 3")
+    logs.get_by_label("search the logs").fill("saw term 3")
     expect(count).to_contain_text("14 of")
     logs.get_by_role("button", name="n1").click()
     expect(logs.locator(".line b", has_text="n1")).to_have_count(0)
@@ -336,7 +337,7 @@ def test_every_node_has_a_raft_track_that_says_the_same_in_words(page: Page, rep
     page.locator("#table-raft summary").click()
     table = page.locator("#table-raft")
     expect(table).to_contain_text("two leaders")
-    expect(table.locator("tr", has_text="n3").filter(has_text="began")).to_have_count(2)
+    expect(table.locator("tr", has_text="n3").filter(has_text="started")).to_have_count(2)
     page.mouse.move(*_middle(place(page, "raft")))
     expect(page.locator("#readout")).to_contain_text("n2 leader 2")
 
@@ -392,7 +393,7 @@ def test_hostile_values_stay_text(page: Page, tmp_path: Path) -> None:
         page.keyboard.press(key)
         settle(page)
     expect(page.locator("#detail")).to_contain_text(HOSTILE[:40])
-    page.get_by_label("text in the logs").fill("img src")
+    page.get_by_label("search the logs").fill("img src")
     expect(page.locator("#log")).to_contain_text(HOSTILE)
     assert page.locator("img, svg[onload]").count() == 0
     assert page.locator("html[data-pwned]").count() == 0

@@ -2,7 +2,7 @@
 // Everything that they say was computed in Python; here it is only put on the page.
 
 const NS = "http://www.w3.org/2000/svg";
-const ORDINARY = { ww: "wrote before", wr: "wrote what was read", rw: "read before it was written", realtime: "had ended before", process: "same process, one after the other" };
+const ORDINARY = { ww: "wrote before", wr: "wrote what was read", rw: "read before it was written", realtime: "completed before", process: "ran earlier in the same process" };
 
 /** Make an SVG element; strings among the children become text nodes, as in `el`. */
 function svg(tag, props, ...children) {
@@ -103,10 +103,10 @@ function anomalyBody(anomaly, place) {
     anomaly.facts.length ? factTable(anomaly) : null,
     el("div", { class: "mores" },
       !anomaly.ops.length ? null : el("details", { class: "more" },
-        el("summary", {}, `${anomaly.ops.length === 1 ? "the one operation" : `all ${anomaly.ops.length} operations`} around the window` + (anomaly.ops_cut ? ` (${anomaly.ops_cut} earlier ones left out)` : "")),
+        el("summary", {}, `${anomaly.ops.length === 1 ? "1 operation" : `${anomaly.ops.length} operations`} near the anomaly` + (anomaly.ops_cut ? ` (${anomaly.ops_cut} earlier ones left out)` : "")),
         opTable(anomaly.ops, (row) => opMark(anomaly, row))),
-      el("details", { class: "more" }, el("summary", {}, "as the checker words it"), el("pre", {}, anomaly.message)),
-      !anomaly.alone.length ? null : el("details", { class: "more" }, el("summary", {}, "the lines that are copied"), el("pre", { "data-pasted": "" }, anomaly.pasted))),
+      el("details", { class: "more" }, el("summary", {}, "the checker's full message"), el("pre", {}, anomaly.message)),
+      !anomaly.alone.length ? null : el("details", { class: "more" }, el("summary", {}, "the minimal history as JSON lines"), el("pre", { "data-pasted": "" }, anomaly.pasted))),
   ];
 }
 
@@ -124,8 +124,8 @@ function opMark(anomaly, row) {
 function levelsLine(anomaly) {
   if (!anomaly.levels) return null;
   const { rules_out: out, survives } = anomaly.levels;
-  return el("p", { class: "levels" }, "Rules out ", el("b", {}, out.join(", ")), " and all that is stronger. The strongest that allows it: ",
-    el("b", {}, survives.length ? survives.join(", ") : "none of those decided"), ".");
+  return el("p", { class: "levels" }, "Rules out ", el("b", {}, out.join(", ")), " and every stronger level. The strongest levels that allow it: ",
+    el("b", {}, survives.length ? survives.join(", ") : "none of the checked levels"), ".");
 }
 
 /** An operation that can be clicked: it is shown on the timeline. It says what it is, or `words`. */
@@ -164,6 +164,6 @@ function aloneTable(anomaly) {
     el("header", {}, el("h3", {}, anomaly.alone.length === 1 ? "This operation alone is invalid" : `These ${anomaly.alone.length} operations alone are invalid`), button,
       anomaly.recheck ? el("span", { class: "soft" }, "check it with ", el("code", {}, anomaly.recheck)) : null),
     table(["operation", "", "#op", "#process", "node", "#invoked", "#completed"], anomaly.alone.map((row) => opRow(row, [
-      mono(app.ops.label[row]), el("td", { class: "soft" }, core.has(row) ? "contradicts" : "set what is read"), right(app.ops.index[row]), right(app.ops.process[row]), opNode(row) ?? "",
+      mono(app.ops.label[row]), el("td", { class: "soft" }, core.has(row) ? "conflicts" : "wrote the value that was read"), right(app.ops.index[row]), right(app.ops.process[row]), opNode(row) ?? "",
       right(seconds(app.ops.call[row])), right(app.ops.took[row] < 0 ? "–" : seconds(app.ops.ret[row]))]))));
 }

@@ -10,7 +10,7 @@ const RING_MAX = 12; // of still more there is only text
 function cycleView({ cycle }) {
   const count = cycle.txns.length;
   return el("div", { class: "cycle picture" },
-    count <= RING_MAX ? el("div", { class: "drawing" }, ring(cycle, involvedMicros(cycle))) : el("p", { class: "soft" }, `a cycle of ${count} transactions is too long to be drawn`),
+    count <= RING_MAX ? el("div", { class: "drawing" }, ring(cycle, involvedMicros(cycle))) : el("p", { class: "soft" }, `a cycle of ${count} transactions is too long to draw`),
     el("ol", { class: "edges" }, cycle.edges.map((edge, i) => el("li", { "data-edge": i },
       el("b", {}, cycle.txns[edge.source].name), el("span", { class: `edge-kind k-${edge.kind}`, title: ORDINARY[edge.kind] ?? "" }, edge.kind), el("b", {}, cycle.txns[edge.target].name),
       el("div", {}, edge.why)))));
@@ -20,7 +20,7 @@ function cycleView({ cycle }) {
 function cycleNotes({ cycle }) {
   const involved = involvedMicros(cycle);
   return el("div", {},
-    cycle.also.length ? el("p", { class: "soft" }, `This same cycle is ${cycle.also.join(", ")} as well.`) : null,
+    cycle.also.length ? el("p", { class: "soft" }, `This cycle also counts as ${cycle.also.join(", ")}.`) : null,
     el("div", { class: "records" }, cycle.txns.map((txn, i) => el("div", { class: "record" },
       el("div", {}, el("b", {}, txn.name), " ", txn.op === null ? null : opLink(txn.op, `op ${app.ops.index[txn.op]}, process ${app.ops.process[txn.op]}, ${seconds(app.ops.call[txn.op])}`)),
       txn.micros.map((micro, m) => el("div", { class: involved[i].has(m) ? "mono hot" : "mono" }, micro))))));

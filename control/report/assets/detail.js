@@ -32,7 +32,7 @@ function factList(facts) {
 }
 
 function keyHelp() {
-  return el("p", { class: "soft no-print", id: "keys" }, "wheel zooms, drag pans; drag on the time or with ⇧ selects a span · ",
+  return el("p", { class: "soft no-print", id: "keys" }, "Scroll to zoom and drag to pan. To select a period, drag on the time axis or hold ⇧. Keys: ",
     KEYS.map(([keys, what], i) => [i ? " · " : "", keys.split(" ").map((key) => el("kbd", {}, key)), ` ${what}`]));
 }
 
@@ -45,7 +45,7 @@ function detailPanel(box) {
     if (state === painted) return;
     painted = state;
     if (row < 0) {
-      box.replaceChildren(el("p", { class: "soft no-print" }, "Point at an operation to see it, click to keep it."));
+      box.replaceChildren(el("p", { class: "soft no-print" }, "Hover over an operation to see its details, or click to select it."));
       return;
     }
     const ops = app.ops;
@@ -54,9 +54,9 @@ function detailPanel(box) {
     const reasons = anomaly ? anomaly.rejected.filter((entry) => entry.op === row).map((entry) => entry.reason) : [];
     box.replaceChildren(
       el("div", { class: "row" }, el("b", { class: "mono" }, ops.label[row]),
-        el("span", { class: "o-" + OUTCOMES[ops.outcome[row]] }, ops.outcome[row] === 3 ? "open: it never completed" : OUTCOMES[ops.outcome[row]]),
-        app.pinned === row ? el("span", { class: "soft" }, "kept") : null,
-        opKey(row) === null ? null : el("button", { class: "side no-print", onclick: () => setQuery(keyQuery(opKey(row))) }, "only its key")),
+        el("span", { class: "o-" + OUTCOMES[ops.outcome[row]] }, ops.outcome[row] === 3 ? "never completed" : OUTCOMES[ops.outcome[row]]),
+        app.pinned === row ? el("span", { class: "soft" }, "selected") : null,
+        opKey(row) === null ? null : el("button", { class: "side no-print", onclick: () => setQuery(keyQuery(opKey(row))) }, "filter by this key")),
       factList([
         ["op", ops.index[row] + (ops.ret_index[row] < 0 ? "" : `–${ops.ret_index[row]}`)], ["process", ops.process[row]], ["node", opNode(row)],
         ["key", opKey(row)], ["invoked with", ops.value[row]], ["returned", ops.result[row]], ["error", ops.error[row]],

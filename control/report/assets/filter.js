@@ -42,7 +42,7 @@ function compile(query) {
       if (!wanted.size) continue; // still being typed
       test = (i) => fields[name](i, wanted);
     } else {
-      if (colon > 0) note = `there is no field "${name}": ${Object.keys(fields).join(", ")}; looked for as text`;
+      if (colon > 0) note = `there is no field "${name}": ${Object.keys(fields).join(", ")}; searching for it as text`;
       const text = token.replaceAll('"', "").toLowerCase();
       test = (i) =>
         `${ops.label[i]} ${ops.value[i]} ${ops.result[i] ?? ""} ${ops.error[i] ?? ""} ${opKey(i) ?? ""}`

@@ -152,11 +152,11 @@ function stepOp(direction) {
 }
 
 const KEYS = [["+ -", "zoom"], ["← →", "pan"], ["⇧← ⇧→", "move the cursor"], ["n p", "next, previous operation"],
-  ["g", "regroup the lanes"], ["a", "next anomaly"], ["0", "whole run"], ["/", "filter"], ["Esc", "let go"]];
+  ["g", "regroup the lanes"], ["a", "next anomaly"], ["0", "whole run"], ["/", "filter"], ["Esc", "clear the selection"]];
 
 function timelinePanel() {
   const box = el("div", { class: "strips", tabindex: "0", id: "strips", role: "group", "aria-describedby": "keys",
-    "aria-label": "timeline: plus and minus zoom, arrows pan, n and p step through operations; the tables below say the same in words" });
+    "aria-label": "timeline: plus and minus zoom, arrows pan, n and p step through operations; the tables below contain the same data" });
   const click = (event) => { app.cursor = timeAt(event.offsetX, event.target.clientWidth); redraw(); };
   const strips = [];
   const add = (...parts) => strips.push(new Strip(...parts));
@@ -164,8 +164,8 @@ function timelinePanel() {
   const head = new Strip(box, "head", headHeight, `time, ${app.data.faults.length} faults and phases`, paintHead);
   const area = lanesStrip(box);
   if (app.data.tracks.length) add(box, "raft", tracksHeight, tracksLabel(), paintTracks, "pointer");
-  add(box, "latency", 104, "latency of each operation, logarithmic, with median, 95 and 99 % by the second", paintLatency);
-  add(box, "availability", 26, "share of operations that succeeded by the second", paintAvailability, "pointer");
+  add(box, "latency", 104, "latency of each operation, logarithmic, with p50, p95 and p99 for each second", paintLatency);
+  add(box, "availability", 26, "share of operations that succeeded in each second", paintAvailability, "pointer");
   add(box, "rate", 56, "operations completed per second by outcome", paintRate);
   brushes(overview.canvas);
   for (const strip of [head, area, ...strips]) wheelZooms(strip.canvas);

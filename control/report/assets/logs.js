@@ -5,7 +5,7 @@ const LOG_ROW_HEIGHT = 19;
 const LOG_PRINTED_MAX = 40;
 const LEVELS = ["info", "warning", "error", "raw"];
 const LEVEL_SIGN = [" ", "W", "E", "?"];
-const LEVEL_CHOICES = [["0", "all lines"], ["1", "warnings, errors and raw lines"], ["2", "errors"], ["3", "raw: no time in the line"]];
+const LEVEL_CHOICES = [["0", "all lines"], ["1", "warnings, errors and raw lines"], ["2", "errors"], ["3", "raw lines (without a timestamp)"]];
 
 // How lines of our node begin: with moments and a name that stand in the columns before them.
 const STAMP = /^\S+Z mono_ms=\d+ \S+ /;
@@ -95,13 +95,13 @@ function logPanel(data) {
     rows.style.transform = isPrinting ? "" : `translateY(${first * LOG_ROW_HEIGHT}px)`;
     const made = [];
     for (let k = first; k < last; k++) made.push(logRow(k));
-    if (!made.length) made.push(el("p", { class: "soft" }, "no line passes these filters"));
+    if (!made.length) made.push(el("p", { class: "soft" }, "no lines match these filters"));
     rows.replaceChildren(...made);
   }
 
   list.addEventListener("scroll", () => { if (!isPrinting) paintRows(); });
   onDraw(paint, "pointer");
-  const search = el("input", { id: "log-search", type: "search", placeholder: "text in the logs", "aria-label": "text in the logs",
+  const search = el("input", { id: "log-search", type: "search", placeholder: "search the logs", "aria-label": "search the logs",
     oninput: () => { logs.wanted = search.value; changed(); } });
   const level = el("select", { id: "log-level", "aria-label": "how loud", onchange: () => { logs.least = Number(level.value); changed(); } },
     LEVEL_CHOICES.map(([value, name]) => el("option", { value }, name)));
@@ -116,7 +116,7 @@ function logRow(k) {
   const log = app.data.logs[which];
   const isNamed = logs.named !== null && logs.named[0] === which && logs.named[1] === place;
   return el("div", { class: `line l-${LEVELS[level]}${k === logs.current ? " current" : ""}${isNamed ? " named" : ""}`,
-    "data-level": LEVELS[level], "data-log": log.name, title: level === 3 ? "this line says no time: it is shown as it is" : log.text[place],
+    "data-level": LEVELS[level], "data-log": log.name, title: level === 3 ? "this line has no timestamp" : log.text[place],
     onclick: () => { if (at !== null) setCursor(at); } },
     el("span", { class: "soft" }, at === null ? "" : seconds(at)), el("b", {}, log.name),
     el("i", { "aria-label": LEVELS[level] }, LEVEL_SIGN[level]), el("span", {}, log.text[place].replace(STAMP, "")));

@@ -55,7 +55,7 @@ function showCause(data) {
 
 function legend() {
   const item = (name, text) => el("span", {}, el("i", { class: "glyph g-" + name, "aria-hidden": "true" }), text);
-  return [item("ok", "ok"), item("ok-read", "ok read"), item("fail", "fail: no effect"), item("info", "info: unknown, may still happen")];
+  return [item("ok", "ok"), item("ok-read", "ok read"), item("fail", "fail: no effect"), item("info", "info: outcome unknown")];
 }
 
 function timelineCard(data) {
@@ -84,8 +84,8 @@ function build(data) {
     headerPanel(data), timelineCard(data),
     ...data.anomalies.map((anomaly, i) => anomalyPanel(data, anomaly, i)),
     logPanel(data), verdictPanel(data), faultPanel(data), latencyPanel(data),
-    el("section", { class: "card", id: "in-words", "aria-label": "the same in words" }, el("details", {},
-      el("summary", {}, "The same in words, as the terminal prints it"), copyButton, el("pre", {}, words))),
+    el("section", { class: "card", id: "in-words", "aria-label": "text report" }, el("details", {},
+      el("summary", {}, "The report as plain text"), copyButton, el("pre", {}, words))),
   ].filter((part) => part !== null));
   fallback.hidden = true;
   page.hidden = false;
@@ -109,6 +109,9 @@ function print(is) {
   const root = document.documentElement;
   isPrinting = is;
   if (is) print.theme = root.dataset.theme;
+  const details = document.getElementById("run-details");
+  if (is) print.wasOpen = details.open;
+  details.open = is || print.wasOpen;
   root.dataset.theme = is ? "light" : print.theme;
   readTheme();
   for (const paint of painters.view) paint();
@@ -134,7 +137,7 @@ function sayError(error) {
   root.dataset.state = "failed";
   root.dataset.error = String(error && error.stack ? error.stack : error);
   document.getElementById("fallback").hidden = false;
-  document.getElementById("fallback").prepend(el("p", {}, `The page could not be drawn (${error}); here is the same in words.`));
+  document.getElementById("fallback").prepend(el("p", {}, `The page could not be drawn (${error}). The report follows as plain text.`));
 }
 
 addEventListener("error", (event) => sayError(event.error ?? event.message));

@@ -84,7 +84,7 @@ function faultPanel(data) {
   if (!data.faults.length) return null;
   const bit = { true: "✓ yes", false: "✗ no", null: "– not checked" };
   return card("faults", "Faults", table(
-    ["#fault", "kind", "nodes", "plan, and observed effect", "#applied", "took effect", "#undone", "#held", "#first ok after"],
+    ["#fault", "kind", "nodes", "plan and observed effect", "#started", "took effect", "#ended", "#duration", "#recovery time"],
     data.faults.map((fault) => {
       const start = fault.applied ?? fault.planned ?? 0;
       const end = fault.undone ?? data.end;
@@ -105,7 +105,7 @@ function faultPanel(data) {
 function latencyPanel(data) {
   if (!data.latencies.length) return null;
   return card("latencies", "Operations and latency", table(
-    ["f", "#ok", "#fail", "#info", "#p50", "#p95", "#p99", "#max"],
+    ["operation", "#ok", "#fail", "#info", "#p50", "#p95", "#p99", "#max"],
     data.latencies.map((row) => el("tr", {}, el("td", {}, el("b", {}, row.f)), right(row.ok), right(row.fail), right(row.info),
       right(duration(row.p50)), right(duration(row.p95)), right(duration(row.p99)), right(duration(row.max))))));
 }

@@ -1,5 +1,7 @@
-// The first card: the verdict, its cause, the picture of that, and what to run next. It is kept
-// short, so that the timeline begins on the same screen.
+// The first card: the verdict, its cause and a picture of the finding. Commands, hashes and file
+// lists are folded, so that the timeline begins on the same screen.
+
+const HEADLINE_FACTS = ["operations", "faults", "faults injected", "environment", "ended"];
 
 function headerPanel(data) {
   const state = data.goes_on ? "running" : data.verdict;
@@ -10,15 +12,24 @@ function headerPanel(data) {
       chip(state, true), el("h1", {}, data.title),
       el("span", { class: "soft mono" }, data.seed === null ? "" : `seed ${data.seed}`),
       checkerLinks(data),
-      el("button", { class: "no-print", id: "theme", onclick: other, "aria-label": "light or dark" }, "◐")),
+      el("button", { class: "no-print", id: "theme", onclick: other, "aria-label": "switch between light and dark" }, "◐")),
     el("p", { class: "cause" }, data.cause),
     data.cause_details.length ? el("pre", { id: "details" }, data.cause_details.join("\n")) : null,
     data.hint ? el("p", { id: "hint" }, el("b", {}, "Hint:"), " ", data.hint) : null,
     findingPanel(data),
     list("errors", data.errors.slice(data.verdict === "error" ? 1 : 0).map((error) => "error: " + error)),
     list("survived", data.survived), list("notices", data.notices),
-    commandPanel(data),
-    el("dl", { class: "facts" }, data.facts.map(([name, value]) => el("div", {}, el("dt", {}, name), el("dd", {}, value)))));
+    runDetails(data));
+}
+
+/** One line about the run, which unfolds to its commands and all other facts. */
+function runDetails(data) {
+  const facts = (list) => el("dl", { class: "facts" }, list.map(([name, value]) => el("div", {}, el("dt", {}, name), el("dd", {}, value))));
+  const isHeadline = ([name]) => HEADLINE_FACTS.includes(name);
+  return el("div", { id: "about" },
+    facts(data.facts.filter(isHeadline)),
+    el("details", { id: "run-details" }, el("summary", {}, "Commands and run details"),
+      commandPanel(data), facts(data.facts.filter((fact) => !isHeadline(fact)))));
 }
 
 /** What shows the cause. Its parts stand side by side, and none is higher than the picture may be. */
@@ -29,7 +40,7 @@ function findingPanel(data) {
 
 /** The checkers that are not valid by name, the others by number; each leads to their card. */
 function checkerLinks(data) {
-  const link = (verdict, words, id) => el("button", { class: `chip v-${verdict}`, title: "show what the checkers say", onclick: () => {
+  const link = (verdict, words, id) => el("button", { class: `chip v-${verdict}`, title: "show the checkers' results", onclick: () => {
     const target = document.getElementById(id) ?? document.getElementById("verdicts");
     if (target.tagName === "DETAILS") target.open = true;
     target.scrollIntoView({ block: "center" });
@@ -40,7 +51,7 @@ function checkerLinks(data) {
       const count = checker.findings.length + checker.findings_cut;
       return link(checker.verdict, checker.name + (checker.verdict === "invalid" && count > 1 ? ` (${count})` : ""), `checker-${checker.name}`);
     }),
-    fine ? link("valid", `${fine} valid`, "fine") : null);
+    fine ? link("valid", `${fine} ${fine === 1 ? "check" : "checks"} passed`, "fine") : null);
 }
 
 /** Return a command for the folder from which the page was opened, if that is its run's, moved. */

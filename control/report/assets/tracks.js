@@ -29,8 +29,8 @@ function withTerm(words, term, name = "") {
 function tracksLabel() {
   const { tracks, reigns, clashes } = app.data;
   const broken = clashes.filter((clash) => clash.is_one_term).length;
-  return `roles, terms and indexes of ${tracks.map((track) => track.node).join(", ")}: ${reigns.length} times a node led, ` +
-    `${clashes.length} times two did, ${broken} times in one term`;
+  return `roles, terms and indexes of ${tracks.map((track) => track.node).join(", ")}: ${reigns.length} leaderships, ` +
+    `${clashes.length} overlaps between leaders, ${broken} of them in the same term`;
 }
 
 function paintTracks(ctx, width, height) {
@@ -227,7 +227,7 @@ function paintIndexes(ctx, width, track, top, height, reach) {
   ctx.lineWidth = 1;
 }
 
-const MARK_WORDS = { boot: "began", stop: "stopped", fatal: "failed", snapshot: "wrote a snapshot", installed: "was sent a snapshot" };
+const MARK_WORDS = { boot: "started", stop: "stopped", fatal: "failed", snapshot: "wrote a snapshot", installed: "received a snapshot" };
 
 function paintMarks(ctx, width, track, y) {
   const x = scale(width);
@@ -258,8 +258,8 @@ function trackAt(y) {
 function tracksLegend() {
   const item = (name, text) => el("span", {}, el("i", { class: `glyph g-${name}`, "aria-hidden": "true" }), text);
   const sign = (glyph, text) => el("span", {}, el("b", { "aria-hidden": "true" }, glyph), " ", text);
-  if (app.data.tracks[0].is_asked) return [item("leader", "L leader, as last found by asking: a change came somewhat earlier"), sign("▼", "two leaders")];
+  if (app.data.tracks[0].is_asked) return [item("leader", "L leader (polled, so changes appear slightly late)"), sign("▼", "two leaders")];
   return [item("leader", "L leader"), item("follower", "F follower"), item("candidate", "C candidate"), item("pre-candidate", "P pre-candidate"),
-    item("commit", "commit index"), item("applied", "applied index"), sign("▶", "began"), sign("■", "stopped"), sign("✕", "failed"),
+    item("commit", "commit index"), item("applied", "applied index"), sign("▶", "started"), sign("■", "stopped"), sign("✕", "failed"),
     sign("◆", "snapshot written"), sign("◇", "snapshot received"), sign("▼", "two leaders")];
 }

@@ -53,8 +53,8 @@ function wayView(anomaly, place) {
 function originLine(anomaly) {
   const origin = anomaly.origin;
   if (!origin) return null;
-  return el("p", { class: "origin" }, "The window began with state ", el("b", { class: "mono" }, origin.state),
-    origin.op !== null ? [", set by ", opLink(origin.op)] : origin.is_initial ? ", as it was before any operation" : ", set long before");
+  return el("p", { class: "origin" }, "The state starts as ", el("b", { class: "mono" }, origin.state),
+    origin.op !== null ? [", set by ", opLink(origin.op)] : origin.is_initial ? " (the initial state)" : ", set by a much earlier operation");
 }
 
 /** What is known at the place of the stepper: the state, what can come next and what cannot. */
@@ -74,19 +74,19 @@ function placeView(anomaly, step) {
   return el("div", { class: "place", "data-place": way.steps_cut + place },
     originLine(anomaly),
     el("div", { class: "row stepper no-print" },
-      move("first", "⇤", 0, "to the beginning"), move("back", "◀", place - 1, "one step back"),
-      move("forward", "▶", place + 1, "one step on"), move("last", "⇥", end, "to the dead end"),
-      el("span", { "aria-live": "polite" }, isEnd ? `all ${way.steps_cut + end} steps placed` : `after step ${way.steps_cut + place} of ${way.steps_cut + end}`)),
+      move("first", "⇤", 0, "go to the start"), move("back", "◀", place - 1, "one step back"),
+      move("forward", "▶", place + 1, "one step forward"), move("last", "⇥", end, "go to the last valid step"),
+      el("span", { "aria-live": "polite" }, `after step ${way.steps_cut + place} of ${way.steps_cut + end}`)),
     anomaly.state === null ? null : el("p", { class: "state" }, "state ", el("b", { class: "mono", "data-state": "" }, anomaly.state)),
-    isEnd ? el("h3", {}, "What has to come next, and cannot") : null,
+    isEnd ? el("h3", {}, "The next operation is impossible") : null,
     isEnd ? way.rejected.map((entry) => el("div", { class: "rejected", "data-rejected": app.ops.index[entry.op] },
       el("div", {}, "✗ ", opLink(entry.op), el("span", { class: "soft" }, `, process ${app.ops.process[entry.op]}, ${seconds(app.ops.call[entry.op])}`)),
       el("div", {}, entry.reason))) : null,
-    can.length ? [el("h3", {}, isEnd ? "Could still come, and would help none of them" : "Could come next"), can.map((one) =>
+    can.length ? [el("h3", {}, isEnd ? "Possible next, but the contradiction remains" : "Possible next operations"), can.map((one) =>
       el("div", { class: one.op === following ? "possible chosen" : "possible", "data-possible": app.ops.index[one.op] },
-        opLink(one.op), unknown(one.op), " would leave ", el("b", { class: "mono" }, one.leaves),
+        opLink(one.op), unknown(one.op), " would make the state ", el("b", { class: "mono" }, one.leaves),
         one.op === following ? el("span", { class: "soft" }, " ← comes next here") : null))] : null,
-    cannot.length ? [el("h3", {}, "Open, but cannot come now"), cannot.map((one) =>
+    cannot.length ? [el("h3", {}, "In progress, but impossible in this state"), cannot.map((one) =>
       el("div", { class: "refused", "data-refused": app.ops.index[one.op] }, "✗ ", opLink(one.op), unknown(one.op), el("span", {}, ` ${one.reason}`)))] : null);
 }
 
@@ -94,17 +94,17 @@ function stepTable(anomaly, step) {
   const ops = app.ops;
   const way = anomaly.ways[anomaly.way];
   const ways = anomaly.ways.length < 2 && !anomaly.ways_cut ? null : el("div", { class: "row no-print", role: "group", "aria-label": "prefixes of the same length" },
-    el("span", { class: "soft" }, "as long:"),
+    el("span", { class: "soft" }, "equally long prefixes:"),
     anomaly.ways.map((one, i) => el("button", { "aria-pressed": String(i === anomaly.way), "data-action": "way", "data-number": i, onclick: () => step(one.steps.length, i) },
-      `${i + 1}${one.state === null ? "" : ` leaves ${one.state.length > 14 ? one.state.slice(0, 13) + "…" : one.state}`}`)),
+      `${i + 1}${one.state === null ? "" : `: state ${one.state.length > 14 ? one.state.slice(0, 13) + "…" : one.state}`}`)),
     anomaly.ways_cut ? el("span", { class: "soft" }, anomaly.ways_cut) : null);
   const row = (place, cells, extra) => el("tr", { class: "link" + extra, "aria-current": place === anomaly.place ? "step" : null, "data-step": way.steps_cut + place, onclick: () => step(place) }, cells);
   const placed = way.steps_cut + way.steps.length;
   return el("div", { class: "steps" },
     el("h3", {}, way.steps.length ? `Longest linearizable prefix: ${placed} operation${placed === 1 ? "" : "s"}` : "No operation can come first"),
     ways,
-    way.steps.length ? table(["#step", "operation", "leaves state", "#op", "#process", "#at"], [
-      row(0, [right("–"), el("td", { class: "soft" }, way.steps_cut ? `${way.steps_cut} earlier steps` : "before any operation"), mono(way.begins ?? ""), right(""), right(""), right("")], anomaly.place < 0 ? " later" : ""),
+    way.steps.length ? table(["#step", "operation", "state after", "#op", "#process", "#at"], [
+      row(0, [right("–"), el("td", { class: "soft" }, way.steps_cut ? `${way.steps_cut} earlier steps` : "initial state"), mono(way.begins ?? ""), right(""), right(""), right("")], anomaly.place < 0 ? " later" : ""),
       way.steps.map((one, i) => row(i + 1, [
         right(el("span", { class: "num-dot" }, way.steps_cut + i + 1)), mono(ops.label[one.op]), mono(one.state ?? ""),
         right(ops.index[one.op]), right(ops.process[one.op]), right(seconds(one.at))], i >= anomaly.place ? " later" : "")),

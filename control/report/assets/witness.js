@@ -15,9 +15,9 @@ function anomalyPicture(anomaly) {
   const edges = items.flatMap((item) => [{ item, side: "left", at: item.start, rank: item.rank[0] }, { item, side: "right", at: item.end, rank: item.rank[1] }]);
   edges.sort((a, b) => a.at - b.at || a.rank - b.rank);
   edges.forEach((edge, i) => { edge.item[edge.side] = i; });
-  const grid = el("div", { class: "witness", role: "group", "aria-label": "the witness, in order of time" });
+  const grid = el("div", { class: "witness", role: "group", "aria-label": "the operations of the finding, in time order" });
   const isFilled = (list, i) => list.some((item) => item.left <= i && i < item.right);
-  const isBare = (i) => faults.some((fault) => fault.left === i && fault.right === i + 1);
+  const isBare = (i) => faults.some((fault) => fault.left === i && !exhibits.some((one) => one.left < fault.right && fault.left < one.right));
   const widths = edges.slice(1).map((_, i) => (isFilled(exhibits, i) || isBare(i) ? "minmax(0, 1fr)" : "22px"));
   grid.style.gridTemplateColumns = ["max-content", ...widths].join(" ");
   const put = (node, row, columns) => { node.style.gridArea = `${row} / ${columns[0]} / auto / ${columns[1]}`; grid.append(node); };

@@ -6,8 +6,8 @@ const TABLE_ROWS_MAX = 300;
 function wordsPanel(data) {
   return el("div", { class: "tables", id: "tables" },
     follower("table-ops", "Operations in view, as a table", opsInView),
-    data.tracks.length ? follower("table-raft", "Roles, leaders and marks in view, as a table", rolesInView) : null,
-    follower("table-seconds", "Second by second in view, as a table", secondsInView));
+    data.tracks.length ? follower("table-raft", "Roles and node events in view, as a table", rolesInView) : null,
+    follower("table-seconds", "Statistics for each second in view, as a table", secondsInView));
 }
 
 function follower(id, title, make) {

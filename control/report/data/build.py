@@ -15,6 +15,7 @@ from labrys.checkers.history import Phases
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.notes import Note, notes_of
+from labrys.checkers.text import counted
 from labrys.checkers.verdict import WORST_FIRST, CheckResult, Finding, Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.report._wording import failed_set_up
@@ -80,9 +81,9 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
     concurrency = _concurrency(run, drawn)
     if stride > 1:
         notices.append(
-            f"{totals.count} operations are more than a page should hold: one in {stride} is "
-            f"drawn, and all around the findings and the worst faults ({len(drawn)} in all); "
-            "counts, rates and latencies are of all"
+            f"The timeline shows {len(drawn)} of {totals.count} operations: one in {stride}, plus "
+            "the ones near findings and the worst faults. Counts, rates and latencies cover all "
+            "operations."
         )
     columns = _columns(drawn, concurrency)
     for row, operation in enumerate(drawn):
@@ -94,7 +95,7 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
     ]
     told = explained(run, timeline, drawn)
     if told.cut:
-        notices.append(f"{told.cut} more findings are listed but not explained one by one")
+        notices.append(f"{told.cut} more findings are listed without a detailed explanation")
     checkers = _checkers(run, timeline, told)
     of_nodes = tracks(run.logs, end)
     recorded = _recorded_roles.recorded_tracks(roles, nodes, faults, end)
@@ -174,7 +175,7 @@ def _replays(run: RunFiles, environment: str) -> list[tuple[str, str]]:
         return []
     folder = recheck.removeprefix("labrys check ") or shlex.quote(str(run.path))
     return [
-        ("messages", f"labrys replay {folder} --diagram"),
+        ("diagram", f"labrys replay {folder} --diagram"),
         ("stacks", f"labrys replay {folder} --until violation"),
     ]
 
@@ -344,7 +345,7 @@ def _lack(check: CheckResult) -> str:
     """Say what the hint of a checker answers."""
     if check.verdict is Verdict.ERROR:
         return "To fix it:"
-    return "Too little was seen; try:" if check.is_vacuous else "To decide it:"
+    return "Too little happened to decide. Try:" if check.is_vacuous else "To get a verdict:"
 
 
 def _moment(run: RunFiles, log_line: tuple[int, int] | None) -> tuple[int, int] | None:
@@ -390,7 +391,7 @@ def _facts(
         ("system", str(run.spec.get("system", "?"))),
         ("bug", results.bug or run.spec.get("bug")),
         ("faults", ", ".join(planned) or "none"),
-        ("environment", f"{environment}, {len(nodes)} nodes"),
+        ("environment", f"{environment}, {counted(len(nodes), 'node')}"),
         ("revision", results.revision),
         ("tested", "; ".join(run.what_was_tested) or None),
         ("started", results.started_at and results.started_at[:19].replace("T", " ") + " UTC"),
@@ -398,6 +399,9 @@ def _facts(
         ("duration", None if results.duration_s is None else f"{results.duration_s:.1f} s"),
         ("phases", ", ".join(took) or None),
         ("operations", operations),
-        ("faults played", f"{len(faults)}, {bit} took effect" if faults else "none"),
+        (
+            "faults injected",
+            f"{len(faults)} ({bit} took effect)" if faults else "none" if planned else None,
+        ),
     ]
     return [(name, str(value)) for name, value in facts if value is not None]

@@ -17,7 +17,7 @@ def cause(results: Results, *, goes_on: bool = False, clearest: Finding | None =
     if verdict is None:
         return "The run has no results: it was stopped before it was judged, or they are damaged."
     if results.interrupted and not results.checkers:
-        return "The run was interrupted, and asked twice to stop it did not judge what it had."
+        return "The run was interrupted twice, so its history was not checked."
     if verdict is Verdict.ERROR and results.errors:
         # Below it may stand what the nodes logged: the page has that beside it.
         error = (str(results.errors[0]).splitlines() or [""])[0]
@@ -33,7 +33,7 @@ def cause(results: Results, *, goes_on: bool = False, clearest: Finding | None =
         summaries = [f"{name}: {check.summary}" for name, check in results.checkers.items()]
         found = f"No violation was found by {len(summaries)} checkers."
         return f"{found} {summaries[0]}" if summaries else found
-    return "No checker says why."
+    return "No checker gave a reason."
 
 
 def _details(results: Results, clearest: Finding | None) -> list[str]:

@@ -206,7 +206,7 @@ def test_more_operations_than_a_page_holds_are_sampled_and_said_so(
     assert len(data.ops.index) <= 130
     assert sum(data.counts.values()) == 1205
     assert [len(a.steps) for a in data.anomalies] == [4]
-    assert any("one in 12 is drawn" in notice for notice in data.notices)
+    assert any("operations: one in 12, plus" in notice for notice in data.notices)
 
 
 def test_around_a_finding_nothing_is_left_out(
