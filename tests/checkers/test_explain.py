@@ -357,11 +357,13 @@ def test_value_that_comes_from_the_future_is_named_with_its_writer() -> None:
             "reason": "the register holds 4; 5 was first written by op 1304, invoked at 0.001 s",
         }
     ]
-    assert finding.message.splitlines()[:2] == [
+    assert finding.message.splitlines()[:3] == [
         "Read too early: process 1 read 5 at 0.000003000 s, before process 2 began to write it "
         "at 0.001 s.",
-        'key "k7" is not linearizable: no valid order has room for '
-        "2 process 1 read -> 5 at 0.000003000 s",
+        'key "k7" is not linearizable. After 1 operation the state is 4. The next one is '
+        "impossible:",
+        "  op 2, process 1: read() returned 5 at 0.000003000 s: "
+        f"{finding.data['rejected'][0]['reason']}",
     ]
 
 
@@ -397,9 +399,8 @@ def test_other_models_are_explained_too(family: str) -> None:
         failure = failed(acts, family)
         if failure is not None:
             finding = explained(acts, family)
-            lines = finding.message.partition("\nThe values that were read had been written by:")[
-                0
-            ].splitlines()
-            assert " alone " in lines[-len(finding.data["core"]) - 1]
+            lines = finding.message.partition("\nThe values that were read")[0].splitlines()
+            heading = lines[-len(finding.data["core"]) - 1]
+            assert "contradict each other" in heading or "impossible by itself" in heading
             told += 1
     assert told > 50

@@ -176,7 +176,7 @@ def test_two_arguments_are_not_shown_as_an_argument_and_a_result() -> None:
     model = card(action=lambda self, op: Action(op.f, tuple(op.invoke.value)), step=step)
     spends = [("spend", [order, 70], [order, 70]) for order in (81, 82)]
     message = check(model, *spends).findings[0].message
-    assert "spend [82,70]" in message.splitlines()[0]
+    assert "spend([82,70]) succeeded" in message.splitlines()[0]
     assert "82 -> 70" not in message
 
 

@@ -124,7 +124,10 @@ def test_run_in_which_nothing_succeeded_after_the_first_fault_is_vacuous() -> No
     assert result.summary == (
         "inconclusive: no operation succeeded after the first fault in the main phase"
     )
-    assert result.hint == "look at the errors that the operations returned"
+    assert result.hint == (
+        "look at the errors that the operations returned; if the faults overlap, try "
+        "--faults-at-once 1"
+    )
 
     run.ops = broken
     run.op("read", OK)  # between two faults that stop everything

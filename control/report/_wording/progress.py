@@ -6,6 +6,7 @@ from typing import Final
 
 from labrys.checkers.history import PHASE
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.text import counted
 
 HEARTBEAT_S: Final = 30.0
 """How often a run without a progress bar reports that it is alive."""
@@ -43,5 +44,5 @@ class Heartbeat:
             self._said_s = now_s
             self._say(
                 f"running    {now_s - self._began_s:.0f} s, {self._phase} phase, "
-                f"{self._succeeded} operations succeeded"
+                f"{counted(self._succeeded, 'operation')} succeeded"
             )

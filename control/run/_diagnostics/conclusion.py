@@ -92,6 +92,8 @@ def _what_was_checked(checkers: Mapping[str, CheckResult]) -> list[str]:
 
 
 def _limits_trust(name: str, check: CheckResult) -> bool:
+    if name == "logs":
+        return ";" in check.summary  # the exits that were excused follow the count of logs
     if name == "evidence":
         nodes = check.data.get("nodes", {})
         return bool(nodes.get("silent") or nodes.get("refusing"))
@@ -106,7 +108,7 @@ def _violation(checkers: Mapping[str, CheckResult], results: Mapping[str, Any]) 
     yield from (f"  {line}" for line in text.finding_lines(first, _REST))
     notes = text._note_lines(notes_of(first), _REST, _EVIDENCE_LINES_MAX)
     yield from (f"    {line}" for line in notes)
-    yield from _hints(check)
+    yield from _hints(check, *(checkers[other.checker] for other, _ in others))
     summary = one_line(check.summary)
     if summary not in headline and headline.rstrip(".") not in summary:
         yield f"  {failure.checker}: {summary}"

@@ -234,8 +234,8 @@ def test_the_line_counts_verdicts_and_simulated_time() -> None:
     tally.add(Hunted(2, Verdict.INVALID, 1800.0, "raft: broken", "runs/x"))
     assert {tally.verdict} == {Verdict.INVALID}
     assert [finding.seed for finding in tally.findings] == [2]
-    assert tally.line().startswith("3 of 3 seeds, ")
-    assert "1.000 simulated hours" in tally.line()
+    assert tally.line().startswith("3 of 3 seeds run in ")
+    assert "(3600 s simulated)" in tally.line()
     assert tally.line().endswith("; 1 valid, 1 invalid, 1 unknown")
 
 

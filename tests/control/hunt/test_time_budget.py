@@ -61,7 +61,7 @@ def test_a_terminal_shows_progress_during_the_first_seed(tmp_path):
         os.close(theirs)
         try:
             shown = b""
-            while shown.count(b" s: 0 of 100 seeds") < 2:
+            while shown.count(b"0 of 100 seeds run in ") < 2:
                 shown += os.read(ours, 1000)
         finally:
             hunt.terminate()

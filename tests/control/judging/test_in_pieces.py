@@ -56,7 +56,7 @@ def test_registers_that_do_not_fit_are_judged_in_pieces(
     assert "linearizable: 60 operations" in out
     if code:
         assert "Lost write: " in out
-        assert "process 1 read -> 3" in out
+        assert "process 1: read() returned 3" in out
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ COMMAND = r"(?m)^labrys (test .*--no-invariants --to-the-end.*)$"
 def test_the_example_of_a_verdict_is_what_its_command_prints(tmp_path: Path) -> None:
     page = (ROOT / "docs/verdicts.md").read_text()
     printed = run(page, tmp_path)
-    example = page.partition("```\nverdict INVALID\n")[2].partition("    ...\n")[0]
+    example = page.partition("```\nverdict INVALID\n")[2].partition("  ...\n")[0]
     assert example.count("\n") > 5
     assert f"verdict INVALID\n{example}" in printed
     (again,) = set(re.findall(r"(?m)^re-run +labrys (.*--to-the-end)$", printed))
@@ -22,7 +22,7 @@ def test_the_example_of_a_verdict_is_what_its_command_prints(tmp_path: Path) -> 
 
 
 def test_the_run_in_the_picture_of_the_tutorial_shows_a_stale_read(tmp_path: Path) -> None:
-    assert "    Stale read: " in run((ROOT / "docs/tutorial.md").read_text(), tmp_path)
+    assert "  Stale read: " in run((ROOT / "docs/tutorial.md").read_text(), tmp_path)
 
 
 def run(page: str, folder: Path) -> str:

@@ -14,6 +14,7 @@ from labrys.control.nemesis.nemesis import PACKAGES
 from labrys.control.report.data.build import report_data
 from labrys.control.sim.faults.registry import SIM_FAULTS
 from labrys.control.sim.raftkv.stage import SIM_PACKAGES
+from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_files import read_run
 
 LABRYS = Path(sys.executable).with_name("labrys")
@@ -97,7 +98,8 @@ def test_what_a_hunt_has_found_is_mended(folder: Path, seed: int) -> None:
         [LABRYS, *words, "--runs-dir", str(folder)], capture_output=True, text=True, check=False
     )
     assert done.returncode in (0, 3), done.stdout
-    assert "  raft          valid " in done.stdout
+    results = json.loads((folder / "latest" / "results.json").read_text())
+    assert results["checkers"]["raft"]["verdict"] == "valid"
 
 
 @pytest.fixture
@@ -114,8 +116,8 @@ def test_a_run_as_a_user_starts_it(folder: Path) -> None:
     words = ("--faults", "partition,kill,pause", "--fault-interval", "2", "--time-limit", "15")
     done = _labrys(folder, *words, "--rate", "50", "--seed", "3")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "x real time" in done.stdout
     run = folder / "latest"
+    assert "x real time" in RunDirectory(run).log.read_text()
     results = json.loads((run / "results.json").read_text())
     assert results["environment"] == "sim"
     assert results["checkers"]["coverage"]["verdict"] == "valid"

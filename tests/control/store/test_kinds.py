@@ -68,7 +68,8 @@ def test_crash_has_its_kind() -> None:
 
 def test_too_little_was_seen_in_any_words() -> None:
     assert msgspec.structs.replace(vacuous("no read"), summary="other words").is_vacuous
-    assert as_released(vacuous("no read")).is_vacuous
+    released = msgspec.structs.replace(vacuous("no read"), summary="vacuous: no read")
+    assert as_released(released).is_vacuous
 
 
 def test_error_is_placed_in_any_words(tmp_path: Path) -> None:

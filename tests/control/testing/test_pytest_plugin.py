@@ -275,12 +275,17 @@ def test_a_history_that_is_wrong_fails_the_test(session: Session) -> None:
         [
             "INVALID: linearizable: *",
             "labrys: seed 3 *",
-            "n1 process 0 *",
-            '*key "x" is not linearizable: *',
+            '*key "x" is not linearizable. *',
             "re-run     pytest *::test_lies --labrys-env sim --labrys-seed 3",
-            "re-check   labrys check */runs/test_*",
+            "details    labrys show runs/test_*",
         ]
     )
+    failure = outcome.stdout.str().partition("short test summary")[0]
+    (cause,) = re.findall(r"(?m)^INVALID: linearizable: (.*)", failure)
+    assert failure.count(cause) == 1
+    shown = run_page(find_run("latest", Path("runs")).path)
+    assert "\nn1 process 0 " in shown
+    assert "re-check   labrys check " in shown
     assert "notice" not in outcome.stdout.str()
     outcome = session(LYING % "assert False, 'my own'", "--labrys-env", "sim")
     outcome.assert_outcomes(failed=1)

@@ -152,7 +152,7 @@ def test_prefixes_that_are_as_long_are_told_beside_the_first(tmp_path: Path) -> 
     anomaly = first(data)
     assert sorted(str(way.state) for way in anomaly.ways) == ["1", "2"]
     assert len({len(way.steps) for way in anomaly.ways}) == 1
-    assert any(line.startswith("prefix 2, as long: 2 operations") for line in stories(data))
+    assert any(line.startswith("valid order 2 has 2 operations") for line in stories(data))
 
 
 def test_json_names_operations_by_their_index(tmp_path: Path) -> None:
