@@ -143,6 +143,21 @@ def test_a_node_that_docker_would_restart_is_restarted_and_has_still_crashed(wri
     assert (verdicts["logs"], verdicts["evidence"]) == ("invalid", "valid"), done.stdout
 
 
+@pytest.mark.always
+@pytest.mark.parametrize(
+    ("ending", "signal"), [("os.abort()", "SIGABRT"), ("ctypes.string_at(0)", "SIGSEGV")]
+)
+def test_an_abort_of_process_1_is_not_taken_for_a_memory_error(write_compose, ending, signal):
+    program = f"""
+import ctypes, os, runpy, threading
+threading.Timer(1.5, lambda: {ending}).start()
+runpy.run_path("/store.py", run_name="__main__")
+"""
+    write_compose(command=["python3", "-c", program, "n1", "n1", "/data/lists", "none"])
+    labrys(*TEST, *DATE)
+    assert results()["checkers"]["logs"]["data"]["ends"][0]["how"] == f"signal {signal}"
+
+
 @pytest.mark.nightly
 def test_a_run_repeats_without_root_and_a_stored_one_is_checked_without_docker(write_compose):
     write_compose()

@@ -68,6 +68,11 @@ static void tell_relatives(void) {
 }
 
 void end_process(int status) {
+    /* Process 1 ignores its own SIGABRT, so abort() goes on to an instruction that faults. That is
+     * not a memory error. */
+    if (status == SIGSEGV && self->pid == INIT_PID && self->has_raised_abort) {
+        status = SIGABRT;
+    }
     if (self->pid == setup.first_pid) {
         report_exit(WIFEXITED(status) ? WEXITSTATUS(status) : -WTERMSIG(status));
     }

@@ -361,6 +361,9 @@ static long send_signal(Process *process, Thread *thread, int signal) {
     if (!signal) {
         return 0;
     }
+    if (signal == SIGABRT && thread == current && is_ignored(self, signal)) {
+        self->has_raised_abort = true;
+    }
     post_signal(process, thread, signal,
                 (Cause){.code = thread ? SI_TKILL : SI_USER, .pid = self->pid});
     return 0;

@@ -63,6 +63,7 @@ typedef struct Process {
     int real_pid;
     int baton; /* a real futex: 1 when it is this process's turn to run */
     bool is_zombie;
+    bool has_raised_abort;
     struct StackLoan *loan; /* between vfork and exec */
     int status;             /* as wait4 tells it */
     int parent_death_signal;
