@@ -96,6 +96,13 @@ def test_a_line_of_a_log_has_its_moment_too() -> None:
     assert first_line(finding, fault(5, 8)) == "Crash of n1: panic. Active faults: kill n1,n2."
 
 
+def test_a_fault_that_began_in_the_millisecond_of_a_log_line_is_active() -> None:
+    finding = Finding("Crash of n1.", data={"node": "n1", "line": 7})
+    at_ns = 7 * S + 400_000
+    disk = FaultEvent(id=1, kind="disk", stage=FaultStage.APPLIED, time=at_ns, targets=("n1",))
+    assert first_line(finding, [disk]) == "Crash of n1. Active faults: disk n1."
+
+
 def test_a_run_without_faults_does_not_speak_of_them() -> None:
     assert first_line(Finding("Lost: 3.", ops=(0,), moment=1), []) == "Lost: 3."
 
