@@ -2,7 +2,8 @@
 
 A folder holds `client-N/operations.json` and `client-N/watch.json`, each with one JSON object after
 another: one a line until May 2025, and since then indented and without most fields that are empty.
-docs/checkers.md lists how else they changed.
+Since June 2025, compacting a future revision can be refused, and there is a `traffic.json`. Since
+May 2026, a range can ask for keys only.
 
 A report with a field in its requests that is not known here is not judged, since the field might
 change what they mean.

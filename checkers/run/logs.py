@@ -270,7 +270,7 @@ class _Tally:
             )
         if self._on_bad_disks:
             nodes = ", ".join(self._on_bad_disks)
-            summary += f"; {nodes} crashed after the disk had failed, as it may"
+            summary += f"; {nodes} crashed after the disk had failed, which is allowed"
         for service, how in self._services.items():
             summary += f"; the service {service}, which is not a node, ended with {how}"
         if self._mentions:

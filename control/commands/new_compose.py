@@ -154,10 +154,7 @@ def _with_todos(client: str) -> str:
 
 
 def _has_application(files: Sequence[Path]) -> bool:
-    """Whether the file is most likely about an application, and not about a database.
-
-    docs/containers.md lists the rules.
-    """
+    """Whether the file is most likely about an application, and not about a database."""
     services = _services_in(files)
     tiers = _tiers_in(services, is_app=False)
     names = tiers[-1].services if tiers else nodes_among(services)

@@ -3,7 +3,8 @@
 A library that is preloaded into the database (`clock_shim.c`) reads the offsets from a page of
 memory on the node, which `clock_page` writes. So the database has to be started with it
 (`environ`). Runs without this fault do not need it. Programs that do not call the C library are
-changed one by one (`clock_vdso`).
+changed one by one (`clock_vdso`). libfaketime is not used, because it takes up to a second to
+notice a change and can move the monotonic clock backwards.
 
 The monotonic clock never steps back, not even in an undo: the wall clock is corrected, and the
 monotonic clock keeps its offset and runs at the true rate.

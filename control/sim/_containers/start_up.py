@@ -50,15 +50,16 @@ class StartUp:
                     f"{entry}: its container ended with exit code {machine.exit_code} before the "
                     f"test began{logged(machine)}"
                 )
-            _has_ended(machine, f"; --without {_service_of(entry)} does not start it")
+            _has_ended(machine, f"; to test without it, use --without {_service_of(entry)}")
 
     def assert_no_late_job(self) -> None:
         """Raise ClusterError if a service that was not waited for has finished its work since."""
         for machine in self._undecided:
             if machine.exit_code == 0:
                 raise ClusterError(
-                    f"compose: the job {machine.service.entry} ran during the test; let a service "
-                    f"depend on it with `condition: {_COMPLETED}`, then clients wait for its end"
+                    f"compose: the job {machine.service.entry} ran during the test; to make the "
+                    "clients wait for it, let a service depend on it with "
+                    f"`condition: {_COMPLETED}`"
                 )
 
     def _start_in_order(self) -> None:
@@ -96,9 +97,9 @@ class StartUp:
             if self._world.now_ns > until_ns:
                 self._undecided = jobs
                 self._say(
-                    f"compose: {', '.join(job.service.entry for job in jobs)}: neither ended nor "
-                    f"listened on a port within {ENDS_WITHIN_S:g} s, so clients begin; "
-                    "`restart: unless-stopped` saves this wait"
+                    f"compose: {', '.join(job.service.entry for job in jobs)}: neither exited nor "
+                    f"listened on a port within {ENDS_WITHIN_S:g} s, so the clients start now; "
+                    "set `restart: unless-stopped` to skip this wait"
                 )
                 return
             self._world.sleep(_POLL_S)
