@@ -92,8 +92,9 @@ def _published(checkout: Path, commit: str, inside: str) -> Origin | None:
 
 def _only_here(folder: Path) -> str:
     return (
-        f"{folder} is only on this machine. Unless your CI runs here, commit the wheel of "
-        f"`pip wheel --no-deps -w {_VENDOR} {folder}`, and let the job install that"
+        f"{folder} is only on this machine. Unless your CI runs here, run "
+        f"`pip wheel --no-deps -w {_VENDOR} {folder}`, commit the wheel, and replace {folder} in "
+        "the job's `pip install` line with the wheel's path"
     )
 
 

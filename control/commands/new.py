@@ -235,7 +235,7 @@ def _write_job_here(
         yield "wrote", path
     yield "it tests", ", ".join(sorted({short_name(spec.system) for spec in specs}))
     for doubt in needs.doubts:
-        yield "look at", doubt
+        yield "warning", doubt
     yield "try it", f"labrys suite {suite}"
 
 

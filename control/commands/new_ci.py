@@ -28,7 +28,7 @@ from labrys.control.systems._roles.stack import images_of
 from labrys.control.systems.registry import find_system
 
 _GITHUB: Final = """\
-# Tests the database every night. To reproduce a bug, unpack the artifact's runs.tar.gz in a
+# Tests the system every night. To reproduce a bug, unpack the artifact's runs.tar.gz in a
 # checkout of the same commit, and run the command from the job's summary.
 name: labrys
 on:
@@ -79,7 +79,7 @@ jobs:
           path: runs.tar.gz
 """
 _GITLAB: Final = """\
-# Tests the database in scheduled pipelines. To repeat a bug, unpack the artifacts in a checkout of
+# Tests the system in scheduled pipelines. To repeat a bug, unpack the artifacts in a checkout of
 # the same commit, and use the command at the end of the log.
 {runner}labrys:
   image: python:{python}

@@ -61,7 +61,7 @@ def check_paths(
             "--follow, --join: use only one of them; join the files when they are whole"
         )
     if follow and (len(paths) > 1 or not Path(paths[0]).is_file()):
-        raise UsageError("--follow: needs one history file, and no run or pipe")
+        raise UsageError("--follow: needs one history file; it cannot follow a run or a pipe")
     verdicts: list[Verdict] = []
     refused = is_interrupted = False
     for path in paths[:1] if join else paths:
@@ -180,7 +180,10 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
         if reading.model is not None or not (recheck := run.stored_results().recheck):
             return check_file(str(run.history), reading)
         if not run.is_of_cluster:  # earlier releases kept nothing of its spec
-            raise UsageError(f"{run.path}: this test is code; to check its history: {recheck}")
+            raise UsageError(
+                f"{run.path}: this test was written in Python and has no spec; to check its "
+                f"history: {recheck}"
+            )
     if reading.model is not None:
         is_named = isinstance(reading.model, str)
         flag = f"--model {reading.model}" if is_named else "with the same --model or --workload"

@@ -117,7 +117,14 @@ def print_ops(
         return
     ops = list(_filtered(history.ops, **filters))
     if not ops:
-        click.echo(f"none of the {len(history.ops)} operations in {path} matches", err=True)
+        click.echo(f"none of the {len(history.ops)} events in {path} matches", err=True)
+        process = filters["process"]
+        if process and not process.isdigit() and all(op.process != process for op in history.ops):
+            click.echo(
+                "hint: named processes are numbered when a file is read; use --process with a "
+                "number from the column `process`",
+                err=True,
+            )
         return
     if as_json:
         for op in ops:

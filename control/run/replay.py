@@ -77,8 +77,8 @@ def recorded_for(
     """
     if run.is_of_cluster and (command := run.stored_results().rerun):
         raise UsageError(
-            f"{run.path}: cannot be replayed: this test is code; in {run._its_project()} run: "
-            f"{command}"
+            f"{run.path}: cannot be replayed: this test was written in Python and has no spec; "
+            f"in {run._its_project()} run: {command}"
         )
     if not run.has_spec:
         raise UsageError(f"{run.path}: cannot be replayed: it has no test.yaml, only a history")

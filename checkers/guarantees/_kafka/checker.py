@@ -74,8 +74,8 @@ def assert_sound(operation: Operation) -> None:
     f = known_function(operation, _FUNCTIONS)
     if operation.key is not None:
         raise HistoryError(
-            f"op {operation.call}: in a kafka history the keys are in the value of an "
-            "operation: leave out the field key, and --keyed",
+            f"op {operation.call}: a Kafka history stores its keys inside the value of each "
+            "operation; remove the field key, and do not pass --keyed",
             op_index=operation.call,
         )
     if f in WITH_STEPS:

@@ -71,13 +71,19 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             check_choice("event", event, EVENTS, where="at")
         for name in ("within_s", "matching", "optional"):
             if getattr(self, name) and not asked({"at": self.at}):
-                raise UsageError(f"{name}: has no effect without an event; add e.g. at: [{LOG}]")
+                raise UsageError(
+                    f"{name}: has no effect without an event that triggers the fault; add one, "
+                    f"such as `at: [{LOG}]`, or remove {name}"
+                )
         if self.within_s is not None and not 0 < self.within_s <= WITHIN_MAX_S:
             raise UsageError(
                 f"within_s: must be above 0 and at most {WITHIN_MAX_S}, not {self.within_s:g}"
             )
         if self.after_s is not None and REQUEST not in (self.at or ()):
-            raise UsageError(f"after_s: has no effect without at: [{REQUEST}]")
+            raise UsageError(
+                f"after_s: has no effect without at: [{REQUEST}], which makes a request trigger "
+                "the fault; add that option, or remove after_s"
+            )
         if self.after_s is not None and not 0 <= self.after_s <= WITHIN_MAX_S:
             raise UsageError(f"after_s: must be from 0 to {WITHIN_MAX_S}, not {self.after_s:g}")
         for name in _OF_MAINTENANCE:

@@ -243,7 +243,7 @@ def test_a_run_of_a_cluster_is_listed_and_shown_like_others(
     assert check_paths(["latest"], runs, reading(), as_json=False) == 0
     (runs / "latest" / "cluster.yaml").unlink()  # as earlier releases left it
     assert check_paths(["latest"], runs, reading(), as_json=False) == 2
-    assert "test is code; to check its history: labrys check" in capsys.readouterr().err
+    assert "has no spec; to check its history: labrys check" in capsys.readouterr().err
 
 
 LYING = """
