@@ -35,7 +35,10 @@ class EventFault(AimedFault):
         self._waiting: Watch | None = None
         for event in self._asked:
             if event not in self._watches:
-                raise UsageError(f"{self.kind}: at: {event}: not available with these nodes")
+                raise UsageError(
+                    f"{self.kind}: at: {event}: labrys cannot detect this event on these nodes; "
+                    "choose another event, or remove `at`"
+                )
 
     @classmethod
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
