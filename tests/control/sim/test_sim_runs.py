@@ -141,7 +141,9 @@ def test_a_planted_bug_is_found(folder: Path) -> None:
 def test_a_broken_promise_ends_the_run_at_that_step(folder: Path) -> None:
     done = _labrys(folder, "--bug", "early-ack", "--time-limit", "15", "--seed", "1")
     assert done.returncode == 1, done.stdout + done.stderr
-    assert "a Raft invariant was violated: durability: 1 is committed" in done.stdout
+    assert "Broken Raft invariant (durability): 1 is committed" in done.stdout
+    log = (folder / "latest/run.log").read_text()
+    assert "a Raft invariant was violated: durability: 1 is committed" in log
     results = json.loads((folder / "latest/results.json").read_text())
     assert results["checkers"]["raft"]["verdict"] == "invalid"
     assert results["duration_s"] < 10
