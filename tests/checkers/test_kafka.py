@@ -203,7 +203,7 @@ def test_file_without_notes_convicts_no_jump_that_one_could_explain(
         (txn(1, "[:poll {7 [1 2]}]"), 'txn needs [[offset, value], ...] for key "7"'),
         (keys("assign", "7"), "assign needs a list of keys"),
         (keys("seek"), "'seek' is not one of send, poll, txn"),
-        (keys("assign", more=', :key "a"'), "leave out the field key"),
+        (keys("assign", more=', :key "a"'), "remove the field key"),
     ],
 )
 def test_other_operations_are_refused(text: str, said: str) -> None:
