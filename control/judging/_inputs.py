@@ -14,14 +14,14 @@ import msgspec
 
 from labrys.checkers.budget import _Overdue
 from labrys.checkers.formats.read import read_any
-from labrys.checkers.history import History, HistoryError
+from labrys.checkers.history import History
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.errors import UsageError
 from labrys.control.given_file import given_file, rereadable
 from labrys.control.judging import judge, memory
 from labrys.control.judging._deadline import deadline, out_of_time
 from labrys.control.judging._flags import flags_for_files
-from labrys.control.judging.check_file import Checked, Reading, check_file
+from labrys.control.judging.check_file import Checked, Reading, _refusing, check_file
 
 JEPSEN_FILES: Final = ("history.edn", "history.txt", "jepsen.log")
 """The files in which a folder of Jepsen's store has the history, in order of preference."""
@@ -144,17 +144,6 @@ def _readable(name: str, stack: ExitStack) -> str:
     except OSError as error:
         raise UsageError(f"{name}: cannot be read: {error.strerror}") from error
     return name if path == Path(name) else str(path)
-
-
-@contextmanager
-def _refusing(path: str) -> Iterator[None]:
-    """Raise UsageError if the input is malformed or cannot be read."""
-    try:
-        yield
-    except HistoryError as error:
-        raise UsageError(str(error)) from error
-    except OSError as error:
-        raise UsageError(f"{error.filename or path}: cannot be read: {error.strerror}") from error
 
 
 @contextmanager

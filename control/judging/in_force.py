@@ -14,13 +14,12 @@ import msgspec
 from labrys.checkers import kinds
 from labrys.checkers.fault import FaultEvent, FaultStage, _event_text
 from labrys.checkers.history import FOREVER, History, Operation
+from labrys.checkers.run._logs.marks import LOG_TICK_NS
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import node_of
 from labrys.control.report.labels import grudge_text
 
 _NAMED_MAX: Final = 3
-_LOG_TICK_NS: Final = 10**6
-"""The times in a log are rounded down to milliseconds."""
 _PHRASES: Final = {
     "membership:remove": "{} removed from the cluster",
     "restart-storm": "{} restarting repeatedly",
@@ -181,7 +180,7 @@ def _place(
     if isinstance(node, str) and isinstance(line, int):
         at_ns = line_time(node, line)
         if at_ns is not None:
-            return node, at_ns, at_ns + _LOG_TICK_NS, at_ns
+            return node, at_ns, at_ns + LOG_TICK_NS, at_ns
     return None
 
 

@@ -10,11 +10,10 @@ from typing import Any, Final
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER
+from labrys.checkers.run._logs.marks import LOG_TICK_NS
 
 AFTER_REPAIR_NS: Final = 10 * 10**9
 """How long after the repair of its disk a process may still end because of the errors."""
-_LOG_TICK_NS: Final = 10**6
-"""The times in a log are rounded down to milliseconds."""
 _WITHOUT_ERRORS: Final = frozenset({"slow", "hang"})
 _LOSES_DATA: Final = "lost-flush"
 _DELAYS: Final = frozenset({"pause", "freeze", "slow-cpu"})
@@ -96,7 +95,7 @@ class Excuses:
         """Return the time in which a process may report the damage of a fault."""
         planned = self._plans.get(repair.id, repair)
         is_lasting = repair.kind == "corrupt" or planned.plan.get("mode") == _LOSES_DATA
-        return planned.time - _LOG_TICK_NS, FOREVER if is_lasting else self._limit_ns(repair)
+        return planned.time - LOG_TICK_NS, FOREVER if is_lasting else self._limit_ns(repair)
 
     def _limit_ns(self, repair: FaultEvent) -> float:
         """Return until when a process may end; a fault that delays it gives it more time."""

@@ -34,6 +34,8 @@ OWN_FAULT: Final = "own-fault"
 """What may go on when a process ends: the cluster was never healthy yet, or a fault is in force.
 The name of a user's own fault follows after a colon."""
 
+LOG_TICK_NS: Final = 10**6
+"""The times in a log are rounded down to milliseconds."""
 BY_SIGNAL: Final = 128
 """Shells and Docker report a signal as the exit code that is higher by so much."""
 _FIELD: Final = re.compile(r" (life|code|age_ms)=(\d{1,18})\b")
