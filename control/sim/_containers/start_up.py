@@ -120,7 +120,7 @@ def _is_met(machine: ContainerMachine, condition: str) -> bool:
         return _has_ended(machine)
     entry, health = machine.service.entry, machine.health
     if health is None:
-        raise ClusterError(f"compose: {entry} has no healthcheck, but is awaited as {_HEALTHY}")
+        raise ClusterError(f"compose: {entry} has no healthcheck, which {_HEALTHY} requires")
     if not health.has_passed and _has_ended(machine):
         raise ClusterError(f"compose: {entry} ended before it was healthy{logged(machine)}")
     if health.is_unhealthy:

@@ -1,9 +1,6 @@
 """The kernel in `kernel/` as a program, and the first frame that it is told."""
 
-import fcntl
-import hashlib
 import marshal
-import os
 from collections.abc import Mapping, Sequence
 from functools import cache
 from pathlib import Path
@@ -11,6 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from labrys.control.errors import MachineError
 from labrys.control.nemesis import shim
+from labrys.control.sim.kernel._programs.compiled import cached
 from labrys.control.sim.kernel._programs.pids import FIRST_PID
 from labrys.control.systems import packages
 from labrys.control.temporary import temporary_folder
@@ -69,28 +67,12 @@ class Container(NamedTuple):
 def kernel() -> Path:
     """Return the program that loads and runs those of a node. Raises MachineError."""
     sources = b"".join(path.read_bytes() for path in sorted(_SOURCES.glob("*.[chS]")))
-    digest = hashlib.sha256(sources + " ".join(_FLAGS).encode()).hexdigest()
-    path = packages.cache() / f"kernel-{digest[:16]}"
     try:
-        if not path.exists():
-            _build_once(path)
+        return cached("kernel", sources + " ".join(_FLAGS).encode(), _compiled)
     except OSError as error:
         raise MachineError(
-            f"cannot store the kernel for --env sim in {path.parent}: {error}"
+            f"cannot store the compiled simulator in {packages.cache()}: {error}"
         ) from error
-    return path
-
-
-def _build_once(path: Path) -> None:
-    """Compile the kernel; other processes that want it meanwhile wait, and never see a part."""
-    path.parent.mkdir(parents=True, exist_ok=True)
-    with (path.parent / "kernel.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not path.exists():
-            fresh = path.with_suffix(f".{os.getpid()}")
-            fresh.write_bytes(_compiled())
-            fresh.chmod(0o755)
-            fresh.rename(path)
 
 
 def _compiled() -> bytes:

@@ -5,18 +5,22 @@ import platform
 import shutil
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import MachineError
 from labrys.control.nemesis import shim
+from labrys.control.sim.kernel._programs.compiled import cached
 from labrys.control.temporary import MEMORY
 
 NEWEST: Final = (3, 15)
 """The newest Python whose `_thread` the simulation knows."""
 _TOOLS: Final = ("unshare", "setarch", "nsenter", "mount")
 _TIMEOUT_S: Final = 10.0
+_SOURCE: Final = Path(__file__).with_name("guest.c")
+_FLAGS: Final = ("-O0", "-shared", "-fPIC")
 
 
 def isolated(is_root: bool) -> tuple[str, ...]:
@@ -44,7 +48,7 @@ def obstacle() -> str | None:
         return str(error)
     for what, command in (
         ("private mounts are not allowed", isolated(os.geteuid() == 0)),
-        ("fixed addresses are not allowed (in a container: run it with --privileged)",
+        ("address randomization cannot be disabled (a container needs --privileged)",
          FIXED_ADDRESSES),
     ):  # fmt: skip
         argv = [*command, "true"]
@@ -56,5 +60,10 @@ def obstacle() -> str | None:
 
 def library() -> bytes:
     """Return the library that is preloaded into simulated processes. Raises MachineError."""
-    # Each start of labrys compiles it, and optimizing takes longer than it would ever save.
-    return shim.compile_c(Path(__file__).with_name("guest.c"), "-O0", "-shared", "-fPIC")
+    build = partial(shim.compile_c, _SOURCE, *_FLAGS)
+    # A cache can be shared with a container or a machine that has another C library.
+    toolchain = (shim.compiler(), platform.machine(), platform.libc_ver(), _FLAGS)
+    try:
+        return cached("guest", _SOURCE.read_bytes() + repr(toolchain).encode(), build).read_bytes()
+    except OSError:  # Without a writable cache, each command compiles the library.
+        return build()

@@ -73,7 +73,7 @@ def _run(
 ) -> "subprocess.Popen[bytes] | None":
     program = shutil.which("gdb")
     if program is None:
-        raise MachineError("--debug: a program on the native kernel needs gdb (apt install gdb)")
+        raise MachineError("--debug: gdb is needed for this program (apt install gdb)")
     script = folder / "commands"
     script.write_text("\n".join([*commands, ""]))
     debugger = subprocess.Popen([program, "--quiet", "--command", script])
