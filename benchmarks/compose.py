@@ -3,16 +3,15 @@
     python -m benchmarks.compose --compose compose.yaml --system ./shop.py
 
 Each of `--seeds` seeds runs for 8 s with kills and partitions, first in the simulation and then in
-Docker. Words behind `--` go to `labrys test` as they are. A run before them builds and exports the
-images, and is not counted.
+Docker. One hunt then runs the same seeds in the simulation. It starts labrys only once, and its
+total is divided by the number of seeds. Arguments after `--` are passed to labrys unchanged. A
+first run builds and exports the images, and is not counted.
 
-The simulation's CPU time is that of labrys and all its descendants. Containers are no descendants,
-so Docker's is that of the whole machine, which has to be idle otherwise. The column `machine` has
-that figure for both, and shows how far it can be trusted.
+The first column is the CPU time of labrys and all its descendants. It does not include Docker's
+containers, so the second column covers the whole machine, which must be otherwise idle.
 """
 
 import argparse
-import json
 import os
 import statistics
 import subprocess
@@ -26,6 +25,7 @@ from typing import Final, NamedTuple
 from benchmarks.native import open_counter
 
 _TEST: Final = ("--time-limit", "8", "--faults", "kill,partition", "--rate", "50")
+_VALID_OR_UNKNOWN: Final = (0, 3)
 _IDLE: Final = (3, 4, 7)
 """The columns of /proc/stat for idle time, waiting for the disk, and time stolen by the host."""
 
@@ -43,16 +43,16 @@ def _machine_cpu_s() -> float:
     return sum(int(n) for at, n in enumerate(ticks) if at not in _IDLE) / os.sysconf("SC_CLK_TCK")
 
 
-def _cost(env: str, seed: int, words: Sequence[str]) -> Cost:
+def _cost(env: str, seed: int, words: Sequence[str], subcommand: str = "test") -> Cost:
     with TemporaryDirectory(prefix="labrys-compose-") as folder:
-        command = [sys.executable, "-m", "labrys", "test", "--json", "--runs-dir", folder]
+        command = [sys.executable, "-m", "labrys", subcommand, "--json", "--runs-dir", folder]
         command += ["--env", env, "--seed", str(seed), *words]
         counter, machine_s, began_s = open_counter(), _machine_cpu_s(), time.monotonic()
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         own_s = int.from_bytes(os.read(counter, 8), sys.byteorder) / 1e9
         os.close(counter)
         cost = Cost(own_s, _machine_cpu_s() - machine_s, time.monotonic() - began_s)
-    if json.loads(done.stdout or "{}").get("verdict") not in ("valid", "unknown"):
+    if done.returncode not in _VALID_OR_UNKNOWN:
         sys.exit(f"{' '.join(command)}: exit code {done.returncode}\n{done.stderr}")
     return cost
 
@@ -72,11 +72,13 @@ def main() -> int:
         for env, found in costs.items():
             found.append(_cost(env, seed, words))
     sim, docker = (Cost(*map(statistics.median, zip(*its, strict=True))) for its in costs.values())
-    print(f"median of {options.seeds} seeds  labrys CPU s  machine CPU s  wall s")
-    for env, cost in zip(costs, (sim, docker), strict=True):
-        print(f"{env:<18}{cost.own_cpu:13.1f}{cost.machine_cpu:15.1f}{cost.wall:8.1f}")
+    same_seeds = ["--no-swarm", "--jobs", "1", "--seeds", str(options.seeds)]
+    hunt = Cost(*(total / options.seeds for total in _cost("sim", 1, words + same_seeds, "hunt")))
+    print("for each seed      labrys CPU s  machine CPU s  wall s")
+    for row, cost in (("hunt, mean", hunt), ("sim, median", sim), ("docker, median", docker)):
+        print(f"{row:<18}{cost.own_cpu:13.1f}{cost.machine_cpu:15.1f}{cost.wall:8.1f}")
     cpu, wall = sim.machine_cpu / docker.machine_cpu, sim.wall / docker.wall
-    print(f"the simulation takes {cpu:.2f} of Docker's CPU time and {wall:.2f} of its wall time")
+    print(f"a simulated test takes {cpu:.2f} of Docker's CPU time and {wall:.2f} of its wall time")
     return 0
 
 
