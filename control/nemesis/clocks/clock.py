@@ -133,7 +133,7 @@ class Clock(AimedFault):
 
     kind = "clock"
     start_f = "start-clock"
-    stop_f = "a preloaded library that shifts the time"
+    stop_f = "stop-clock"
     undo_order = 3
     """After processes: they continue and start with the same clocks as before."""
     shade = "#b5d6a7"
