@@ -145,11 +145,16 @@ def test_a_node_that_docker_would_restart_is_restarted_and_has_still_crashed(wri
 
 @pytest.mark.always
 @pytest.mark.parametrize(
-    ("ending", "signal"), [("os.abort()", "SIGABRT"), ("ctypes.string_at(0)", "SIGSEGV")]
+    ("ending", "signal"),
+    [
+        ("os.abort()", "SIGABRT"),
+        ("ctypes.string_at(0)", "SIGSEGV"),
+        ("signal.raise_signal(signal.SIGABRT) or ctypes.string_at(0)", "SIGSEGV"),
+    ],
 )
 def test_an_abort_of_process_1_is_not_taken_for_a_memory_error(write_compose, ending, signal):
     program = f"""
-import ctypes, os, runpy, threading
+import ctypes, os, runpy, signal, threading
 threading.Timer(1.5, lambda: {ending}).start()
 runpy.run_path("/store.py", run_name="__main__")
 """

@@ -13,6 +13,7 @@
 #define SET_SYSCALL_USER_DISPATCH 59
 #define DISPATCH_ON 1
 #define HAS_RESTORER 0x4000000
+#define HALT_OPCODE 0xf4
 /* Bits in the error code of a page fault. */
 #define PAGE_WAS_PRESENT 1
 #define FAULT_WAS_WRITE 2
@@ -27,11 +28,18 @@ static struct {
     u64 trap;
 } last_fault;
 
+/* Whether the thread is at the instruction with which abort() gives up, in glibc and in musl. */
+static bool is_at_halt(void) {
+    u8 *instruction = (u8 *)current->registers.rip;
+    return probe_read(instruction) && *instruction == HALT_OPCODE;
+}
+
 static NORETURN void serve_fault(void) {
     siginfo_t info = last_fault.info;
     clean_flags(&current->registers);
     witness(current->registers.rip);
     if (!emulate_instruction(&info)) {
+        self->has_raised_abort = self->has_raised_abort && is_at_halt();
         if (current->mask & SIGNAL_BIT(info.si_signo)) {
             end_process(info.si_signo);
         }
