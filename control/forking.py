@@ -94,7 +94,7 @@ def spread(function: Callable[[int], _R], count: int) -> Iterator[_R]:
         for result in results:
             if isinstance(result, Died):
                 error = MemoryError if result.exit_code == -signal.SIGKILL else MachineError
-                raise error(f"a process of the check died: {result}")
+                raise error(f"a checker process died: {result}")
             yield from result
 
 

@@ -22,9 +22,9 @@ _RUN, _CLUSTER = "labrys_run", "cluster"
 _MADE: Final = pytest.StashKey["Cluster"]()
 _NAME_CHARS_MAX: Final = 80
 _HELP: Final = (
-    "labrys(workload=..., faults=..., time_limit=..., env=..., nodes=..., ...): run this "
-    "labrys test, with any field of a spec, and fail unless its verdict is valid. On a "
-    "test with the fixture `cluster`: the settings of that cluster."
+    "labrys(workload=..., faults=..., time_limit=..., env=..., nodes=..., ...): run a labrys test, "
+    "and fail unless its verdict is valid. Accepts any spec field. If the test uses the `cluster` "
+    "fixture, the arguments configure that cluster instead."
 )
 
 
@@ -34,14 +34,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--labrys-env",
         metavar="ENV",
-        help="where the nodes run, overriding marks: auto, docker, netns, ssh or sim (default: "
-        "netns if it works, otherwise sim)",
+        help="where the nodes run: auto, docker, netns, ssh or sim; overrides @pytest.mark.labrys "
+        "(default: netns if it works, otherwise sim)",
     )
     group.addoption(
         "--labrys-seed",
         type=int,
         metavar="N",
-        help="the seed, overriding marks (default: random)",
+        help="the random seed; overrides @pytest.mark.labrys (default: random)",
     )
     group.addoption(
         "--labrys-runs-dir",
@@ -53,7 +53,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--labrys-unknown",
         choices=("fail", "xfail", "skip"),
         default="fail",
-        help="the outcome of a test whose verdict is unknown (default: fail); it never passes",
+        help="how to report a test whose verdict is unknown (default: fail); such a test never "
+        "counts as passed",
     )
 
 

@@ -69,8 +69,8 @@ def assert_no_link_in_run(folder: Path, flag: str) -> None:
         place = link.parent.resolve()
         if any(map(is_stored_run, (place, *place.parents))):
             raise UsageError(
-                f"{link}: labrys does not write through a link in a run directory; choose another "
-                f"place with {flag}"
+                f"{link}: labrys refuses to write to a link inside a run directory; choose another "
+                f"path with {flag}"
             )
 
 

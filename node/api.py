@@ -170,9 +170,9 @@ class Api:
                 _check_options(path, options)
             self._route(call, path, options, respond)
         except httptools.HttpParserInvalidURLError as error:
-            respond(fault(400, "bad-request", True, f"the URL cannot be read: {error}"))
+            respond(fault(400, "bad-request", True, f"the URL cannot be parsed: {error}"))
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
-            respond(fault(400, "bad-request", True, f"the key or body cannot be read: {error}"))
+            respond(fault(400, "bad-request", True, f"the key or body cannot be parsed: {error}"))
         except _BadRequest as error:
             respond(fault(400, "bad-request", True, str(error)))
 
@@ -314,7 +314,9 @@ def _change(body: bytes) -> Change:
     if "id" not in fields:
         change = msgspec.json.decode(body, type=_ChangeBody)
         if not (change.add or change.learn or change.remove):
-            raise _BadRequest('name a member to add or remove: {"id":"n4","peer":"HOST:PORT"}')
+            raise _BadRequest(
+                'specify a member to add or remove, e.g. {"id":"n4","peer":"HOST:PORT"}'
+            )
         return Change(change.add, change.learn, change.remove)
     member = msgspec.json.decode(body, type=_MemberBody)
     named = {member.id: member.peer}
@@ -349,7 +351,7 @@ def _check_depth(values: Iterable[Any]) -> None:
         ]
         if not level:
             return
-    raise _BadRequest(f"a value may be nested {DEPTH_MAX} levels deep")
+    raise _BadRequest(f"a value may be nested at most {DEPTH_MAX} levels deep")
 
 
 def _check_options(path: str, options: dict[str, str]) -> None:
@@ -362,6 +364,6 @@ def _check_options(path: str, options: dict[str, str]) -> None:
 
 
 def _wrong_method(method: str, path: str, allowed: str) -> Answer:
-    message = f"{method} is not possible at {path}; use {allowed}"
+    message = f"{method} is not allowed at {path}; use {allowed}"
     answer = fault(405, "method-not-allowed", True, message)
     return msgspec.structs.replace(answer, allow=allowed.replace("GET", "GET, HEAD"))

@@ -61,9 +61,9 @@ class Audit:
         own = self._own.get(verdict.index)
         if own is not None and own != verdict.state_hash:
             raise DivergedState(
-                f"the state of this node differs from that of a majority at index {verdict.index} "
-                f"(hash {own:016x}, majority {verdict.state_hash:016x}), so this node stops. Check "
-                "its memory and disk, then start it with an empty --data"
+                "this node is stopping, because its state differs from the majority's at index "
+                f"{verdict.index} (hash {own:016x}, majority {verdict.state_hash:016x}). Check its "
+                "memory and disk, then start it with an empty --data"
             )
 
 

@@ -63,7 +63,8 @@ def parse(argv: Sequence[str]) -> Settings:
     if args.election_timeout_ms < 2 * args.heartbeat_ms:
         raise UsageError(
             f"--election-timeout-ms {args.election_timeout_ms} must be at least twice "
-            f"--heartbeat-ms {args.heartbeat_ms}; else followers campaign between heartbeats"
+            f"--heartbeat-ms {args.heartbeat_ms}; otherwise followers start elections between "
+            "heartbeats"
         )
     if args.chunk_kib > CHUNK_KIB_MAX:
         raise UsageError(f"--chunk-kib {args.chunk_kib} must be at most {CHUNK_KIB_MAX}")
@@ -118,43 +119,54 @@ def parser() -> _Parser:
         allow_abbrev=False,
     )
     add = made.add_argument
-    add("--id", help="this node's name, one of those in --peers")
-    add("--peers", metavar="ID=HOST:PORT,...", help="all members and where they listen for peers")
-    add("--node", type=int, metavar="INDEX", help="goraft: this node's place in --cluster, from 0")
+    add("--id", help="this node's name, as listed in --peers")
+    add(
+        "--peers",
+        metavar="ID=HOST:PORT,...",
+        help="the names and peer addresses of all cluster members",
+    )
+    add(
+        "--node",
+        type=int,
+        metavar="INDEX",
+        help="this node's zero-based index in --cluster (as in goraft)",
+    )
     add("--cluster", metavar="ID,HOST:PORT;...", help="goraft: all members")
     add("--join", action="store_true",
-        help="join a running cluster, to which this node is then added with POST /v1/members; "
-        "the name must be new there (needs --listen instead of --peers)")  # fmt: skip
+        help="join a running cluster under a new --id; use --listen instead of --peers, then add "
+        "this node with POST /v1/members")  # fmt: skip
     add("--existing", action="store_true",
-        help="the cluster in --peers exists already: with an empty --data, copy its data and never "
-        "bootstrap a new cluster")  # fmt: skip
+        help="never bootstrap a new cluster; if --data is empty, copy the data from the existing "
+        "cluster in --peers")  # fmt: skip
     add("--cluster-id", default=CLUSTER, metavar="NAME",
-        help=f"the cluster's name; nodes of others are refused (default: {CLUSTER})")  # fmt: skip
+        help="the cluster's name; peers from other clusters are refused "
+        f"(default: {CLUSTER})")  # fmt: skip
     add("--listen", metavar="HOST:PORT", help="where to listen for peers (default: as in --peers)")
     add("--http", metavar="HOST:PORT", required=True, help="where to serve clients")
     add("--data", type=Path, metavar="DIR", help="directory for log and snapshots, one per node")
     add("--election-timeout-ms", type=_positive, default=300, metavar="MS",
-        help="campaign when the leader is silent for MS to 2 MS (default: 300)")  # fmt: skip
+        help="start an election if the leader is silent for 1 to 2 times this long "
+        "(default: 300)")  # fmt: skip
     add("--heartbeat-ms", type=_positive, default=75, metavar="MS",
         help="time between a leader's heartbeats (default: 75)")  # fmt: skip
     add("--request-timeout-ms", type=_positive, default=5000, metavar="MS",
-        help="answer a client with a timeout after this time (default: 5000)")  # fmt: skip
+        help="time limit for a client request (default: 5000)")  # fmt: skip
     add("--snapshot-entries", type=_positive, default=Thresholds().entries, metavar="N",
         help="write a snapshot after this many log entries (default: 100000)")  # fmt: skip
     add("--snapshot-mib", type=_positive, default=Thresholds().log_bytes >> 20, metavar="MIB",
         help="write a snapshot after this many MiB of commands (default: 64)")  # fmt: skip
     add("--append-entries", type=_positive, default=_LIMITS.batch_count_max, metavar="N",
-        help="most entries in one AppendEntries request (default: 2048)")  # fmt: skip
+        help="maximum entries in one AppendEntries request (default: 2048)")  # fmt: skip
     add("--inflight-appends", type=_positive, default=_LIMITS.inflight_count_max, metavar="N",
-        help="most AppendEntries requests in flight to one follower (default: 8)")  # fmt: skip
+        help="maximum AppendEntries requests in flight to one follower (default: 8)")  # fmt: skip
     add("--chunk-kib", type=_positive, default=_LIMITS.chunk_bytes >> 10, metavar="KIB",
         help="size of the chunks in which a snapshot is sent (default: 256)")  # fmt: skip
     add("--segment-kib", type=_positive, default=SEGMENT_BYTES >> 10, metavar="KIB",
-        help="start a new log file after this size (default: 16384)")  # fmt: skip
+        help="size at which a new log file is started (default: 16384)")  # fmt: skip
     add("--seed", type=int, help="seed for the random election timeouts")
     add("--bug", metavar="NAME", help="run a deliberately faulty variant, see below")
     rare = made.add_argument_group(
-        "limits", "the defaults suit every cluster; with small values a test reaches rare cases"
+        "limits", "the defaults suit every cluster; lower them in tests to exercise rare code paths"
     )
     for flag in flags():
         rare.add_argument(
@@ -195,9 +207,11 @@ def _members(args: argparse.Namespace) -> dict[str, Address]:
     if (args.peers is None) == (args.cluster is None):
         raise UsageError('give either --peers "n1=HOST:PORT,..." or --cluster "1,HOST:PORT;..."')
     if args.peers is not None and args.node is not None:
-        raise UsageError("--node belongs to --cluster; with --peers, --id says which node this is")
+        raise UsageError(
+            "--node only works with --cluster; with --peers, use --id to identify this node"
+        )
     if args.cluster is not None and args.id is not None:
-        raise UsageError("--id belongs to --peers; with --cluster, --node says which node this is")
+        raise UsageError("--id cannot be used with --cluster; use --node to identify this node")
     flag, text, item_mark, name_mark = (
         ("--peers", args.peers, ",", "=") if args.peers is not None
         else ("--cluster", args.cluster, ";", ",")
@@ -215,7 +229,9 @@ def _members(args: argparse.Namespace) -> dict[str, Address]:
 
 def _joiner(args: argparse.Namespace) -> str:
     if args.peers is not None or args.cluster is not None:
-        raise UsageError("--join takes no --peers: this node gets the members from the cluster")
+        raise UsageError(
+            "--join cannot be used with --peers: this node gets the members from the cluster"
+        )
     if args.id is None or args.listen is None:
         raise UsageError(
             "--join needs --id and --listen: the cluster must know this node's name and address"

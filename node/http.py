@@ -262,7 +262,9 @@ class Connection(asyncio.Protocol):
         if self._host_count != 1:
             raise _Refused(fault(400, "bad-request", True, "HTTP/1.1 needs one Host header"))
         if self._expects != b"100-continue":
-            raise _Refused(fault(417, "bad-request", True, "only 100-continue can be expected"))
+            raise _Refused(
+                fault(417, "bad-request", True, "the Expect header supports only 100-continue")
+            )
         self._owes_continue = True
         self._continue()
 
@@ -277,7 +279,7 @@ class Connection(asyncio.Protocol):
         self._unseen_bytes = 0
         self._body += body
         if len(self._body) > BODY_BYTES_MAX:
-            message = f"a body may have {BODY_BYTES_MAX} bytes"
+            message = f"the request body may have at most {BODY_BYTES_MAX} bytes"
             raise _Refused(fault(413, "too-large", True, message))
 
     def on_message_complete(self) -> None:
@@ -303,7 +305,7 @@ class Connection(asyncio.Protocol):
 
     def _check_head(self) -> None:
         if self._head_bytes > HEAD_BYTES_MAX or self._unseen_bytes > HEAD_BYTES_MAX:
-            message = f"URL and headers may have {HEAD_BYTES_MAX} bytes"
+            message = f"the URL and headers may have at most {HEAD_BYTES_MAX} bytes"
             raise _Refused(fault(431, "too-large", True, message))
 
     # ---- answers, in order --------------------------------------------------------------------

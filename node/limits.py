@@ -18,22 +18,33 @@ def _limit(description: str, least: int = 1) -> msgspec.Meta:
 class Limits(msgspec.Struct, frozen=True):
     """The limits of one node; other nodes of the cluster may have different ones."""
 
-    append_bytes: Annotated[int, _limit("most bytes in one AppendEntries request")] = 1 << 20
-    inflight_bytes: Annotated[int, _limit("most bytes in flight to one follower")] = 8 << 20
-    apply_entries: Annotated[int, _limit("most log entries executed at once")] = 4096
-    apply_bytes: Annotated[int, _limit("most bytes of commands executed at once")] = 1 << 20
+    append_bytes: Annotated[int, _limit("maximum bytes in one AppendEntries request")] = 1 << 20
+    inflight_bytes: Annotated[int, _limit("maximum bytes in flight to one follower")] = 8 << 20
+    apply_entries: Annotated[int, _limit("maximum log entries applied in one batch")] = 4096
+    apply_bytes: Annotated[int, _limit("maximum bytes of commands applied in one batch")] = 1 << 20
     trailing_entries: Annotated[
-        int, _limit("log entries kept behind a snapshot, at most --snapshot-entries", least=0)
+        int,
+        _limit(
+            "log entries to keep after a snapshot covers them, at most --snapshot-entries", least=0
+        ),
     ] = 1000
-    snapshot_keys: Annotated[int, _limit("most keys in one record of a snapshot")] = 500
-    snapshot_write_bytes: Annotated[int, _limit("write snapshots in such parts")] = 256 << 10
-    snapshot_retry_ms: Annotated[int, _limit("pause after the disk had no room for one")] = 10_000
-    waiting_requests: Annotated[int, _limit("most requests that wait at this node")] = 4096
-    uncommitted_bytes: Annotated[int, _limit("most bytes that wait for followers")] = 64 << 20
-    forward_bytes: Annotated[int, _limit("longest answer through a follower")] = 16 << 20
-    session_answers: Annotated[int, _limit("answers kept for each client session")] = 128
-    session_count: Annotated[int, _limit("most client sessions of the cluster")] = 10_000
-    audit_entries: Annotated[int, _limit("compare the states of all nodes so often")] = 1000
+    snapshot_keys: Annotated[int, _limit("maximum keys in one snapshot record")] = 500
+    snapshot_write_bytes: Annotated[int, _limit("bytes per disk write when saving a snapshot")] = (
+        256 << 10
+    )
+    snapshot_retry_ms: Annotated[
+        int, _limit("delay before retrying a snapshot after the disk was full")
+    ] = 10_000
+    waiting_requests: Annotated[int, _limit("maximum pending requests on this node")] = 4096
+    uncommitted_bytes: Annotated[int, _limit("maximum bytes of uncommitted log entries")] = 64 << 20
+    forward_bytes: Annotated[int, _limit("maximum size of a response forwarded by a follower")] = (
+        16 << 20
+    )
+    session_answers: Annotated[int, _limit("responses cached for each client session")] = 128
+    session_count: Annotated[int, _limit("maximum client sessions in the cluster")] = 10_000
+    audit_entries: Annotated[int, _limit("compare the states of all nodes every N log entries")] = (
+        1000
+    )
 
 
 class Flag(NamedTuple):

@@ -225,16 +225,19 @@ class PeerNetwork:
 
     def _is_welcome(self, hello: Hello, transport: asyncio.Transport) -> bool:
         if hello.target != self.node or hello.sender == self.node:
-            return self._refuse(hello, "it is meant for another node")
+            return self._refuse(hello, "the connection is meant for another node")
         if hello.cluster != self._cluster:
-            return self._refuse(hello, "it belongs to another cluster")
+            return self._refuse(hello, "the peer belongs to another cluster")
         if hello.protocol != PROTOCOL:
-            return self._refuse(hello, f"it speaks protocol {hello.protocol}, this node {PROTOCOL}")
+            return self._refuse(
+                hello,
+                f"the peer uses protocol {hello.protocol}, but this node uses protocol {PROTOCOL}",
+            )
         if hello.sender in self._peers:
             return True
         address = _reachable(hello.address, transport)
         if address is None:
-            return self._refuse(hello, "it does not say where it listens")
+            return self._refuse(hello, "the peer did not send a usable listen address")
         if hello.sender not in self._non_members and len(self._non_members) >= NON_MEMBERS_MAX:
             return self._refuse(hello, "too many links from non-members")
         if self._non_members.get(hello.sender) != address:
@@ -320,7 +323,9 @@ class _Incoming(asyncio.Protocol):
             while len(view) - position >= _LENGTH.size:
                 (size,) = _LENGTH.unpack_from(view, position)
                 if size > FRAME_BYTES_MAX:
-                    raise _BadFrame(f"a message of {size} bytes, more than {FRAME_BYTES_MAX}")
+                    raise _BadFrame(
+                        f"a message of {size} bytes exceeds the limit of {FRAME_BYTES_MAX}"
+                    )
                 start = position + _LENGTH.size
                 if len(view) - start < size:
                     break
@@ -336,7 +341,9 @@ class _Incoming(asyncio.Protocol):
         elif isinstance(message, Hello) and self._network.accept(message, self._transport):
             self._peer = message.sender
         else:
-            raise _BadFrame("the first message is not a hello from a peer to this node")
+            raise _BadFrame(
+                "the connection did not begin with a valid peer handshake for this node"
+            )
 
     def connection_lost(self, exc: Exception | None) -> None:
         if self._peer is not None:

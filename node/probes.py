@@ -16,85 +16,104 @@ class Probe(Enum):
 
     # Elections (sections 5.2 and 5.4.1).
     VOTE_REFUSED_OLD_LOG = "refuses a vote to a candidate whose log is older than its own"
-    VOTE_REFUSED_SECOND = "refuses a second vote in a term to another candidate"
-    VOTE_REFUSED_LIVE_LEADER = "is asked for its vote while it hears a leader, and does not answer"
-    LATE_VOTE = "is granted a vote that it asked for in an earlier term"
-    QUORUM_LOST = "steps down because no majority answers"
-    DEPOSED_WITH_UNCOMMITTED = "loses the leadership with entries that are not committed"
+    VOTE_REFUSED_SECOND = (
+        "refuses a vote because it already voted for another candidate in this term"
+    )
+    VOTE_REFUSED_LIVE_LEADER = "ignores a vote request because it recently heard from a leader"
+    LATE_VOTE = "receives a late vote from an election in an earlier term"
+    QUORUM_LOST = "steps down as leader because it cannot reach a majority"
+    DEPOSED_WITH_UNCOMMITTED = "loses leadership while it has uncommitted entries"
     TWO_LEADERS = "becomes leader while the leader of an older term has not stepped down"
-    TRANSFER_TIMED_OUT = "transfers the leadership, and the other node does not take it in time"
+    TRANSFER_TIMED_OUT = "starts a leadership transfer that times out"
 
     # Replication and commitment (sections 5.3 and 5.4.2).
-    CONFLICTING_TAIL_CUT = "cuts entries that contradict those of the leader"
-    LATE_APPEND_KEPT_TAIL = "is sent the beginning of what it holds already, and cuts nothing"
-    CONFLICT_OF_TERMS = "holds an entry of another term than the leader before the new ones"
+    CONFLICTING_TAIL_CUT = "truncates log entries that conflict with the leader's log"
+    LATE_APPEND_KEPT_TAIL = (
+        "receives entries that it already has, and keeps the later entries in its log"
+    )
+    CONFLICT_OF_TERMS = (
+        "rejects new entries because the preceding entry's term differs from the leader's"
+    )
     COMMIT_HELD_BACK = (
-        "commits only up to the last entry of the message, although its log is longer"
+        "commits only up to the last entry in the leader's request, although its own log is longer"
     )
-    APPEND_OF_OLDER_TERM = "is sent entries or a heartbeat by a leader of an older term"
-    REPLY_TO_OLDER_OFFICE = "receives, as leader, a reply to a request of an older term"
-    DISK_LATE_FOR_TERM = "hears from its disk about a write of an older term"
+    APPEND_OF_OLDER_TERM = "receives entries or a heartbeat from the leader of an older term"
+    REPLY_TO_OLDER_OFFICE = "is leader and receives a reply to a request from an older term"
+    DISK_LATE_FOR_TERM = "completes a disk write that it started in an older term"
     OLD_TERM_ON_MAJORITY = (
-        "does not commit an entry of an older term that a majority holds (figure 8)"
+        "does not commit an entry from an older term, although a majority has it (figure 8 of the "
+        "Raft paper)"
     )
-    OLD_TERM_COMMITTED = "commits entries of an older term by one of its own"
-    WINDOW_FULL = "has more to send than the window of a follower allows"
+    OLD_TERM_COMMITTED = (
+        "commits entries from an older term by committing an entry from its own term"
+    )
+    WINDOW_FULL = "delays entries for a follower because the in-flight limit is reached"
 
-    APPENDS_IN_PARTS = "sends a follower what it lacks in several requests"
-    APPLIES_IN_PARTS = "executes what is committed in several parts"
+    APPENDS_IN_PARTS = "needs several requests to send a follower its missing entries"
+    APPLIES_IN_PARTS = "applies committed entries in several batches"
 
     # Reads (dissertation 6.4).
-    READ_BEFORE_FIRST_COMMIT = "is asked for a read as leader before it committed in its term"
-    READ_OUTLIVED_OFFICE = "loses the leadership while reads wait to be confirmed"
-    READ_BEFORE_APPLIED = "knows the index of a read before it has applied the log up to there"
-    LEASE_READ = "answers a read by its lease"
-    LEASE_REFUSED = "is asked for a read by lease as leader, and has none"
+    READ_BEFORE_FIRST_COMMIT = (
+        "receives a read as a new leader, before committing an entry in its own term"
+    )
+    READ_OUTLIVED_OFFICE = (
+        "loses leadership while reads are waiting for confirmation from a majority"
+    )
+    READ_BEFORE_APPLIED = "delays a read until the log is applied up to the read index"
+    LEASE_READ = "serves a read using its leader lease"
+    LEASE_REFUSED = "receives a lease read while it is leader but has no valid lease"
 
     # Snapshots (section 7).
-    SNAPSHOT_TO_SILENT = "sends a snapshot to a follower that has been silent for long"
-    SNAPSHOT_TO_LIVE = "sends a snapshot to a follower that answers"
-    SNAPSHOT_BEGUN_ANEW = "receives another snapshot before the one under way is complete"
+    SNAPSHOT_TO_SILENT = "sends a snapshot to a follower that has not responded for a long time"
+    SNAPSHOT_TO_LIVE = "sends a snapshot to a responsive follower"
+    SNAPSHOT_BEGUN_ANEW = "starts receiving a new snapshot before the previous transfer is complete"
     SNAPSHOT_IN_CHUNKS = "receives a snapshot in several chunks"
-    SNAPSHOT_OUTRUN = "has committed more than the snapshot when it is complete"
-    SNAPSHOT_REPLACED_LOG = "drops a log that does not fit a leader's snapshot"
-    SNAPSHOT_WHILE_RECEIVING = "writes a snapshot of its own while it receives one"
-    APPEND_BEFORE_SNAPSHOT = "is sent entries that its snapshot covers already"
+    SNAPSHOT_OUTRUN = "finishes receiving a snapshot that is already behind its commit index"
+    SNAPSHOT_REPLACED_LOG = "discards its log because it does not match the leader's snapshot"
+    SNAPSHOT_WHILE_RECEIVING = "writes its own snapshot while receiving a snapshot from the leader"
+    APPEND_BEFORE_SNAPSHOT = "receives entries that its snapshot already covers"
 
-    SNAPSHOT_OF_SEVERAL_RECORDS = "writes a snapshot with several records of keys"
-    SNAPSHOT_WRITTEN_IN_PARTS = "has written a snapshot to its disk in several parts"
-    SNAPSHOT_TRIED_AGAIN = "writes a snapshot after the disk had no room for one"
+    SNAPSHOT_OF_SEVERAL_RECORDS = "writes a snapshot whose keys span several records"
+    SNAPSHOT_WRITTEN_IN_PARTS = "needs several disk writes to save a snapshot"
+    SNAPSHOT_TRIED_AGAIN = "retries a snapshot that failed because the disk was full"
 
     # Members (dissertation 4).
-    CHANGE_WITH_SILENT_MEMBER = "changes the members while one of them has been silent for long"
-    CONFIGURATION_TAKEN_BACK = "removes a configuration from its log and returns to the one before"
-    OFFICE_DURING_CHANGE = "becomes leader in the middle of a change of members"
+    CHANGE_WITH_SILENT_MEMBER = (
+        "changes the membership while a member has not responded for a long time"
+    )
+    CONFIGURATION_TAKEN_BACK = (
+        "truncates a membership change from its log and reverts to the previous membership"
+    )
+    OFFICE_DURING_CHANGE = "becomes leader in the middle of a membership change"
     LEADER_REMOVED = "steps down because it is no longer a member"
-    VOTED_OUT_CAMPAIGNS = "campaigns although the newest configuration is without it"
+    VOTED_OUT_CAMPAIGNS = "starts an election although the latest membership does not include it"
 
     # A node without data (see `raft.recovery`).
-    OBSERVER_CAUGHT_UP = "has again all that it may have acknowledged, and may vote again"
+    OBSERVER_CAUGHT_UP = "catches up after losing its data, and is allowed to vote again"
     ACKNOWLEDGEMENTS_FORGOTTEN = (
-        "forgets, as leader, the acknowledgements of a follower that lost its data"
+        "is leader and discards the acknowledgements of a follower that lost its data"
     )
 
     # Recovery.
     TORN_TAIL = "starts from a log whose last write was torn"
-    SNAPSHOT_AND_LOG = "starts from a snapshot and the log behind it"
-    SEVERAL_SEGMENTS = "starts from several files of the log"
+    SNAPSHOT_AND_LOG = "starts from a snapshot and the log entries that follow it"
+    SEVERAL_SEGMENTS = "starts from a log with several segment files"
 
     # Clients (dissertation 6.3).
-    WRITE_OVERWRITTEN = "answers a client that its command was overwritten by another leader"
-    DUPLICATE_ANSWERED = "answers a repeated command from memory"
-    SESSION_EXPIRED = "rejects a command of a session that has ended"
-    SESSION_MADE_ROOM = "ends the session that was silent the longest for a new one"
-    ANSWER_FORGOTTEN = "forgets the oldest answer of a session"
-    REQUEST_TIMED_OUT = "gives up a request that has waited too long"
-    TOO_MANY_REQUESTS = "refuses a request because too many wait"
-    TOO_MUCH_UNCOMMITTED = "refuses a write because too much waits to be committed"
-    ANSWER_TOO_LONG = "cannot send an answer through a follower because it is too long"
+    WRITE_OVERWRITTEN = "reports to a client that another leader overwrote its command"
+    DUPLICATE_ANSWERED = "answers a retried command with the cached result"
+    SESSION_EXPIRED = "rejects a command from an expired session"
+    SESSION_MADE_ROOM = "evicts the least recently used session to make room for a new one"
+    ANSWER_FORGOTTEN = "discards the oldest cached result of a session"
+    REQUEST_TIMED_OUT = "times out a request that has waited too long"
+    TOO_MANY_REQUESTS = "refuses a request because too many requests are pending"
+    TOO_MUCH_UNCOMMITTED = "refuses a write because too much data is still uncommitted"
+    ANSWER_TOO_LONG = (
+        "cannot forward a response through a follower because the response is too large"
+    )
 
     # The corruption check.
-    STATES_COMPARED = "compares, as leader, the states of two nodes after the same entry"
+    STATES_COMPARED = "is leader and compares the state hashes of two nodes at the same log index"
 
     @property
     def label(self) -> str:

@@ -95,17 +95,19 @@ def node_metrics(raft: Raft, service: Service, clients: Clients, snapshotter: Sn
     return render(
         (
             gauge("labrys_term", "Current term.", raft.term),
-            Metric("labrys_role", "gauge", "1 for the role this node has.", roles),
+            Metric("labrys_role", "gauge", "1 for the node's current Raft role.", roles),
             gauge("labrys_commit_index", "Highest index known to be committed.", raft.commit),
             gauge("labrys_applied_index", "Highest index applied to the store.", raft.applied),
             gauge("labrys_last_index", "Last index of the log.", raft.log.last_index),
             gauge("labrys_snapshot_index", "Index of the newest snapshot.", raft.snapshot.index),
             gauge("labrys_voters", "Members that vote.", len(raft.configuration.voters)),
-            Metric("labrys_peer_lag_entries", "gauge", "Entries a peer of this leader lacks.", lag),
+            Metric("labrys_peer_lag_entries", "gauge", (
+                "Number of log entries by which a peer lags behind this leader."
+            ), lag),
             gauge("labrys_keys", "Keys in the store.", machine.key_count),
-            gauge("labrys_revision", "Changes of the store.", machine.revision),
+            gauge("labrys_revision", "Number of changes to the store.", machine.revision),
             gauge("labrys_sessions", "Client sessions.", len(machine.sessions.by_id)),
-            gauge("labrys_pending_requests", "Requests without an answer.", service.pending_count),
+            gauge("labrys_pending_requests", "Pending client requests.", service.pending_count),
             gauge("labrys_clients", "Connected clients.", len(clients)),
             gauge("labrys_disk_full", "1 while the disk is full.", is_full),
             counter("labrys_snapshots_total", "Snapshots written.", snapshotter.written_count),
@@ -113,9 +115,9 @@ def node_metrics(raft: Raft, service: Service, clients: Clients, snapshotter: Sn
                 "labrys_installs_total", "Snapshots received from leaders.",
                 snapshotter.installed_count,
             ),
-            Metric("labrys_requests_total", "counter", "Answers to clients by status.", answers),
+            Metric("labrys_requests_total", "counter", "Responses to clients by status.", answers),
             Metric(
-                "labrys_request_seconds", "histogram", "Time from a request to its answer.",
+                "labrys_request_seconds", "histogram", "Time from a request to its response.",
                 clients.latency_s.samples({}),
             ),
         )

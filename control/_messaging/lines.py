@@ -97,4 +97,4 @@ def _why_not(line: bytes) -> str:
         return f'it has no "{missing[0]}"'
     if others := [key for key in found if key not in Envelope.__struct_fields__]:
         return f'"{others[0][:50]}" belongs in its "body"'
-    return 'its "src" and "dest" must be names'
+    return 'its "src" and "dest" must be the names of nodes, clients or services'

@@ -208,7 +208,10 @@ class LocalEnvironment:
         now_ns, unread = self._world.now_ns, self._pipes.unread()
         if (waiting := sum(unread.values())) > flood.UNREAD_BYTES_MAX:
             node = max(unread, key=unread.__getitem__)
-            why = f"{waiting // flood.MIB} MiB of messages wait to be read, most of them by {node}"
+            why = (
+                f"{waiting // flood.MIB} MiB of messages are still unread; {node} has the largest "
+                "backlog"
+            )
             self._router.give_in(node, why)
         for node in self.nodes:
             with suppress(OSError):  # it has not started yet

@@ -100,7 +100,9 @@ class MessageNetwork(BaseNetwork):
     def prepare(self, kind: str) -> dict[str, str]:
         """See `Net`."""
         if kind == "reset":
-            raise MachineError("messages have no connections that could be reset")
+            raise MachineError(
+                "the reset fault is not available: Maelstrom nodes do not use connections"
+            )
         self.close(kind)
         return dict.fromkeys(self.nodes.values(), "router")
 

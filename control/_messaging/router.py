@@ -207,11 +207,12 @@ class Router:
                 f"{_shown(node.unfinished)}"
             )
         if node.asked > 1:
-            return f"it has answered init, and sent nothing more to {_STARTER}"
+            return f"the node answered init, but has sent no further reply to {_STARTER}"
         if node.written:
-            return f"it has sent messages, but none to {_STARTER}"
+            return f"the node has sent messages, but no reply to {_STARTER}"
         return (
-            "it has written nothing to standard output; is it slow, or does it not flush each line?"
+            "the node has written nothing to standard output; it may be slow to start, or may not "
+            "flush each line"
         )
 
     def counts(self, name: str) -> Counts:
@@ -332,13 +333,14 @@ class Router:
             for each in self._requests.values():
                 if each.number == number:
                     each.mistake = (
-                        f'{parcel.sender} answered to {client} instead of the "src" of the request'
+                        f'{parcel.sender} sent its reply to {client} instead of the "src" of the '
+                        "request"
                     )
         elif client == _STARTER:
             self._take_init_answer(parcel, body)
         elif request is not None and type(number) is not int:
             request.mistake = (
-                f'{parcel.sender} answered without a number as "in_reply_to": '
+                f'{parcel.sender} sent a reply without a numeric "in_reply_to": '
                 f"{_shown(parcel.message.body)}"
             )
         elif request is not None and number == request.number:

@@ -111,7 +111,7 @@ class _Timestamps:
 
     def answer(self, sender: str, request: Body) -> Body:
         if request.get("type") != "ts":
-            return _error(10, "the only type of request is ts")
+            return _error(10, "the only supported request type is ts")
         self._last += 1
         return {"type": "ts_ok", "ts": self._last}
 
@@ -120,7 +120,7 @@ def _refusal(request: Body) -> Body | None:
     """A missing field is no reason: it is null, as encoders leave out what is empty."""
     if request.get("type") in _TYPES:
         return None
-    return _error(10, f"the types of requests are {', '.join(_TYPES)}")
+    return _error(10, f"the supported request types are {', '.join(_TYPES)}")
 
 
 def _applied(

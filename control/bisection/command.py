@@ -70,7 +70,10 @@ def bisect_and_print(
             count += ended is not None
             _show(revision, ended, seeded, as_json=as_json)
             if kind is None and (kind := progress.kind) is not None:
-                say(f"follow     findings of the kind {kind}; use --kind to track another kind")
+                say(
+                    f"follow     only findings of the kind {kind} count as failures; use --kind to "
+                    "choose another kind"
+                )
     more = min(2 * tries, RUNS_MAX)
     why_over = f"--tries {more} continues longer" if more > tries else f"after {tries} runs"
     why_over = "interrupted" if interruption.count else why_over

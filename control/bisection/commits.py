@@ -94,7 +94,7 @@ class Commits:
                 capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False,
             )  # fmt: skip
         except FileNotFoundError as error:
-            raise MachineError("--git: there is no program `git` on this machine") from error
+            raise MachineError("--git: `git` is not installed on this machine") from error
         if done.returncode:
             raise UsageError(f"--git {self._repository}: {_end_of(done.stderr)}")
         return done.stdout.strip()

@@ -52,7 +52,7 @@ class Revision(msgspec.Struct):
             return
         self.inconclusive += 1
         if not self.runs and self.inconclusive >= INCONCLUSIVE_MAX:
-            self.skipped = f"{self.inconclusive} runs without a verdict, the last one: {why}"
+            self.skipped = f"{self.inconclusive} runs had no verdict; the last run: {why}"
 
     @property
     def ratio(self) -> str:
@@ -94,8 +94,8 @@ class Progress:
         revision.inconclusive += 1
         if not revision.runs and revision.inconclusive >= _OTHERS_MAX:
             revision.skipped = (
-                f"{revision.inconclusive} runs were neither valid nor of the kind {self.kind}, "
-                f"the last one: {why}"
+                f"{revision.inconclusive} runs neither passed nor failed with a finding of the "
+                f"kind {self.kind}; the last run: {why}"
             )
 
     def next(self) -> Revision | None:
@@ -125,12 +125,15 @@ class Progress:
             shown = ", ".join(names[:_NAMED_MAX]) + ", ..." * (len(names) > _NAMED_MAX)
             why = why_over or "some cannot be tested"
             return Conclusion(
-                f"cannot decide between these {len(names)}: {shown} ({why})", names, 3
+                f"cannot decide between these {len(names)} revisions: {shown} ({why})", names, 3
             )
         good, bad = self._sides(found[0])
         told = f"invalid in {bad.ratio} runs, {good.name} in {good.ratio}"
         if good.runs < self._confirm or bad.invalid < _FAILS_MIN:
-            sentence = f"{bad.name} may be the {sought}, not confirmed yet: {told} ({why_over})"
+            sentence = (
+                f"{bad.name} may be the {sought}, but this is not confirmed yet: {told} "
+                f"({why_over})"
+            )
             return Conclusion(sentence, [], 3)
         return Conclusion(f"{bad.name} is the {sought}: {told}", names, 0)
 

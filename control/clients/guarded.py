@@ -36,7 +36,7 @@ _INVOKE = (
     "labrys records the outcome as unknown; if the operation certainly had no effect, raise "
     "DefiniteError"
 )
-_RETURN = "it has to return msgspec.structs.replace(op, type=OpType.OK, value=...)"
+_RETURN = "invoke() must return msgspec.structs.replace(op, type=OpType.OK, value=...)"
 _CLOSE = "close() must not raise, not even after open() has failed"
 _ASSERT = "a failed assertion makes the run invalid"
 
@@ -147,7 +147,7 @@ def assert_has(
     """Raise UsageError if a connection lacks operations that a workload needs of it."""
     kind = type(connection)
     if connection is None:
-        raise UsageError("client: returned None instead of a connection")
+        raise UsageError("client() returned None instead of a connection")
     missing = [name for name in operations if not callable(getattr(connection, name, None))]
     if missing:
         name = getattr(connection, "_class_name", kind.__name__)  # in a simulation it is remote

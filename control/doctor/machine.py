@@ -140,7 +140,10 @@ def _native() -> Fact:
     reason = _requirements.obstacle() or requirements.obstacle()
     found = "programs in any language can be simulated"
     if reason is not None:
-        found = f"system-call simulation, which compiled programs need, cannot run: {reason}"
+        found = (
+            "compiled programs cannot be simulated, because system-call simulation is unavailable: "
+            f"{reason}"
+        )
     return Fact(name="native", ok=reason is None, found=found)
 
 
@@ -169,7 +172,10 @@ def _search() -> Fact:
     return Fact(
         name="search",
         ok=False,
-        found=f"no compiled code: long histories take up to 10 times as long to check; {reason}",
+        found=(
+            "no compiled code for the checkers, so long histories take up to 10 times as long to "
+            f"check; {reason}"
+        ),
     )
 
 

@@ -46,8 +46,8 @@ class Gate:
             if not self._changed.wait_for(lambda: not self._inside[node], _CLOSED_WITHIN_S):
                 self._closed.discard(node)
                 raise ClusterError(
-                    f"{node}: not frozen: a script has been running on it for "
-                    f"{_CLOSED_WITHIN_S:g} s"
+                    f"{node}: cannot freeze the node, because a script is still running on it "
+                    f"after {_CLOSED_WITHIN_S:g} s"
                 )
 
     def open(self, node: str) -> None:

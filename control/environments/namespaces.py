@@ -87,7 +87,10 @@ def enter() -> None:
     """
     threads = os.listdir("/proc/self/task")
     if len(threads) != 1:
-        raise InternalError(f"namespaces entered too late: {len(threads)} threads are running")
+        raise InternalError(
+            f"namespaces must be entered before any thread is started, but {len(threads)} threads "
+            "are running"
+        )
     require_tools()
     try:
         _unshare()
@@ -136,7 +139,11 @@ def attempt(inside: Callable[[], None], *, timeout_s: float) -> str | None:
         code = child.join()
     finally:
         child.kill()
-    return f"it exited with code {code} without any output" if isinstance(said, Died) else said
+    return (
+        f"the child process exited with code {code} without any output"
+        if isinstance(said, Died)
+        else said
+    )
 
 
 def unmount(folder: str) -> None:

@@ -99,7 +99,7 @@ class NetnsEnvironment:
         if the kernel refuses.
         """
         if not namespaces.entered():
-            raise InternalError("netns: provision was called before enter")
+            raise InternalError("netns: provision() was called before enter()")
         started = time.monotonic()
         lines = [
             f"link add {_BRIDGE} group {_GROUP} type bridge",
@@ -244,7 +244,7 @@ def _kill_all(nodes: list[str]) -> None:
     deadline = time.monotonic() + _GONE_WITHIN_S
     while left := list(_processes_in(inodes)):
         if time.monotonic() > deadline:
-            raise ClusterError(f"netns: processes {left} do not end after SIGKILL")
+            raise ClusterError(f"netns: processes {left} are still running after SIGKILL")
         for pid in left:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
@@ -277,7 +277,7 @@ def _try_chain() -> None:
     if done.code != 0:
         said = done.err.strip()[:500]
         raise MachineError(
-            f"namespaces work, but iptables in them does not: {said}. "
-            "If a kernel module is missing: sudo modprobe nf_tables (or ip_tables); "
-            "if the other backend works: update-alternatives --config iptables"
+            f"iptables does not work inside network namespaces: {said}. If a kernel module is "
+            "missing, run sudo modprobe nf_tables (or ip_tables). To try another iptables backend, "
+            "run update-alternatives --config iptables"
         )

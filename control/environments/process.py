@@ -159,7 +159,7 @@ def note_end(env: Environment, node: str, name: str, log: str) -> None:
     """Write into `log` that the process `name` ended by itself, if it did, once."""
     script = f"{_probe(env, node, name)}\nlog={shlex.quote(log)}\nprobe\n"
     script += '[ "$state" != dead ] || note_end\n'
-    check(node, f"checking the end of {name}", env.run(node, script))
+    check(node, f"checking the exit status of {name}", env.run(node, script))
 
 
 def _note_during(env: Environment, node: str, name: str, what: str, *, goes_on: bool) -> None:

@@ -73,7 +73,8 @@ class Shell:
                 self._drop()
                 raise ClusterError(
                     f"{self._node}: its shell failed while running {script.strip()[:200]!r}: "
-                    f"{error or type(error).__name__}; the next script gets a new one"
+                    f"{error or type(error).__name__}; labrys will open a new shell for the next "
+                    "script"
                 ) from error
             except BaseException:  # Ctrl-C: a late answer must not go to the next script
                 self._drop()

@@ -37,7 +37,10 @@ def requirements() -> list[str]:
     stated = metadata.requires("labrys") or []
     needed = sorted(line for line in stated if re.split(r"[^\w-]", line)[0] in NODE_NEEDS)
     if len(needed) != len(NODE_NEEDS):
-        raise InternalError(f"the node needs {NODE_NEEDS}, but labrys requires only {needed}")
+        raise InternalError(
+            f"the node needs the packages {NODE_NEEDS}, but labrys declares only {needed} as "
+            "dependencies"
+        )
     return needed
 
 

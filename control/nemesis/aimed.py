@@ -54,7 +54,10 @@ class AimedOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only=Tru
 
     def _check_word(self, word: str, nodes: Sequence[str] | None) -> None:
         if target_words.BETWEEN in word:
-            raise UsageError(f"{word}: only the faults partition and answers accept two sides")
+            raise UsageError(
+                f"{word}: only the `partition` and `answers` faults accept a target with two sides "
+                "(A/B)"
+            )
         target_words.check(word, nodes)
 
 

@@ -67,7 +67,7 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
                 f"{time_limit_s:g} s; set a longer --time-limit"
             )
         if fault.options and fault.plan is not None:
-            raise UsageError(f"{where}: give options or a plan, not both")
+            raise UsageError(f"{where}: set either `options` or `plan`, not both")
         try:
             msgspec.convert(events.options_in(_of_event(fault)), events.EventOptions).check(None)
         except (UsageError, msgspec.ValidationError) as error:

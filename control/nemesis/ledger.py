@@ -53,7 +53,7 @@ class Ledger:
         self._is_new = not events
         if path.is_symlink():
             raise MachineError(
-                f"{path}: labrys does not write through a link in a run directory; replace the "
+                f"{path}: labrys refuses to write to a link inside a run directory; replace the "
                 "link with a copy of the file"
             )
         try:

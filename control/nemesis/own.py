@@ -27,7 +27,7 @@ class OwnFault(AimedFault):
     evidence = "the result of its evidence method"
     cure_word = "its method undo"
     needs_process = True
-    without = "faults of your own cannot be simulated; use --env netns or docker"
+    without = "custom faults cannot be simulated; use --env netns or docker"
     fault: ClassVar[type[Fault]]
 
     @classmethod

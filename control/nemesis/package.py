@@ -177,19 +177,25 @@ class FaultPackage(ABC):
         if (reason := getattr(system, "_refused_faults", {}).get(cls.kind)) is not None:
             return str(reason)
         if cls.needs_process and getattr(system, "image", None) is not None:
-            return f"{system.__name__} runs from an image, in a container of its own"
+            return (
+                f"{system.__name__} runs from an image, so labrys does not start its process, "
+                "which this fault requires"
+            )
         missing = () if cls.system_capability is None else lacking(system, cls.system_capability)
         if missing:
             return f"{system.__name__} has no {', '.join(missing)}"
         only = getattr(system, "only_nodes", None)  # Only a `ProcessSystem` says so.
         if only is not None and only < cls.nodes_min:
-            return f"it needs {cls.nodes_min} nodes, and {system.__name__} has {only}"
+            return f"this fault needs {cls.nodes_min} nodes, but {system.__name__} has {only}"
         leading = _leading_roles(system)
         for option, choices in cls.leader_choices.items():
             for word in target_words.words_in(given.get(option)):
                 role, name = target_words.split(word)
                 if name in choices and role in classes_of(system) and role not in leading:
-                    return f"{word}: no leader of {role} is known; give its class a method leaders"
+                    return (
+                        f"{word}: labrys cannot find the leader of {role}; add a leaders() method "
+                        "to that role's class"
+                    )
         return None
 
     @classmethod
@@ -206,7 +212,7 @@ class FaultPackage(ABC):
         """Return why `--faults all` leaves this fault out for a system, or None."""
         survived = getattr(system, "survives_faults", None)
         if survived is not None and cls.kind not in survived:
-            return "the system does not list it in survives_faults"
+            return "the system does not list this fault in survives_faults"
         return cls.refusal(system, {}) or getattr(system, "_faults_only_by_name", {}).get(cls.kind)
 
     @property

@@ -71,8 +71,8 @@ class Timetable(msgspec.Struct, frozen=True):
                 )
             if given.weight != 1 and self.kinds_at_once(len(options)) == len(options):
                 raise UsageError(
-                    f"faults: {kind}: weight: has no effect while every round has all kinds of "
-                    f"faults; set --faults-at-once below {len(options)}"
+                    f"faults: {kind}: weight: has no effect, because every round injects all fault "
+                    f"kinds; set --faults-at-once below {len(options)}"
                 )
 
     def kinds_at_once(self, kind_count: int) -> int:

@@ -77,7 +77,10 @@ def _started(files: Sequence[Path], entries: Sequence[str], without: Collection[
     for name in without:
         check_choice("service", name, services, where=f"{files[0]}: --without", list_all=True)
         if name in nodes:
-            raise UsageError(f"--without {name}: it is a node; take it out of --services")
+            raise UsageError(
+                f"--without {name}: this service is a node under test; remove it from --services "
+                "first"
+            )
     off = {*without, *(name for name in services if not _entries(name, services[name]))}
     names = _with_needed(services, _wanted(files, model, nodes), off)
     kept = {name: _among(services[name], names) for name in services if name in names}

@@ -17,5 +17,7 @@ def parse_duration(text: str, flag: str) -> float:
         parts = [part for part in match.groups() if part] if match else []
         seconds = float(sum(int(part[:-1]) * _UNITS_S[part[-1]] for part in parts))
     if seconds <= 0:
-        raise UsageError(f"{flag} {text}: must be a time above 0 such as 45m, 1h30m, 90s or 90")
+        raise UsageError(
+            f"{flag} {text}: must be a positive duration such as 45m, 1h30m, 90s or 90"
+        )
     return seconds

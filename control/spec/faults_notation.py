@@ -71,7 +71,8 @@ def _assert_in_place(faults: dict[str, dict[str, list[str]]], where: str) -> Non
                 right[kind].setdefault(place, []).append(word)
                 if place != option:
                     said.append(
-                        f"{kind}:{word}: {word!r} is a value of the option {place}, not of {option}"
+                        f"{kind}:{word}: {word!r} belongs in the option `{place}`, not in "
+                        f"`{option}`"
                     )
     if said:
         raise UsageError(f"{where}: {'; '.join(said)}; write {shlex.quote(in_one_line(right))}")

@@ -92,7 +92,7 @@ def _assert_no_model_is_forgotten(client: type, scopes: Iterable[dict[str, Any]]
             continue
         raise PromiseError(
             f"{each.__name__} looks like a model of {client.__name__}, but no workload uses it; "
-            f"write WORKLOAD = Workload.of({client.__name__}, model={each.__name__}), with the "
-            "assignment",
+            f"add this line to the file: WORKLOAD = Workload.of({client.__name__}, "
+            f"model={each.__name__})",
             place_in_model(each),
         )

@@ -56,7 +56,7 @@ class AsInstalled(ProcessSystem):
         except OSError:
             found = None
         if found is None:
-            raise MachineError(f"{changes} does not say which release of {package} this is")
+            raise MachineError(f"cannot determine the version of {package} from {changes}")
         return int(found[1]), int(found[2])
 
     def as_installed(self, node: str, command: Sequence[str]) -> list[str]:

@@ -138,9 +138,11 @@ class JsonClient:
 def _header(name: str, value: object) -> tuple[str, str]:
     """Return a header as it is sent. An error does not show the value, which may be a secret."""
     if not _HEADER_NAME.fullmatch(name):
-        raise ValueError('headers: a name is not valid; write {"Idempotency-Key": value}')
+        raise ValueError(
+            'headers: a header name is not valid; write, for example, {"Idempotency-Key": value}'
+        )
     if name.lower() in ("content-length", "transfer-encoding"):
-        raise ValueError(f"headers: leave out {name}; JsonClient sends the length of the body")
+        raise ValueError(f"headers: leave out {name}; JsonClient sets Content-Length itself")
     if not isinstance(value, str | int) or not str(value).isprintable():
         raise ValueError(f"headers: {name} must be a whole number or a string without line breaks")
     return name.title(), str(value)

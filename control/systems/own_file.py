@@ -151,8 +151,9 @@ def assert_has_command(system: type[ProcessSystem]) -> None:
             serving = next(iter(classes_of(system)))
             raise UsageError(
                 f"{where}: labrys does not know how to start this role; give it a command, a "
-                "system or an image, or test with --compose FILE. The methods of the class apply "
-                f"only to {serving}, which is the role with serves=True or else the last role"
+                "system or an image, or test with --compose FILE. The system class's own methods "
+                f"apply only to the serving role, {serving} (the role with serves=True, by default "
+                "the last one)"
             )
         if (its.image is None) is not (system.image is None):
             raise UsageError(
@@ -173,8 +174,8 @@ def _unused_command(system: type[ProcessSystem]) -> str | None:
         for each, name in own_names.unused(its):
             return (
                 f"{place_of(each)}: labrys ignores {each.__name__}.{name}, because its type or "
-                f"arguments differ from the `{name}` that labrys expects; if labrys should use it, "
-                "see `labrys docs system-class`"
+                f"signature does not match the `{name}` that labrys expects; `labrys docs "
+                "system-class` shows the expected form"
             )
     system = next(iter(classes_of(system).values()), system)
     for each in system.__mro__:
@@ -325,8 +326,8 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     has_command = system._has_client_command()
     if needs_client and system.client is ProcessSystem.client and not has_command:
         told = (
-            "add one that returns a client for one worker, or define client_command(self, node) to "
-            "use an external program"
+            "add this method to create each worker's client, or define client_command(self, node) "
+            "to use an external program"
         )
         raise wrong("", f"has no method client(self, node, access): {told}")
     for model in (ProcessSystem, *CAPABILITIES):
@@ -413,7 +414,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     if not isinstance(system.offers, frozenset):  # else it would hide those of a role's system
         system.offers = frozenset(system.offers)
     if has_command and (unknown := ", ".join(sorted(system.offers - OFFERS))):
-        told = "for custom operations, offer `request`; see `labrys docs clients`"
+        told = "for custom operations, add `request` to `offers`; see `labrys docs clients`"
         raise wrong("offers", f"offers {unknown}, which a client_command cannot provide: {told}")
     check_results(
         system, lambda name: f"{_shown(path)}:{lines.of(system.__name__, name)}: {system.__name__}"

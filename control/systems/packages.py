@@ -27,7 +27,10 @@ _BARE: Final = ("apt", "base-files", "bash", "coreutils", "dpkg", "perl-base", "
 """What every Debian has. Above all its C library must not be replaced."""
 _CONDA_TOOLS: Final = ("micromamba", "mamba", "conda")
 _CONDA_FORGE: Final = ("--override-channels", "--channel", "conda-forge")
-_GET_CONDA: Final = "install one: micromamba is a single file, see https://mamba.readthedocs.io"
+_GET_CONDA: Final = (
+    "install one of them, for example micromamba, which is a single binary: "
+    "https://mamba.readthedocs.io"
+)
 _UPDATE: Final = "running `apt-get update` as root may help; "
 _FETCHED_WITHIN_S: Final = 300.0
 _SAID_AT_MOST: Final = 600  # characters of a failed program's output in a message

@@ -134,9 +134,9 @@ def workload_with_model(name: str) -> Workload[Any] | None:
         return next(iter(fitting.values()))
     if not file.models:
         raise UsageError(
-            f"--model {name}: this is neither a subclass of Model nor a class that exactly one "
-            "Workload.of(CLIENT, model=CLASS) uses; for a client with marked methods, pass the "
-            "client's file as --workload FILE.py"
+            f"--model {name}: must be a subclass of Model, or a class used in exactly one "
+            "Workload.of(CLIENT, model=CLASS). If your client has @operation methods, pass its "
+            "file as --workload FILE.py instead"
         )
     return None
 
@@ -150,7 +150,7 @@ def workloads_for(system: str) -> Mapping[str, Workload[Any]]:
     twice = [word for word in own if word in WORKLOADS]
     if twice:
         raise UsageError(
-            f"{system}: workload {twice[0]!r}: labrys has a workload of this name; choose "
+            f"{system}: workload {twice[0]!r}: a built-in workload already has this name; choose "
             "another name"
         )
     return WORKLOADS | {name: as_its_original(each, WORKLOADS) for name, each in own.items()}

@@ -54,7 +54,7 @@ class MarkedClient(RecordedClient):
         service chose."""
         mark = self._mark(f)
         if not isinstance(value, dict | None):
-            raise UsageError(f"{f}: give its arguments by name, such as client.{f}(name=value)")
+            raise UsageError(f"{f}: use keyword arguments, such as client.{f}(name=value)")
         given = {**({} if key is None else {KEY: key}), **(value or {})}
         arguments = _arguments(mark, (), given)
         name = self._name_of_object(mark, arguments)

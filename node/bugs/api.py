@@ -171,20 +171,25 @@ class TxnInPieces(Service):
 BUGS = {
     "unknown-as-failure": variant("an unknown outcome is reported as a failure", UnknownAsFailure),
     "cas-at-propose": variant(
-        "a cas compares when it is proposed, not when it is executed", CasAtPropose
+        "compare-and-set is evaluated when proposed instead of when applied", CasAtPropose
     ),
     "answer-by-index": variant(
-        "a write is acknowledged although another entry took its index", AnswerByIndex
+        "a write is acknowledged although another leader overwrote its log entry", AnswerByIndex
     ),
     "ack-on-forward": variant(
         "a follower acknowledges writes as soon as it has forwarded them", AckOnForward
     ),
-    "txn-in-pieces": variant("a transaction is executed operation by operation", TxnInPieces),
+    "txn-in-pieces": variant(
+        "a transaction's operations are executed separately instead of atomically", TxnInPieces
+    ),
     "full-means-failed": variant(
-        "a full disk is reported as a failure of writes that are under way", FullMeansFailed
+        "on a full disk, pending writes are reported as failed but may still commit",
+        FullMeansFailed,
     ),
     "too-long-means-failed": variant(
-        "an answer that is too long is reported as a failure", TooLongMeansFailed
+        "a write is reported as failed if its response is too long to forward", TooLongMeansFailed
     ),
-    "mix-replies": variant("a follower mixes up the leader's answers", MixReplies),
+    "mix-replies": variant(
+        "a follower matches the leader's responses to the wrong requests", MixReplies
+    ),
 }

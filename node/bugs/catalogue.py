@@ -41,4 +41,4 @@ def find_bug(name: str) -> Bug:
         return BUGS[name]
     close = difflib.get_close_matches(name, BUGS, n=1)
     hint = f"did you mean {close[0]}? " if close else ""
-    raise UsageError(f"there is no bug {name!r}: {hint}There are {', '.join(BUGS)}")
+    raise UsageError(f"there is no bug {name!r}: {hint}The available bugs are {', '.join(BUGS)}")

@@ -128,15 +128,22 @@ class _LetsTheSkippedWait(Service):
 
 BUGS = {
     "early-ack": variant("writes are acknowledged before they are replicated", EarlyAck),
-    "commit-old-term": variant("entries of older terms are committed by counting", CommitOldTerm),
+    "commit-old-term": variant(
+        "entries from older terms are committed as soon as a majority has them", CommitOldTerm
+    ),
     "count-late-success": variant(
-        "an acknowledgement of an earlier term counts in this one", CountLateSuccess
+        "the leader counts a stale acknowledgement from an earlier term", CountLateSuccess
     ),
     "count-late-disk": variant(
-        "the leader's disk confirms an entry that was replaced since", CountLateDisk
+        "the leader mistakes the disk write of an overwritten entry for its replacement",
+        CountLateDisk,
     ),
     "skip-the-rest": variant(
-        "committed entries beyond one batch are skipped", SkipTheRest, _LetsTheSkippedWait
+        "only the first batch of newly committed entries is applied",
+        SkipTheRest,
+        _LetsTheSkippedWait,
     ),
-    "own-copy-at-once": variant("the leader's copy counts before it is on disk", OwnCopyAtOnce),
+    "own-copy-at-once": variant(
+        "the leader counts itself towards a majority before the entry is on its disk", OwnCopyAtOnce
+    ),
 }

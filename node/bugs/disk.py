@@ -233,13 +233,17 @@ def _makes_sense(entry: Entry) -> bool:
 BUGS = {
     "skip-fsync": variant("entries are acknowledged before they are synced", SkipFsync),
     "lose-tail": variant("the newest entries are lost on restart", LoseTail),
-    "ignore-flush-error": variant("a flush that failed counts as done", IgnoreFlushError),
+    "ignore-flush-error": variant("a failed flush is treated as successful", IgnoreFlushError),
     "trust-page-cache": variant(
-        "data whose flush failed counts as durable after a restart", TrustPageCache
+        "after a restart, cached data is treated as durable although its flush failed",
+        TrustPageCache,
     ),
     "skip-checksum": variant("checksums of the log are ignored", SkipChecksum),
     "cut-the-middle": variant(
-        "damage in the middle of the log is cut off like a torn end", CutTheMiddle
+        "corruption in the middle of the log is mistaken for a torn write and truncated",
+        CutTheMiddle,
     ),
-    "leave-torn-tail": variant("new entries are written after a torn write", LeaveTornTail),
+    "leave-torn-tail": variant(
+        "a torn write is left in the log, so later entries are lost on restart", LeaveTornTail
+    ),
 }

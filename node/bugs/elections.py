@@ -141,14 +141,17 @@ BUGS = {
         ForgetVote,
         WithoutPreVote,
     ),
-    "vote-twice": variant("two candidates of one term get the same vote", VoteTwice),
-    "vote-before-disk": variant("a vote is given before it is on disk", VoteBeforeDisk),
-    "any-log-wins": variant("a vote is given without checking the candidate's log", AnyLogWins),
+    "vote-twice": variant("a node votes for two candidates in the same term", VoteTwice),
+    "vote-before-disk": variant("a vote is granted before it is saved to disk", VoteBeforeDisk),
+    "any-log-wins": variant("a vote is granted without checking the candidate's log", AnyLogWins),
     "lead-after-step-down": variant(
         "a node that is no longer a candidate becomes leader", LeadAfterStepDown
     ),
     "speak-after-step-down": variant(
-        "a deposed leader sends entries once more, in the new term", SpeakAfterStepDown
+        "a deposed leader sends one more round of entries as leader of the new term",
+        SpeakAfterStepDown,
     ),
-    "count-late-votes": variant("a vote of an earlier election counts in this one", CountLateVotes),
+    "count-late-votes": variant(
+        "a candidate counts a stale vote from an earlier election", CountLateVotes
+    ),
 }

@@ -108,11 +108,13 @@ BUGS = {
     "lease-wall-clock": variant(
         "the read lease is measured with the wall clock", WallClockLease, _TellsTheTimeOfDay
     ),
-    "lease-from-answer": variant("the lease begins when it is confirmed", LeaseFromAnswer),
+    "lease-from-answer": variant(
+        "the read lease starts when heartbeat replies arrive, so it lasts too long", LeaseFromAnswer
+    ),
     "lease-across-pause": variant(
-        "a lease that was checked before a pause counts after it", LeaseAcrossPause
+        "a leader serves reads with a lease that expired while it was paused", LeaseAcrossPause
     ),
     "lease-after-handing-over": variant(
-        "a leader trusts its lease after it transferred the leadership", LeaseAfterHandingOver
+        "a leader keeps using its read lease after a leadership transfer", LeaseAfterHandingOver
     ),
 }

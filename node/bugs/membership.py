@@ -98,12 +98,15 @@ class RejoinAsVoter(UncheckedRaft):
 
 BUGS = {
     "change-at-once": variant("members change in one step, without joint consensus", ChangeAtOnce),
-    "count-learners": variant("learners count in majorities", CountLearners),
+    "count-learners": variant("learners are counted towards majorities", CountLearners),
     "old-members-ignored": variant(
-        "a change of members needs no majority of the old ones", OldMembersIgnored
+        "a membership change commits without a majority of the old members", OldMembersIgnored
     ),
     "next-step-too-early": variant(
-        "a change of members continues before its last step is committed", NextStepTooEarly
+        "a membership change starts its next step before the previous one is committed",
+        NextStepTooEarly,
     ),
-    "rejoin-as-voter": variant("a node that lost its data votes at once", RejoinAsVoter),
+    "rejoin-as-voter": variant(
+        "a node that lost its data votes before it has caught up", RejoinAsVoter
+    ),
 }

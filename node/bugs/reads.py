@@ -94,7 +94,10 @@ BUGS = {
         "a new leader answers reads before it knows what is committed", ReadBeforeOwnCommit
     ),
     "count-older-rounds": variant(
-        "a read is confirmed by an answer that is older than the read", CountOlderRounds
+        "a leader confirms a read with replies to a heartbeat sent before the read began",
+        CountOlderRounds,
     ),
-    "read-before-apply": variant("reads do not wait until their index is applied", ReadBeforeApply),
+    "read-before-apply": variant(
+        "reads are answered before the log is applied up to the read index", ReadBeforeApply
+    ),
 }

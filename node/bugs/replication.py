@@ -95,10 +95,10 @@ class ApplyOnAppend(UncheckedRaft):
 BUGS = {
     "never-cut": variant("conflicting entries at the end of the log are kept", NeverCut),
     "cut-on-every-append": variant(
-        "each request truncates the log after its entries", CutOnEveryAppend
+        "every append request truncates the log, even a delayed request", CutOnEveryAppend
     ),
     "ignore-previous-term": variant(
-        "entries are appended after a mismatched term", IgnorePreviousTerm
+        "a follower appends entries without checking the previous entry's term", IgnorePreviousTerm
     ),
     "ack-before-disk": variant(
         "a follower acknowledges entries before they are on disk", AckBeforeDisk

@@ -99,13 +99,19 @@ class _TellsTheTimeOfDay(Service):
 
 
 BUGS = {
-    "execute-again": variant("a command that is sent again is executed again", ExecuteAgain),
-    "forget-answers": variant("a snapshot lacks the answers to earlier commands", ForgetAnswers),
-    "execute-forgotten": variant(
-        "a duplicate is executed again when its answer was dropped", ExecuteForgotten
+    "execute-again": variant("a retried command is executed again", ExecuteAgain),
+    "forget-answers": variant(
+        "snapshots omit the command results that are needed to deduplicate retries", ForgetAnswers
     ),
-    "duplicate-says-ok": variant("a duplicate is answered with success", DuplicateSaysOk),
+    "execute-forgotten": variant(
+        "a retried command is executed again if its cached result was discarded", ExecuteForgotten
+    ),
+    "duplicate-says-ok": variant(
+        "a retried command reports success, whatever its original result was", DuplicateSaysOk
+    ),
     "local-expiry": variant(
-        "sessions expire by each node's own clock", LocalExpiry, _TellsTheTimeOfDay
+        "sessions expire by each node's local clock instead of the log's timestamps",
+        LocalExpiry,
+        _TellsTheTimeOfDay,
     ),
 }

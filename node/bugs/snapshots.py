@@ -184,20 +184,28 @@ class _TornMachine(Machine):
 
 
 BUGS = {
-    "snapshot-off-by-one": variant("a snapshot holds one entry more than it says", OffByOne),
+    "snapshot-off-by-one": variant(
+        "a snapshot's index is one too low, so an entry is applied twice", OffByOne
+    ),
     "snapshot-without-members": variant(
-        "a snapshot lacks the members of the cluster", WithoutMembers
+        "a snapshot stores an outdated cluster membership", WithoutMembers
     ),
     "snapshot-newest-members": variant(
-        "a snapshot has members that are not committed yet", NewestMembers
+        "a snapshot stores a membership change that is not committed yet", NewestMembers
     ),
     "snapshot-stale-members": variant(
-        "a membership that a snapshot replaced stays active", StaleMembers
+        "a node keeps an outdated membership after installing the leader's snapshot", StaleMembers
     ),
-    "snapshot-older": variant("a snapshot replaces a newer state", InstallOlder),
-    "snapshot-drops-tail": variant("a snapshot removes entries that follow it", DropTail),
+    "snapshot-older": variant(
+        "a node installs a snapshot that is older than its own state", InstallOlder
+    ),
+    "snapshot-drops-tail": variant(
+        "installing a snapshot drops the acknowledged entries that follow it", DropTail
+    ),
     "snapshot-keeps-tail": variant("entries that conflict with a snapshot are kept", KeepTail),
-    "snapshot-fuzzy": variant("a snapshot holds writes from after its index", Fuzzy),
+    "snapshot-fuzzy": variant(
+        "a snapshot includes writes that were applied after its last index", Fuzzy
+    ),
     "snapshot-torn": variant(
         "a snapshot is used although it was never flushed", Torn, _TornMachine
     ),

@@ -53,6 +53,10 @@ class HalfRefused(Machine):
 
 
 BUGS = {
-    "local-cache": variant("the result of a command depends on a cache of the process", LocalCache),
-    "half-refused": variant("a refused transaction leaves its first writes", HalfRefused),
+    "local-cache": variant(
+        "compare-and-set uses a process-local cache, so replicas diverge", LocalCache
+    ),
+    "half-refused": variant(
+        "a rejected transaction does not roll back its earlier writes", HalfRefused
+    ),
 }

@@ -538,7 +538,10 @@ class Raft(ServerState):
             index = prev_index + 1 + known
             if self.log.term_at(index) != entries[known].term:
                 if index <= self.commit:
-                    self.violated(f"{self.id} would cut committed entry {index} of {self.commit}")
+                    self.violated(
+                        f"{self.id} would truncate committed entry {index} (commit index "
+                        f"{self.commit})"
+                    )
                 self.truncate_log(index)
                 break
             known += 1

@@ -227,7 +227,10 @@ class Leadership:
         self._acknowledge_round(follower, reply.round)
         last_index = server.log.last_index
         if reply.index > last_index:
-            server.violated(f"{sender} speaks of {reply.index}, our log ends {last_index}")
+            server.violated(
+                f"{sender} replied with index {reply.index}, but the leader's log ends at index "
+                f"{last_index}"
+            )
         elif not reply.success:
             # Leaves at least one entry to send, so the next `lead` probes further back.
             follower.rejected(reply.index, self._next_after_conflict(reply))

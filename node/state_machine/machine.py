@@ -111,8 +111,8 @@ class Machine:
         machine.session_limits = facts.session_limits
         if machine.state_hash != facts.state_hash:
             raise CorruptState(
-                f"the state has the hash {machine.state_hash:016x}, {facts.state_hash:016x} was "
-                "written down"
+                f"the restored state has the hash {machine.state_hash:016x}, but the snapshot "
+                f"recorded {facts.state_hash:016x}"
             )
         return machine
 

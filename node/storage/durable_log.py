@@ -269,7 +269,9 @@ class Storage:
         try:
             self._file.cut(self._size_bytes)
         except OSError as worse:
-            raise self._final("undoing a write that did not fit on the disk", worse) from error
+            raise self._final(
+                "rolling back a partial write after the disk filled up", worse
+            ) from error
         path = self._path(self._segments[-1].sequence)
         raise DiskFull(f"no room to write {path}: {error}; make room on the disk") from error
 
@@ -293,8 +295,8 @@ class Storage:
             if error.errno in FULL:
                 raise DiskFull(f"no room for another segment in {self._directory}") from error
             raise MachineError(
-                f"cannot make a segment of the log in {self._directory}: {error}; fix the disk "
-                "and restart the node"
+                f"cannot create a log segment in {self._directory}: {error}; fix the disk and "
+                "restart the node"
             ) from error
         if self._segments:
             self._file.close()
@@ -338,8 +340,8 @@ class Storage:
         lock = self._disk.lock(self._directory / "lock")
         if lock is None:
             raise MachineError(
-                f"the data directory {self._directory} is in use by another node: stop it, or give "
-                "this one another --data"
+                f"the data directory {self._directory} is in use by another node: stop that node, "
+                "or use a different --data"
             )
         return lock
 
@@ -379,17 +381,21 @@ class Storage:
         newest = self._directory / _NEWEST
         named = self._named_newest(newest) if _NEWEST in names else 0
         if named and named not in found:
-            raise self._corrupt(self._path(named), 0, f"it is missing, but {newest} names it")
+            raise self._corrupt(
+                self._path(named), 0, f"the segment is missing, but {newest} refers to it"
+            )
         for before, after in itertools.pairwise(found):
             if after != before + 1:
                 path = self._path(before + 1)
-                raise self._corrupt(path, 0, "it is missing, but older and newer ones exist")
+                raise self._corrupt(
+                    path, 0, "the segment is missing, but older and newer segments exist"
+                )
         if not found:
             # A snapshot without a log means that the log was removed by hand.
             if self.snapshots.newest() is not None:
                 raise self._corrupt(self._path(1), 0, "the log is missing, but a snapshot exists")
         elif not named and found != [1]:
-            raise self._corrupt(newest, 0, "it is missing, but segments of the log exist")
+            raise self._corrupt(newest, 0, "the file is missing, but log segments exist")
         return found, named
 
     def _named_newest(self, path: Path) -> int:
@@ -412,10 +418,14 @@ class Storage:
         except Damaged as error:
             raise self._corrupt(path, error.offset, error.what) from error
         if end == 0:
-            raise self._corrupt(path, 0, "the header at its beginning is missing")
+            raise self._corrupt(path, 0, "the segment header is missing")
         if end < len(data):
             if not is_last:
-                raise self._corrupt(path, end, "its end is incomplete, but a newer segment follows")
+                raise self._corrupt(
+                    path,
+                    end,
+                    "the segment ends with an incomplete record, but a newer segment follows",
+                )
             self.cut_bytes = len(data) - end
         self._last_frame = begin, data[begin:end]
         self._size_bytes = end
@@ -458,16 +468,20 @@ class Storage:
     def _begin_replay(self, path: Path, header: Header, sequence: int) -> None:
         if header.cluster != self._cluster:
             raise MachineError(
-                f"{path} belongs to cluster {header.cluster!r}, this node to {self._cluster!r}: "
-                "give each cluster its own --data, or set --cluster-id"
+                f"{path} belongs to cluster {header.cluster!r}, but this node is in cluster "
+                f"{self._cluster!r}: give each cluster its own --data, or set --cluster-id"
             )
         if header.node != self._node:
             raise MachineError(
-                f"{path} belongs to node {header.node}, this is node {self._node}: give each node "
-                "its own --data"
+                f"{path} belongs to node {header.node}, but this is node {self._node}: give each "
+                "node its own --data"
             )
         if header.sequence != sequence:
-            raise Damaged(0, f"it is segment {header.sequence} under another name")
+            raise Damaged(
+                0,
+                f"the header says that this is segment {header.sequence}, which does not match the "
+                "file name",
+            )
         if not self._segments:
             self.hard_state = header.state
             self.base_index = header.last_index
@@ -483,7 +497,10 @@ class Storage:
                 found = "there is none" if snapshot is None else f"it ends at {snapshot.index}"
                 corrupt = "; ".join(self.snapshots.corrupt)
                 path = self._path(self._segments[0].sequence)
-                what = f"it begins behind {self.base_index}, where a snapshot should end: {found}"
+                what = (
+                    f"the log starts after index {self.base_index} and needs a snapshot up to that "
+                    f"index, but {found}"
+                )
                 raise self._corrupt(path, 0, f"{what}{f' ({corrupt})' if corrupt else ''}")
             return
         place = snapshot.index - self.base_index
@@ -509,9 +526,9 @@ class Storage:
 
     def _corrupt(self, path: Path, offset: int, what: str) -> CorruptLog:
         return CorruptLog(
-            f"{path} is damaged at byte {offset}: {what}. Entries that this node has acknowledged "
-            "are lost, so it must not vote with the rest. Restore the file from a copy, or remove "
-            "this node from the cluster and add a new one"
+            f"{path} is damaged at byte {offset}: {what}. This node has lost entries that it "
+            "acknowledged, so it cannot safely rejoin the cluster. Restore the file from a copy, "
+            "or remove this node from the cluster and add a new one"
         )
 
 

@@ -157,7 +157,8 @@ class Snapshots:
                 self._receiving = self._disk.create(draft)
             if self._receiving is None or chunk.offset > self._received_bytes:
                 raise CorruptSnapshot(
-                    f"the chunk at {chunk.offset} follows {self._received_bytes} bytes"
+                    f"received a chunk at offset {chunk.offset}, but only {self._received_bytes} "
+                    "bytes have arrived before it"
                 )
             if chunk.offset == self._received_bytes:
                 self._add(self._receiving, chunk.data)
@@ -166,7 +167,10 @@ class Snapshots:
             self._receiving.flush()
             meta = self._check(draft)
             if (meta.index, meta.term) != (chunk.index, chunk.index_term):
-                raise CorruptSnapshot(f"it is of {meta.index}, not of {chunk.index}")
+                raise CorruptSnapshot(
+                    f"the snapshot's last entry (index {meta.index}) does not match the entry that "
+                    f"the leader announced (index {chunk.index})"
+                )
             self._publish(draft, meta.index)
         except CorruptSnapshot:
             self._give_up_receiving()
@@ -261,7 +265,9 @@ class Snapshots:
             raise OtherFormat(f"it {written_by(origin.format, origin.release, FORMAT)}")
         header = _decoded(payload, _Header)
         if header.cluster != self._cluster:
-            raise CorruptSnapshot(f"it is of cluster {header.cluster!r}, not {self._cluster!r}")
+            raise CorruptSnapshot(
+                f"it belongs to cluster {header.cluster!r}, not {self._cluster!r}"
+            )
         return SnapshotMeta(header.index, header.term, header.configuration)
 
     def _frames(self, path: Path) -> Iterator[bytes]:

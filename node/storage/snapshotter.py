@@ -42,7 +42,7 @@ def read_state(storage: Storage, meta: SnapshotMeta, machine: type[Machine]) -> 
         return machine.restored(storage.snapshots.records(meta.index))
     except CorruptState as error:
         raise CorruptLog(
-            f"the snapshot at {meta.index} is complete but its content is corrupt: {error}. "
+            f"the snapshot at index {meta.index} is complete but its content is corrupt: {error}. "
             "Remove this node from the cluster, delete its data and add it again"
         ) from error
 

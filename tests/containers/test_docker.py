@@ -112,7 +112,9 @@ class TestScripts:
         assert cluster.run("n4", f"kill -9 {pid}").code == 0
 
     def test_a_shell_that_was_killed_is_told_and_replaced(self, cluster: DockerEnvironment) -> None:
-        with pytest.raises(ClusterError, match=r"n5: its shell failed .*gets a new one"):
+        with pytest.raises(
+            ClusterError, match=r"n5: its shell failed .*a new shell for the next script"
+        ):
             cluster.run("n5", "kill -9 $PPID; sleep 1")
         assert cluster.run("n5", "echo back").out == "back\n"
 

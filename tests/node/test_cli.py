@@ -110,8 +110,11 @@ def test_a_cluster_in_gorafts_form_forms(tmp_path: Path) -> None:
         ([*NEW_FORM, "--http", ":\u00b2"], "is not HOST:PORT"),
         ([*NEW_FORM, "--http", ":" + "1" * 5000], "is not HOST:PORT"),
         ([*NEW_FORM, "--listen", "a..b:1"], "'a..b' is not a host name"),
-        (["--node", "0", *NEW_FORM], "--node belongs to --cluster"),
-        (["--id", "1", "--node", "0", "--http", ":1", "--cluster", "1,:1;2,:2"], "--id belongs to"),
+        (["--node", "0", *NEW_FORM], "--node only works with --cluster"),
+        (
+            ["--id", "1", "--node", "0", "--http", ":1", "--cluster", "1,:1;2,:2"],
+            "--id cannot be used",
+        ),
         (
             ["--id", "n1", "--peers", "n1=h:1", *NEW_FORM[4:], "--existing"],
             "--existing needs --peers",
@@ -326,4 +329,4 @@ def test_an_internal_error_stops_the_node_loudly(tmp_path: Path) -> None:
         assert server.process.wait(10) == 70
     finally:
         server.kill()
-    assert "Impossible: n1 would cut committed entry 1" in server.log.read_text()
+    assert "Impossible: n1 would truncate committed entry 1" in server.log.read_text()

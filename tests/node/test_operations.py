@@ -207,7 +207,7 @@ def test_a_node_with_another_state_is_stopped_and_the_others_go_on(tmp_path: Pat
         put_many(servers[0] if victim is not servers[0] else servers[1], AUDIT_EVERY + 50)
         assert victim.process is not None
         assert victim.process.wait(20) == 4
-        assert "differs from that of a majority" in victim.log.read_text()
+        assert "differs from the majority's" in victim.log.read_text()
         others = [server for server in servers if server is not victim]
         put_many(others[0], 50, "after")
         wait_for("equal states", lambda: agree(others))

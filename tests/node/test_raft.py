@@ -414,7 +414,7 @@ def test_5_3_a_follower_never_commits_beyond_the_leader() -> None:
 def test_5_3_cutting_a_committed_entry_stops_the_node() -> None:
     raft = node((1, 1))
     raft.step("n2", AppendRequest(1, 2, 1, (), 2, 1), 10)
-    with pytest.raises(AssertionError, match="cut committed entry 2"):
+    with pytest.raises(AssertionError, match="truncate committed entry 2"):
         raft.step("n2", AppendRequest(1, 1, 1, (Entry(2, b"x"),), 0, 1), 11)
 
 

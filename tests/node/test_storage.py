@@ -175,7 +175,7 @@ def test_a_missing_segment_is_named_wherever_it_was(tmp_path: Path) -> None:
     for path in sorted(tmp_path.glob("log-*")):
         data = path.read_bytes()
         path.unlink()
-        with pytest.raises(CorruptLog, match=r"missing|snapshot should end"):
+        with pytest.raises(CorruptLog, match=r"missing|needs a snapshot"):
             read(tmp_path)
         path.write_bytes(data)
 
@@ -209,7 +209,7 @@ def test_a_segment_under_another_name_is_refused(tmp_path: Path) -> None:
     segmented(tmp_path)
     first, second = sorted(tmp_path.glob("log-*"))[:2]
     second.write_bytes(first.read_bytes())
-    with pytest.raises(CorruptLog, match="under another name"):
+    with pytest.raises(CorruptLog, match="does not match the file name"):
         read(tmp_path)
 
 

@@ -70,7 +70,7 @@ _REAL: Final = Backend(
     env="",
     refused_events=dict.fromkeys(
         _SIMULATED_EVENTS,
-        "this event needs --env sim; real nodes support request, ack, log and file",
+        "this event needs --env sim; real nodes support only the events request, ack, log and file",
     ),
 )
 
@@ -107,8 +107,8 @@ IMAGE: Final = replace(
 )
 COMPOSE: Final = replace(
     _without_faulty_disks(
-        "the faulty disk must be mounted before the database starts, which in containers needs a "
-        "system with an `image`"
+        "labrys must mount the faulty disk before the database starts; in containers, this is only "
+        "possible if the system class sets `image`"
     ),
     name="compose",
     env="containers",
@@ -162,7 +162,7 @@ SIM: Final = Backend(
 SIM_RAFTKV: Final = replace(
     SIM,
     name="sim-raftkv",
-    description="raftkv inside labrys, with its invariants checked at every step",
+    description="raftkv simulated in the labrys process, with its invariants checked at every step",
     runs_programs=False,
     refused_faults={
         "answers": (
@@ -170,7 +170,8 @@ SIM_RAFTKV: Final = replace(
         )
     },
     refused_events=dict.fromkeys(
-        ("file", *_SIMULATED_EVENTS), "the simulated raftkv supports only request, ack and log"
+        ("file", *_SIMULATED_EVENTS),
+        "the simulated raftkv supports only the events request, ack and log",
     ),
 )
 SIM_MAELSTROM: Final = replace(
@@ -182,7 +183,7 @@ SIM_MAELSTROM: Final = replace(
 SIM_CONTAINERS: Final = replace(
     SIM,
     name="sim-containers",
-    description="the services of a compose file, or an image, in virtual time",
+    description="compose services or a container image, simulated in virtual time",
     shares_files=False,
     simulates_containers=True,
 )

@@ -133,7 +133,7 @@ class Program:
         into.mkdir(parents=True, exist_ok=True)
         (into / "log").write_text("\n".join([*lines, ""]))
         if endings is None:
-            raise ClusterError(f"{self._node}: the engine did not say how its container ended")
+            raise ClusterError(f"{self._node}: Docker did not report the container's exit status")
 
     @contextmanager
     def _asked(self, what: str) -> Iterator[None]:

@@ -123,7 +123,7 @@ def _obstacle(attrs: Mapping[str, Any], network_mode: str) -> str | None:
     """Return why faults in a container cannot be kept to it or judged, or None."""
     host, state = attrs["HostConfig"], attrs["State"]
     if host["LogConfig"]["Type"] == "none":
-        return "keeps no log, so labrys could not detect a crash; use another logging driver"
+        return "has logging disabled, so labrys cannot detect crashes; use another logging driver"
     return obstacle(
         privileged=host["Privileged"], network_mode=network_mode, pid=host["PidMode"]
     ) or ("is paused; unpause it first" if state["Paused"] else None)
@@ -132,12 +132,12 @@ def _obstacle(attrs: Mapping[str, Any], network_mode: str) -> str | None:
 def obstacle(*, privileged: bool, network_mode: str, pid: str) -> str | None:
     """Return why faults in a container with these settings could not be kept to it, or None."""
     if privileged:
-        return "is privileged: it can change this whole machine; remove `privileged`"
+        return "is privileged, so a fault in it could affect the host; remove `privileged`"
     if network_mode in ("host", "none") or network_mode.startswith(("container:", "service:")):
         return (
             f"has no network of its own (network_mode: {network_mode}), so labrys cannot partition "
             "it; connect it to a Docker network"
         )
     if pid == "host":
-        return "shares the processes of this machine; remove `pid: host`"
+        return "shares the host's PID namespace; remove `pid: host`"
     return None

@@ -146,5 +146,5 @@ def _mend(error: OSError) -> str:
     if isinstance(error, FileNotFoundError):
         return f"no such socket. Install and start Docker (apt-get install docker.io), or {_CHOOSE}"
     if isinstance(error, ConnectionRefusedError):
-        return "it is not running. Start it (systemctl start docker)"
+        return "the daemon is not running. Start it (systemctl start docker)"
     return error.strerror or str(error)

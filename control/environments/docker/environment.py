@@ -45,9 +45,9 @@ _LOGS: Final = "/var/log/labrys"
 _SUBNETS: Final = tuple(f"10.214.{number}" for number in range(256))
 _GATEWAY: Final = 254
 UNREACHED: Final = (
-    "the engine answers, but its containers cannot be reached from here, as with Docker Desktop "
-    "and rootless engines. Run labrys in a container of that engine, with its socket: docker run "
-    "-v /var/run/docker.sock:/var/run/docker.sock"
+    "the Docker engine responds, but its containers cannot be reached from here (typical of Docker "
+    "Desktop and rootless Docker). Run labrys itself in a container, with the Docker socket "
+    "mounted: docker run -v /var/run/docker.sock:/var/run/docker.sock"
 )
 _CONTROLLER: Final = 253
 """Only needed if labrys runs in a container itself."""
@@ -254,7 +254,9 @@ class DockerEnvironment(ContainerNodes):
     def address(self, node: str) -> str:
         """Return the IP address of `node`; known after the network was created."""
         if self._subnet is None:
-            raise InternalError("docker: the address is not known before provision")
+            raise InternalError(
+                "docker: a node's address was requested before provision() was called"
+            )
         return f"{self._subnet}.{self._nodes.index(node) + 1}"
 
     def freeze(self, node: str) -> int:
@@ -520,5 +522,5 @@ def _make_network(
         else:
             return network, subnet
     raise MachineError(
-        "docker: no subnet below 10.214.0.0/16 is free; run labrys heal to remove old networks"
+        "docker: no subnet in 10.214.0.0/16 is free; run labrys heal to remove old networks"
     )

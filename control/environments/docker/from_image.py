@@ -102,8 +102,8 @@ class ImagesEnvironment(Programs, DockerEnvironment):
             return container
         if container.attrs["HostConfig"]["RestartPolicy"]["Name"] not in ("", "no"):
             raise UsageError(
-                f"{node}: if Docker restarted this container, it would lose the faulty disk that "
-                "`disk` and `power` need; remove --restart from docker_options"
+                f"{node}: the `disk` and `power` faults need a mount that is lost when Docker "
+                "restarts the container; remove --restart from docker_options"
             )
         # The same again, but the gate comes before the program of the image.
         words = [container.attrs["Path"], *container.attrs["Args"]]

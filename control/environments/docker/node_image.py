@@ -129,7 +129,7 @@ def _one_at_a_time(say: Say) -> Iterator[None]:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            say("image: another run is building it; waiting")
+            say("image: waiting for another run to finish building the image")
             fcntl.flock(lock, fcntl.LOCK_EX)
         yield
 
@@ -149,8 +149,8 @@ def _ensure_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say
     except (DockerException, requests.RequestException) as error:
         say(f"image: cannot pull it ({_first_line(error)})")
     say(
-        "image: making a base from Debian packages instead, only once; this takes about a minute, "
-        "or longer if their download is slow"
+        "image: building a base image from Debian packages instead; this is done only once and "
+        "takes about a minute, or longer on a slow connection"
     )
     rootfs = work / "rootfs.tar"
     _make_rootfs(recipe / "make-base-image", rootfs, say)
@@ -159,7 +159,9 @@ def _ensure_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say
     client.api.import_image_from_file(str(rootfs), repository=repository, tag=tag)
     rootfs.unlink()
     if not _exists(client, MADE_BASE):
-        raise MachineError(f"the engine imported the base system, but {MADE_BASE} is missing")
+        raise MachineError(
+            f"Docker imported the base system, but the resulting image {MADE_BASE} is missing"
+        )
     return MADE_BASE
 
 

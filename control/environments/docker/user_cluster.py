@@ -226,10 +226,12 @@ class ContainersEnvironment(Programs, ContainerNodes):
             super().collect_logs(node, into)
             ContainerNodes.collect_logs(self, node, into)
         if node in self._not_followed:
-            raise ClusterError(f"faults may have missed it: {self._not_followed[node]}")
+            raise ClusterError(
+                f"some faults may not have reached this node: {self._not_followed[node]}"
+            )
         if node == self._nodes[0] and node in self._containers:
             self._others.save_logs(self._run_dir / "services")
-            with self._asked(node, "looking at the other services"):
+            with self._asked(node, "inspecting the other services"):
                 _jobs.assert_no_jobs(self._undecided)
 
     def destroy(self) -> None:
@@ -251,7 +253,8 @@ class ContainersEnvironment(Programs, ContainerNodes):
         cluster, client = self._cluster, self._engine()
         if cluster.model is None or cluster.folder is None:
             self._say(
-                "attach: assertions of an Antithesis SDK are not checked; --compose does that"
+                "attach: Antithesis SDK assertions are not checked with --attach; use --compose "
+                "without --attach to check them"
             )
             return discovery.attachable(client, cluster)
         self._say(f"compose: starting the cluster in {cluster.folder}")
@@ -415,7 +418,9 @@ class ContainersEnvironment(Programs, ContainerNodes):
         self.pause(node)
         if program.state() is not State.STOPPED:
             self.run(node, f"rm -f {_PAUSED}")
-            raise ClusterError(f"{node}: its container ended at once: {program.log(3).strip()}")
+            raise ClusterError(
+                f"{node}: its container exited immediately: {program.log(3).strip()}"
+            )
         processes = self.run(node, _END_PROCESSES).out.splitlines()
         self._shells[node].close()
         with self._asked(node, "moving to its new network") as sidecar:

@@ -211,8 +211,8 @@ def connect(to: Destination, config: paramiko.SSHConfig, *, hops: int = 0) -> Co
             return _connect_once(to, config, hops)
         except socket.gaierror as error:
             raise MachineError(
-                f"{to.place}: no such host: {error.strerror}. Write HostName into "
-                "~/.ssh/config, or set the hosts with --hosts"
+                f"{to.place}: no such host: {error.strerror}. Set HostName in ~/.ssh/config, or "
+                "list the hosts with --hosts"
             ) from error
         except (paramiko.AuthenticationException, paramiko.PasswordRequiredException) as error:
             raise MachineError(_refused(to, error)) from error
@@ -350,16 +350,16 @@ class _KnownOnly(paramiko.MissingHostKeyPolicy):
         to = self._to
         if self._known:
             raise MachineError(
-                f"{to.place}: its host key has changed: it is {_fingerprint(key)}, but "
-                f"{' or '.join(map(_fingerprint, self._known))} is known. If the host was "
-                f"reinstalled: ssh-keygen -R '{to.known_as}', then ssh {to.host} true; otherwise "
-                "another machine may be impersonating this host"
+                f"{to.place}: its host key has changed: got {_fingerprint(key)}, expected "
+                f"{' or '.join(map(_fingerprint, self._known))}. If the host was reinstalled, run "
+                f"ssh-keygen -R '{to.known_as}', then ssh {to.host} true. Otherwise another "
+                "machine may be impersonating this host"
             )
         file = to.known_hosts[0] if to.known_hosts else "~/.ssh/known_hosts"
         raise MachineError(
-            f"{to.place}: its host key is not known: no {to.known_as!r} in {file}. Its "
-            f"fingerprint is {_fingerprint(key)}. Compare it (on the host: `ssh-keygen -lf "
-            f"/etc/ssh/ssh_host_*_key.pub`), then run ssh {to.host} true, and answer yes"
+            f"{to.place}: its host key is not known: no {to.known_as!r} in {file}. Its fingerprint "
+            f"is {_fingerprint(key)}. Check that `ssh-keygen -lf /etc/ssh/ssh_host_*_key.pub` on "
+            f"the host prints the same, then run `ssh {to.host} true` and accept the key"
         )
 
 

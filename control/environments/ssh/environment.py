@@ -118,8 +118,8 @@ def describe() -> tuple[bool, str]:
     found = f"{agent} keys in the agent, {len(files)} key files, {hosts}"
     if not agent and not files:
         return False, (
-            f"no key to log in with ({found}): ssh-keygen -t ed25519, then ssh-copy-id HOST for "
-            "each host, or ssh-add"
+            f"no key to log in with ({found}); load one with ssh-add, or create one with "
+            "ssh-keygen -t ed25519 and run ssh-copy-id HOST for each host"
         )
     return True, f"{found}; labrys test --env ssh --hosts A,B,C"
 
@@ -191,7 +191,7 @@ class SshEnvironment:
     def address(self, node: str) -> str:
         """Return the IPv4 address of the host; known after `provision`."""
         if node not in self._addresses:
-            raise InternalError("ssh: the address is not known before provision")
+            raise InternalError("ssh: a node's address was requested before provision() was called")
         return self._addresses[node]
 
     def home(self, node: str) -> str:
@@ -213,7 +213,9 @@ class SshEnvironment:
         Scripts for the same node run one after the other, from whatever thread.
         """
         if node not in self._held:
-            raise ClusterError(f"{node}: its host is not held for this run; was it provisioned?")
+            raise ClusterError(
+                f"{node}: this run has not locked the node's host; was the node provisioned?"
+            )
         try:
             return output(node, script, timeout_s, self._shells[node].run(script, timeout_s))
         except MachineError as error:  # the connection was lost and cannot be opened again
@@ -295,14 +297,14 @@ class SshEnvironment:
         except socket.gaierror as error:
             raise MachineError(
                 f"{node}: no IPv4 address for the host {hostname}: {error.strerror}. Peers and "
-                "clients need one: name the hosts with --hosts, or write HostName into "
+                "clients connect over IPv4; list the hosts with --hosts, or set HostName in "
                 "~/.ssh/config"
             ) from error
         address = str(found[0][4][0])
         if ipaddress.ip_address(address).is_loopback:
             raise MachineError(
-                f"{node}: the host {hostname} is {address} here, which its peers cannot reach; "
-                "give it the address that the other hosts use"
+                f"{node}: the host {hostname} resolves to {address} on this machine, which its "
+                "peers cannot reach; use an address that the other hosts can reach"
             )
         return address
 
@@ -372,7 +374,8 @@ class SshEnvironment:
         what = f"{node}: the host {self._hosts[node]} is"
         if there.get("token") == self._token:
             raise MachineError(
-                f"{what} the same machine as {there.get('node')}'s; each node needs its own"
+                f"{what} the same machine as the host of {there.get('node')}; each node needs its "
+                "own machine"
             )
         marks = {key: str(value) for key, value in there.items()}
         lives = ownership.lives(marks)
@@ -384,8 +387,8 @@ class SshEnvironment:
             )
         if lives is False and Path(run, _RESULTS).is_file():
             raise MachineError(
-                f"{what} still held for the run {run}, which left its cluster running or could "
-                "not clean up; release it with `labrys heal --runs-dir "
+                f"{what} still locked by the run {run}, which left its cluster running or could "
+                "not clean up; release the host with `labrys heal --runs-dir "
                 f"{Path(run).parent.parent}`"
             )
         self._say(f"ssh: cleaning up {node} after the dead run {run}")
@@ -422,8 +425,8 @@ class SshEnvironment:
         """Raise MachineError if the chosen faults need something that this host lacks."""
         if "fuse" in self._needs and self.run(node, "test -c /dev/fuse").code != 0:
             raise MachineError(
-                f"{node}: the host {self._hosts[node]} has no /dev/fuse, which the faults disk "
-                "and power need: run `modprobe fuse` there, or leave these faults out"
+                f"{node}: the host {self._hosts[node]} has no /dev/fuse, which the `disk` and "
+                "`power` faults need; run `modprobe fuse` there, or leave these faults out"
             )
 
     def _check_addresses(self, node: str) -> None:
@@ -433,8 +436,9 @@ class SshEnvironment:
         if f" {address}/" not in own:
             has = ", ".join(re.findall(r" inet (?!127\.)([0-9.]+)/", own))
             raise MachineError(
-                f"{node}: the host {self._hosts[node]} is {address} here, but its own addresses "
-                f"are {has} (is it behind NAT?); use an address that the host itself has"
+                f"{node}: the host {self._hosts[node]} resolves to {address} on this machine, but "
+                f"its own addresses are {has} (is it behind NAT?); use one of the host's own "
+                "addresses"
             )
         for peer in self._nodes:
             if peer == node:
@@ -522,7 +526,9 @@ class SshEnvironment:
     def _execute(self, node: str, command: str, what: str, given: bytes = b"") -> Ended:
         """Run a command that copies files, beside the node's shell."""
         if node not in self._held:
-            raise ClusterError(f"{node}: its host is not held for this run; was it provisioned?")
+            raise ClusterError(
+                f"{node}: this run has not locked the node's host; was the node provisioned?"
+            )
         try:
             connection = self._connected(node)
             return connection.execute(_as_root(command), given, timeout_s=_COPY_TIMEOUT_S)
@@ -565,8 +571,8 @@ def _assert_distinct(addresses: Mapping[str, str]) -> None:
         first = by_address.setdefault(address, node)
         if first != node:
             raise MachineError(
-                f"{node}: its host has the same address, {address}, as {first}'s; each node needs "
-                "its own machine"
+                f"{node}: its host has the same address ({address}) as the host of {first}; each "
+                "node needs its own machine"
             )
 
 

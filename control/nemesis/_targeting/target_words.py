@@ -86,7 +86,9 @@ def check_together(words: Sequence[str], nodes: Sequence[str] | None) -> None:
             raise UsageError(f"{word}: name the role too, as in {roles[0]}{WITHIN}{word}")
         check(word, nodes, [targets.LEADER], "node or role" if roles else "node")
     if len(leading := [word for word in words if names_leader(word)]) > 1:
-        raise UsageError(f"{' and '.join(leading)}: only one of them may depend on the leader")
+        raise UsageError(
+            f"{' and '.join(leading)}: only one of these targets may refer to the leader"
+        )
 
 
 def is_possible(name: str, nodes: Sequence[str]) -> bool:

@@ -81,8 +81,8 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             )
         if self.after_s is not None and REQUEST not in (self.at or ()):
             raise UsageError(
-                f"after_s: has no effect without at: [{REQUEST}], which makes a request trigger "
-                "the fault; add that option, or remove after_s"
+                f"after_s: only applies to faults that a request triggers; add `at: [{REQUEST}]`, "
+                "or remove after_s"
             )
         if self.after_s is not None and not 0 <= self.after_s <= WITHIN_MAX_S:
             raise UsageError(f"after_s: must be from 0 to {WITHIN_MAX_S}, not {self.after_s:g}")

@@ -158,8 +158,8 @@ def check(moves: int | Sequence[Move], kinds: Collection[str], *, has_minority: 
     if isinstance(moves, int):
         if not has_minority and (idle := [kind for kind in (PARTITION, PAUSE) if kind in kinds]):
             raise UsageError(
-                f"--moves: {idle[0]} isolates a minority, which needs 3 nodes or more; leave it "
-                "out of --faults"
+                f"--moves: {idle[0]} isolates a minority, which needs 3 nodes or more; add nodes, "
+                "or remove this fault from --faults"
             )
         return
     for number, move in enumerate(moves, start=1):
@@ -183,15 +183,22 @@ def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> No
     if not 0 <= move.wait_s <= WAIT_MAX_S:
         raise UsageError(f"wait_s: must be from 0 to {WAIT_MAX_S} seconds, not {move.wait_s:g}")
     if move.away and not has_minority:
-        raise UsageError("away: a minority needs 3 nodes or more; leave it out")
+        raise UsageError(
+            "away: isolating a minority needs 3 nodes or more; add nodes, or remove `away`"
+        )
     if move.also in KINDS:
         raise UsageError(
-            f"also: {move.also} is not allowed here; use the fields away, restart or crash for "
-            "this fault"
+            f"also: {move.also} is not allowed here; to inject this fault, use the move's `away`, "
+            "`restart` or `crash` field"
         )
     if (move.file_of or move.crash) and not move.until_file:
-        raise UsageError("file_of and crash have no effect without until_file; use restart")
+        raise UsageError(
+            "`file_of` and `crash` have no effect without `until_file`; add `until_file`, or use "
+            "`restart` instead"
+        )
     if move.until_file and {KILL, POWER}.isdisjoint(kinds):
-        raise UsageError("until_file: needs kill or power in --faults")
+        raise UsageError(
+            "until_file: needs the `kill` or `power` fault; add one of them to --faults"
+        )
     if missing := sorted(move.kinds - {*kinds}):
-        raise UsageError(f"needs {missing[0]}; add it to --faults, or leave --faults out")
+        raise UsageError(f"needs the fault {missing[0]}; add it to --faults, or leave --faults out")

@@ -102,7 +102,7 @@ class ClockOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             needed = _NEEDS.get(mode)
             if needed is not None and needed not in self.clocks:
                 raise UsageError(
-                    f"modes: {mode} changes the {needed} clock, but clocks has only "
+                    f"modes: {mode} changes the {needed} clock, but the `clocks` option lists only "
                     f"{', '.join(self.clocks)}; set modes: [{_fitting(self.clocks)}]"
                 )
         day_ms = 86_400_000.0
@@ -124,7 +124,8 @@ class ClockOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
                 raise UsageError(f"{name}: must be at least 1 ms, or the change cannot be observed")
         if any(abs(rate - 1) < _LEAST_DRIFT for rate in self.rates):
             raise UsageError(
-                f"rates: each must differ from 1, the true rate, by at least {_LEAST_DRIFT:g}"
+                "rates: each clock rate must differ from 1 (normal speed) by at least "
+                f"{_LEAST_DRIFT:g}"
             )
 
 
@@ -137,8 +138,8 @@ class Clock(AimedFault):
     undo_order = 3
     """After processes: they continue and start with the same clocks as before."""
     shade = "#b5d6a7"
-    mechanism = "preloaded library and a page of settings"
-    evidence = "the clocks as a process on the node reads them"
+    mechanism = "preloaded library with settings in shared memory"
+    evidence = "clock readings from a process on the node"
     cure_word = "resetting the clocks"
     needs: ClassVar[frozenset[str]] = frozenset({"ptrace"})
     """PostgreSQL and others refuse to run as root."""

@@ -90,18 +90,20 @@ def _vdso(pid: int) -> tuple[int, int]:
             if line.endswith("[vdso]\n"):
                 begin, end = line.split()[0].split("-")
                 return int(begin, 16), int(end, 16)
-    raise Unreachable("the kernel gave it no vDSO")
+    raise Unreachable("the process has no vDSO for labrys to patch")
 
 
 def _install(pid: int, memory: int, code: bytes, begin: int, image: bytes) -> int:
     if os.uname().machine != "x86_64" or image[4:5] != b"\x02":
         raise Unreachable(
-            "it reads the time without the C library, which labrys can only intercept on x86-64"
+            "the process reads the time without the C library, and labrys can intercept such reads "
+            "only on x86-64"
         )
     place = -(-len(image.rstrip(b"\0")) // 64) * 64
     if place + len(code) > len(image):
         raise Unreachable(
-            "it reads the time without the C library, and its vDSO has no room for a patch"
+            "the process reads the time without the C library, and its vDSO has no room for the "
+            "patch that shifts the time"
         )
     functions = _functions(image)
     entries = struct.unpack_from(
@@ -110,7 +112,8 @@ def _install(pid: int, memory: int, code: bytes, begin: int, image: bytes) -> in
     with _stopped(pid) as counters:
         if any(0 < counter - begin - at < _JUMP.size for counter in counters for at in functions):
             raise Unreachable(
-                "a thread is reading the time right now; the next fault will try again"
+                "cannot patch the clock functions while a thread is executing them; the next clock "
+                "fault will try again"
             )
         os.pwrite(memory, code, begin + place)
         for at, entry in zip(functions, entries, strict=True):
@@ -160,5 +163,5 @@ def _wait_for(thread: int) -> None:
     deadline = time.monotonic() + _STOPS_WITHIN_S
     while os.waitpid(thread, os.WNOHANG | _ANY_THREAD)[0] == 0:
         if time.monotonic() > deadline:
-            raise Unreachable(f"its thread {thread} does not stop")
+            raise Unreachable(f"its thread {thread} could not be stopped")
         time.sleep(0.0005)

@@ -61,7 +61,10 @@ class MembershipOptions(Options, frozen=True, forbid_unknown_fields=True, kw_onl
         if not 1 <= self.times <= TIMES_MAX:
             raise UsageError(f"times: must be from 1 to {TIMES_MAX}, not {self.times}")
         if nodes is not None and len(nodes) < 3:
-            raise UsageError(f"with {len(nodes)} node(s) none can be removed; use 3 nodes or more")
+            raise UsageError(
+                f"cannot remove a member from a cluster of {len(nodes)} node(s); use 3 nodes or "
+                "more"
+            )
 
 
 class Membership(FaultPackage):

@@ -45,7 +45,7 @@ class Upgrade(AimedFault):
     strike_order = 1
     shade = "#a8d0a0"
     mechanism = "installing another version and restarting"
-    evidence = "the version that a node reports, or else its health"
+    evidence = "the version that the node reports, or its health check if it reports none"
     cure_word = "reinstalling the original version"
     options_type = UpgradeOptions
     choices = "to"
@@ -69,7 +69,7 @@ class Upgrade(AimedFault):
             return f"{system.__name__} has no option {OPTION}"
         versions = given.get("to") or ()
         if not versions:
-            return "name the version to change to, e.g. upgrade:2.12.2"
+            return "specify the target version, e.g. upgrade:2.12.2"
         try:
             for version in versions:
                 system.parse_options({OPTION: version})

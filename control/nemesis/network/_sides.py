@@ -32,7 +32,9 @@ def check(word: str, nodes: Sequence[str] | None) -> None:
         )
     target_words.check_together(sides, nodes)
     if len({*sides}) < len(sides) or (nodes is not None and _is_empty(word, nodes)):
-        raise UsageError(f"{word}: this cuts nothing; name two different sides, as in app/db")
+        raise UsageError(
+            f"{word}: this partition would not cut any link; name two different sides, as in app/db"
+        )
 
 
 def between_roles(nodes: Sequence[str]) -> Iterator[tuple[str, ...]]:

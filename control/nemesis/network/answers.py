@@ -43,7 +43,7 @@ class _AnswersOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_
             )
         target_words.check_together(sides, nodes)
         if target_words.names_leader(sides[1]):
-            raise UsageError(f"{word}: only the first side, the server, may depend on the leader")
+            raise UsageError(f"{word}: only the first side (the server) may refer to the leader")
 
 
 class Answers(EventFault, AimedRuleFault):
@@ -57,9 +57,9 @@ class Answers(EventFault, AimedRuleFault):
     start_f = "start-losing-answers"
     stop_f = "stop-losing-answers"
     shade = "#c9b8e8"
-    mechanism = "iptables DROP of data from the client port, chain LABRYS-ANSWERS"
+    mechanism = "iptables DROP of responses to clients (chain LABRYS-ANSWERS)"
     evidence = "packets dropped"
-    cure_word = "emptying the chain"
+    cure_word = "flushing the chain"
     options_type = _AnswersOptions
     system_capability = HasEndpoint
     nodes_min = 1

@@ -33,9 +33,9 @@ class Bandwidth(AimedRuleFault):
     start_f = "start-slow-line"
     stop_f = "stop-slow-line"
     shade = "#dcd3a6"
-    mechanism = "iptables NFQUEUE and a process in the node"
+    mechanism = "iptables NFQUEUE and a helper process that throttles packets"
     evidence = "packets that had to wait"
-    cure_word = "emptying the chain, ending the process"
+    cure_word = "flushing the chain, stopping the helper"
     options_type = BandwidthOptions
     _drawn_option = "kbit_s"
     healed_word = "receives at full speed"

@@ -93,8 +93,8 @@ class Chain:
         output = env.run(node, self._script("".join(lines)))
         if output.code == 4 and "lock" in output.err:
             raise ClusterError(
-                f"{node}: another program holds the iptables lock; waited {_LOCK_WAIT_S} s. "
-                "Is another rig running?"
+                f"{node}: another program holds the iptables lock; waited {_LOCK_WAIT_S} s. Is "
+                "another test running on this node?"
             )
         listing = check(node, f"setting the iptables chain {self.name}", output)
         packets: dict[str, int] = {}

@@ -42,9 +42,9 @@ class Delay(AimedRuleFault):
     start_f = "start-delay"
     stop_f = "stop-delay"
     shade = "#e8dfa0"
-    mechanism = "iptables NFQUEUE and a process in the node"
+    mechanism = "iptables NFQUEUE and a helper process that delays packets"
     evidence = "how long packets were delayed"
-    cure_word = "emptying the chain, ending the process"
+    cure_word = "flushing the chain, stopping the helper"
     options_type = DelayOptions
     healed_word = "receives without delay"
     _net_kind = net.Delay.kind

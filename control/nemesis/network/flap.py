@@ -33,9 +33,9 @@ class Flap(AimedRuleFault):
     start_f = "start-flapping"
     stop_f = "stop-flapping"
     shade = "#eab69f"
-    mechanism = "iptables DROP, on and off, by a process in the node"
+    mechanism = "a helper process turns iptables DROP rules on and off"
     evidence = "packets dropped"
-    cure_word = "ending the process, emptying the chain"
+    cure_word = "stopping the helper, flushing the chain"
     options_type = FlapOptions
     _drawn_option = "flap_ms"
     healed_word = "receives from all peers"

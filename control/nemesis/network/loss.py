@@ -35,7 +35,7 @@ class Loss(AimedRuleFault):
     shade = "#e8c9a0"
     mechanism = "iptables statistic DROP, chain LABRYS-LOSS"
     evidence = "packets dropped"
-    cure_word = "emptying the chain"
+    cure_word = "flushing the chain"
     options_type = LossOptions
     _drawn_option = "percent"
     healed_word = "loses no packets"

@@ -41,7 +41,9 @@ class _MessageFault(AimedRuleFault):
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
         """See `FaultPackage`."""
         if not getattr(system, "_speaks_lines", False):
-            return "it only works with --system maelstrom, whose messages pass through labrys"
+            return (
+                "this fault only works with --system maelstrom, whose messages pass through labrys"
+            )
         return super().refusal(system, given)
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
@@ -67,7 +69,7 @@ class Duplicate(_MessageFault):
     stop_f = "stop-duplicating"
     shade = "#d6c2a6"
     mechanism = "the router delivers a copy"
-    evidence = "messages that came twice"
+    evidence = "messages delivered twice"
     _rule_type = net._Double
     _how = "again,"
 
@@ -80,6 +82,6 @@ class Reorder(_MessageFault):
     stop_f = "stop-reordering"
     shade = "#cfd3a0"
     mechanism = "the router holds messages back"
-    evidence = "messages that overtook another"
+    evidence = "messages delivered out of order"
     _rule_type = net._Shuffle
     _how = "out of order,"

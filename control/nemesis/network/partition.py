@@ -73,8 +73,9 @@ class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only
             _check_word(word, nodes)
         if nodes is not None and not _groups_of(self.shapes, nodes):
             raise UsageError(
-                f"{', '.join(self.shapes)}: no role has enough nodes for this shape; partition "
-                f"between roles, as in partition:{next(_sides.between_roles(nodes))[0]}"
+                f"{', '.join(self.shapes)}: no role has enough nodes for this partition shape; "
+                "partition between roles instead, as in "
+                f"partition:{next(_sides.between_roles(nodes))[0]}"
             )
 
 
@@ -87,7 +88,7 @@ class Partition(RuleFault):
     shade = "#e9a0a0"
     mechanism = "iptables DROP by source, chain LABRYS"
     evidence = "packets dropped"
-    cure_word = "emptying the chain"
+    cure_word = "flushing the chain"
     options_type = PartitionOptions
     choices = "shapes"
     leader_choices: ClassVar = {"shapes": frozenset(LEADER_SHAPES) | targets.OF_LEADER}
@@ -181,7 +182,9 @@ def _check_word(word: str, nodes: Sequence[str] | None) -> None:
     elif role and nodes is not None:
         check_choice("role", role, roles, where=word, list_all=True)
         if not _fits(name, roles[role]):
-            raise UsageError(f"{word}: {len(roles[role])} node(s) are too few for this shape")
+            raise UsageError(
+                f"{word}: {len(roles[role])} node(s) are too few for this partition shape"
+            )
 
 
 def _fits(shape: str, nodes: Sequence[str]) -> bool:

@@ -32,7 +32,10 @@ class Freeze(AimedFault):
     cure_word = "docker unpause, SIGCONT"
     needs_process = True
     capability = Freezable
-    without = "it cannot freeze a whole node; use --faults pause, which stops only the database"
+    without = (
+        "this environment cannot freeze a whole node; use --faults pause, which stops only the "
+        "database"
+    )
 
     def apply(self, planned: Planned) -> Outcome:
         """Freeze the targets, in parallel."""

@@ -55,14 +55,16 @@ class Oom(AimedFault):
     undo_order = 1
     """Before kills: their undo starts processes, which need memory."""
     shade = "#d4a9b8"
-    mechanism = "cgroup limit, and a process that uses up the rest"
+    mechanism = "a cgroup memory limit, and a process that uses up the free memory"
     evidence = "processes killed by the kernel"
     cure_word = "removing the limit, starting the database"
     needs_process = True
     options_type = OomOptions
     _drawn_option = "room_mib"
     capability = MemoryLimited
-    without = "it cannot limit the memory of a node; use --env docker, or --faults kill"
+    without = (
+        "this environment cannot limit the memory of a node; use --env docker, or --faults kill"
+    )
 
     def __init__(self, env: Environment, system: System, options: OomOptions) -> None:
         super().__init__(env, system, options)

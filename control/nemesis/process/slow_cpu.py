@@ -46,7 +46,7 @@ class SlowCpu(AimedFault):
     shade = "#c9d6a8"
     mechanism = "cgroup quota, or repeated SIGSTOP and SIGCONT"
     evidence = "how often the database had to wait for CPU"
-    cure_word = "lifting the quota, ending the process"
+    cure_word = "removing the quota, stopping the helper"
     needs_process = True
     options_type = SlowCpuOptions
     _drawn_option = "share"

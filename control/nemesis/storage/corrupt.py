@@ -89,7 +89,8 @@ class Corrupt(Corruption):
             if word == (RESTORE if replaces else LOSE):
                 only = "without" if replaces else "with"
                 return (
-                    f"{word}: only works for systems {only} the methods data_files, lose_data, ..."
+                    f"{word}: this kind of damage only works for systems {only} the methods for "
+                    "replacing damaged nodes (data_files, lose_data, ...)"
                 )
         for word in given.get("files") or ():
             if (word in FILES) is not replaces:
@@ -102,8 +103,8 @@ class Corrupt(Corruption):
         """See `FaultPackage`: damage that cannot be repaired is only for those who ask for it."""
         if cls.refusal(system, {}) is None and lacking(system, KnowsFiles):
             return (
-                f"{system.__name__} cannot replace damaged nodes; name corrupt in --faults to run "
-                "it anyway"
+                f"{system.__name__} cannot replace damaged nodes; use --faults corrupt to inject "
+                "this fault anyway"
             )
         return super().not_in_all(system)
 

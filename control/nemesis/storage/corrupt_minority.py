@@ -37,7 +37,7 @@ _POLL_S: Final = 0.05
 class CorruptMinority(Corruption):
     """Damages files of a minority; what refuses to start stays down."""
 
-    cure_word = "starting the database; damaged files stay as they are"
+    cure_word = "restarting the database; damaged files are not repaired"
     damages = (FLIP, TRUNCATE, RESTORE)
     system: DataSystem
 

@@ -87,8 +87,8 @@ class Corruption(AimedFault):
     """After the network and processes: a replacement is a membership change."""
     strike_order = 2
     shade = "#d9b38c"
-    mechanism = "files changed while the process is dead"
-    evidence = "bytes changed, and whether the node starts on them"
+    mechanism = "modifying data files while the database is stopped"
+    evidence = "the number of bytes changed, and whether the node still starts"
     needs_process = True
     options_type = CorruptOptions
     choices = "damages"

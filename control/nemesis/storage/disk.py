@@ -68,9 +68,9 @@ class Disk(AimedFault):
     strike_order = 2
     """Early: a database that was killed before would not notice."""
     shade = "#c9b08f"
-    mechanism = "a FUSE file system under the data"
+    mechanism = "a FUSE file system mounted on the data directory"
     evidence = "operations that failed or waited"
-    cure_word = "repairing the disk, starting databases that stopped"
+    cure_word = "ending the disk fault and restarting databases that exited"
     options_type = DiskOptions
     choices = "modes"
     needs: ClassVar[frozenset[str]] = frozenset({layer.NEED})

@@ -72,8 +72,8 @@ class Power(CrashFault):
     stop_f = "power-on"
     undo_order = 2
     shade = "#8fb3c9"
-    mechanism = "a FUSE file system under the data, SIGKILL"
-    evidence = "state of the process, a disk in use, bytes lost"
+    mechanism = "SIGKILL, and a FUSE file system that drops unflushed writes"
+    evidence = "process state, disk activity and the number of bytes lost"
     cure_word = "starting the database"
     options_type = PowerOptions
     hurt_state = State.DEAD

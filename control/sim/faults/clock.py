@@ -20,7 +20,7 @@ class SimClock(AlwaysAvailable, real.Clock):
     """Changes the clocks of the targets."""
 
     mechanism = "the machine has its own clock"
-    evidence = "the clocks as the process reads them"
+    evidence = "clock readings from the simulated process"
     cure_word = "correcting the clocks"
 
     def environ(self, node: str) -> Mapping[str, str]:

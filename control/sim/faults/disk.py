@@ -96,8 +96,8 @@ class SimPower(AlwaysAvailable, Power):
             self._names = options.names or volume.JOURNAL
         elif options.expire_s is not None:
             raise UsageError(
-                "power: expire_s: not available in the simulation of raftkv, whose unflushed "
-                "changes are never written back"
+                "power: expire_s: not available for the simulated raftkv, because its disk has no "
+                "background writeback; remove this option"
             )
 
     def begin(self) -> None:

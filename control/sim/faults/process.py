@@ -55,7 +55,7 @@ class SimFreeze(AlwaysAvailable, Freeze):
 class SimSlowCpu(SlowCpu):
     """Makes computing take time, with a quota."""
 
-    mechanism = "computing takes time, with a quota"
+    mechanism = "a simulated CPU quota"
     cure_word = "removing the quota"
 
 
@@ -111,7 +111,7 @@ class _SimHog(Helper):
 class SimOom(AlwaysAvailable, Oom):
     """Kills the process when the machine is out of memory."""
 
-    mechanism = "a process that uses up the memory"
+    mechanism = "a process that exhausts the node's memory"
 
     def __init__(self, env: Environment, system: System, options: OomOptions) -> None:
         super().__init__(env, system, options)

@@ -5,13 +5,13 @@ from typing import Final
 from labrys.control.nemesis.package import FaultPackage
 
 _OF_NETWORK: Final = {
-    "partition": ("packets that do not arrive", "delivering packets again"),
-    "flap": ("packets that do not arrive, on and off", "delivering packets again"),
-    "reset": ("connections that break", "nothing: peers reconnect"),
-    "loss": ("packets that are retransmitted", "losing no more packets"),
-    "delay": ("packets that arrive later", "delivering packets at once"),
-    "bandwidth": ("packets that wait for a slow link", "removing the limit"),
-    "answers": ("responses to clients are held back", "sending it"),
+    "partition": ("dropping packets", "delivering packets again"),
+    "flap": ("dropping packets intermittently", "delivering packets again"),
+    "reset": ("resetting connections", "nothing: peers reconnect"),
+    "loss": ("losing and retransmitting packets", "ending the packet loss"),
+    "delay": ("delaying packets", "removing the delay"),
+    "bandwidth": ("queueing packets on a link with limited bandwidth", "removing the limit"),
+    "answers": ("holding back responses to clients", "delivering the responses"),
 }
 
 

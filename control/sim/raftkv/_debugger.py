@@ -27,7 +27,10 @@ def debug(engine: Engine, violation: TracebackType | None, session: Session) -> 
     """Let the user look at an engine, or at the calls that have broken an invariant."""
     debugger = _Debugger(session)
     if violation is None:
-        debugger.message("try `p raft.commit`, or `break raft.step` and `continue`; see `engine`")
+        debugger.message(
+            "the variables `raft` and `engine` hold the node's state; try `p raft.commit`, or "
+            "`break raft.step` and then `continue`"
+        )
         # No call is under way, and `break` knows only the globals of a frame.
         names = {"engine": engine, "raft": engine.raft, "sys": sys}
         frame = eval(compile("sys._getframe()", f"<{engine.raft.id}>", "eval"), names)

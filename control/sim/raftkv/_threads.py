@@ -24,8 +24,8 @@ def threads_of(process: "Process") -> Iterator[Thread]:
     what = "the disk" if Hold.DISK in process.holds else "an event"
     yield Thread(
         "event loop",
-        f"waits for {what}; {raft.role} in term {raft.term} with the leader {raft.leader}, "
-        f"committed {raft.commit} of {raft.log.last_index}, "
+        f"waits for {what}; {raft.role} in term {raft.term}, leader: {raft.leader}, committed "
+        f"{raft.commit} of {raft.log.last_index} entries, "
         f"{counted(len(process.exchanges), 'request')} unanswered",
     )
     if (writer := process._writer) is not None:

@@ -188,8 +188,8 @@ class Machine(BaseMachine[Process]):
         raft = process.engine.raft
         hears = ",".join(link.source.name for link in process.links.incoming()) or "no peer"
         return (
-            f"{self.name} is {self.state}, {raft.role} in term {raft.term} with the leader "
-            f"{raft.leader}, committed {raft.commit} of {raft.log.last_index}, connected from "
+            f"{self.name} is {self.state}, {raft.role} in term {raft.term}, leader: {raft.leader}, "
+            f"committed {raft.commit} of {raft.log.last_index} entries, incoming connections from "
             f"{hears}"
         )
 
@@ -206,7 +206,10 @@ class Machine(BaseMachine[Process]):
         self.process = None
         self._note_end(code)
         if code == MachineError.exit_code and self.is_intact and self.condition is None:
-            what = f"persisted state: {self.name} gave up, although no fault has damaged its disk"
+            what = (
+                f"persisted state: {self.name} exited with a storage error, although no fault has "
+                "damaged its disk"
+            )
             self.report_violation(Violation(what))
 
     def say(self, **facts: object) -> None:

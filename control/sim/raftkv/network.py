@@ -35,7 +35,10 @@ class Network(BaseNetwork):
     def prepare(self, kind: str) -> dict[str, str]:
         """See `Net`."""
         if kind == Mute.kind:
-            raise MachineError("the simulated raftkv cannot lose answers: clients have no network")
+            raise MachineError(
+                "the `answers` fault is not available for the simulated raftkv, because its "
+                "clients do not use the network"
+            )
         return super().prepare(kind)
 
     def resent_ns(self, sender: NodeId, target: NodeId) -> int:

@@ -82,7 +82,7 @@ class SimStage(BaseStage):
         except* ClusterError as errors:
             error, _, _ = str(errors.exceptions[0]).partition("\n")
             told = "; ".join(machine.told() for machine in machines.values())
-            what = Violation(f"liveness: even {LIVENESS_S:g} s later {error}: {told}")
+            what = Violation(f"liveness: after waiting another {LIVENESS_S:g} s, {error}: {told}")
             next(iter(machines.values())).report_violation(what)
 
     def await_rest(self) -> None:
@@ -91,7 +91,7 @@ class SimStage(BaseStage):
         while left := self._watch.left_to_do():
             if self.world.now_ns >= until_ns:
                 node, what = next(iter(left.items()))
-                told = f"liveness: {LIVENESS_S:g} s after the last operation {node} {what}"
+                told = f"liveness: {LIVENESS_S:g} s after the last operation, {node} {what}"
                 self._sim.machines[node].report_violation(Violation(told))
                 return
             self.world.sleep(REST_POLL_S)

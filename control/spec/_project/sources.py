@@ -96,7 +96,9 @@ def _members(run_dir: Path) -> list[tuple[str, bytes, bool]]:
 def _read(archive: zipfile.ZipFile, member: zipfile.ZipInfo) -> bytes:
     """Unpack no more than a member claims to have. Raises BadZipFile if it has something else."""
     if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
-        raise zipfile.BadZipFile("zipfile cannot limit the output of other methods")
+        raise zipfile.BadZipFile(
+            "unsupported compression method; only stored and deflated files can be unpacked safely"
+        )
     with archive.open(member) as file:
         return file.read(member.file_size + 1)
 

@@ -105,8 +105,8 @@ def _with_services(spec: Spec, fields: Mapping[str, Any]) -> Spec:
         raise UsageError(f"--compose, --attach, --services: not with --env {spec.env}; {fix}")
     if not (spec.compose or spec.attach):
         raise UsageError(
-            "say where the cluster is: --compose FILE starts it for the test, --attach tests one "
-            "that is running"
+            "no cluster was specified: use --compose FILE to start one for the test, or --attach "
+            "to test one that is running"
         )
     if not spec.services:
         raise UsageError("--services: name the service of each node, e.g. --services db1,db2,db3")
@@ -150,7 +150,7 @@ def _without_unusable_override(spec: Spec) -> Spec:
     if not (why := refusal(spec)) or refusal(alone):
         return spec
     override = compose_model.files_of(spec.compose)[-1]
-    print_once(f"{override.name} is left out, because the test cannot run with it: {why}")
+    print_once(f"ignoring {override.name}, because the test cannot run with that file: {why}")
     return alone
 
 
@@ -170,8 +170,8 @@ def with_only_env(spec: Spec, system: type[ProcessSystem]) -> Spec:
             return msgspec.structs.replace(spec, env=LOCAL.env)
         if backend.has_network and not backend.is_simulated:
             raise UsageError(
-                f"--env {spec.env}: the nodes of {short_name(spec.system)} use no network, only "
-                f"their standard streams; use --env {LOCAL.env} or sim"
+                f"--env {spec.env}: the nodes of {short_name(spec.system)} communicate over "
+                f"standard input and output, not over a network; use --env {LOCAL.env} or sim"
             )
         return spec
     if backend.uses_given_containers:

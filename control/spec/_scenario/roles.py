@@ -48,7 +48,9 @@ def counts_of(stack: type[Stack], given: Mapping[str, int]) -> dict[str, int]:
         if system.only_nodes not in (None, count):
             raise UsageError(f"{where}: {system.__name__} runs on {system.only_nodes}")
         if system.needs_odd and count % 2 == 0:
-            raise UsageError(f"{where}: {system.__name__} needs an odd number; use {count + 1}")
+            raise UsageError(
+                f"{where}: {system.__name__} needs an odd number of nodes; use {count + 1}"
+            )
     return counts
 
 
@@ -71,8 +73,8 @@ def in_compose(
         ]
         if not its:
             raise UsageError(
-                f"{file}: has no container for the role {name}; name its service with "
-                f"Role(service=...): {', '.join(containers)}"
+                f"{file}: has no container for the role {name}; set Role(service=...) to one of "
+                f"these services: {', '.join(containers)}"
             )
         if counts.setdefault(name, len(its)) != len(its):
             raise UsageError(
@@ -89,7 +91,7 @@ def assert_placed(counts: Mapping[str, int], flag: str, places: Sequence[str]) -
     nodes = names_of(counts)
     if not nodes or not places:
         return
-    fix = f"name one for each of {', '.join(nodes)}, in this order"
+    fix = f"list one entry for each of the nodes {', '.join(nodes)}, in this order"
     if len(places) != len(nodes):
         raise UsageError(
             f"{flag}: {len(places)} given for {len(nodes)} nodes; {fix}, or change --roles"

@@ -74,9 +74,9 @@ class Scenario:
         if isinstance(self.workload, PromiseWorkload) and self._finds_old_data:
             if self.workload.has_one_object:
                 raise UsageError(
-                    f"workload {self.workload.name}: its model describes the whole service, but "
-                    "the service may still have data from earlier runs; give the methods a `key` "
-                    "parameter, or test a fresh service"
+                    f"workload {self.workload.name}: the model assumes that the whole service "
+                    "starts empty, but it may still have data from earlier runs; give the client's "
+                    "methods a `key` parameter, or test a fresh service"
                 )
             given = {"unique_from": secrets.randbelow(10**9), **given}
         return parse_options(self.workload, given, concurrency=spec.concurrency)

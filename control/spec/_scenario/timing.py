@@ -109,8 +109,8 @@ class Rounds(FixedTimes):
         fields = ("fault_interval", "fault_quiet", "fault_plan", "operations")
         if flag := _changed_flag(self.spec, fields):
             raise UsageError(
-                f"--fault-rounds, {flag}: use only one of them; with --fault-rounds, the timing "
-                "adapts to the cluster"
+                f"--fault-rounds, {flag}: use only one of them; --fault-rounds times the faults "
+                "automatically"
             )
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
@@ -134,7 +134,8 @@ class PivotRounds(Rounds):
         """See `FixedTimes`."""
         if len(self.spec.roles) > 1:
             raise UsageError(
-                "--pivots: cannot be used with several roles, because they do not form one majority"
+                "--pivots: cannot be used with several roles, because it needs all nodes to be in "
+                "one consensus group"
             )
         given = faults if isinstance(faults, Mapping) else dict.fromkeys(faults)
         pivots.check(given, self.spec.nodes)
@@ -153,8 +154,8 @@ class OneAtATime(FixedTimes):
         """See `FixedTimes`."""
         if flag := _changed_flag(self.spec, CLUSTER_FIELDS):
             raise UsageError(
-                f"{flag}: cannot be used with --fault-timing {APPLICATION}, which chooses its own "
-                f"times; leave it out, or use --fault-timing {CLUSTER}"
+                f"{flag}: cannot be used with --fault-timing {APPLICATION}, which times the faults "
+                f"automatically; remove the option, or use --fault-timing {CLUSTER}"
             )
 
     def check_faults(self, faults: Faults) -> None:
@@ -206,8 +207,8 @@ class Moves(FixedTimes):
             )
         if flag := _changed_flag(self.spec, NOT_WITH_MOVES):
             raise UsageError(
-                f"--moves, {flag}: use only one of them; moves decide when faults and operations "
-                "happen"
+                f"--moves, {flag}: use only one of them; --moves already controls when faults and "
+                "operations happen"
             )
 
     def check_faults(self, faults: Faults) -> None:
@@ -220,8 +221,9 @@ class Moves(FixedTimes):
         listed = spec.moves if isinstance(spec.moves, list) else ()
         if any(move.until_file or move.slow_files for move in listed) and not self._has_files:
             raise UsageError(
-                f"moves: until_file, slow_files: not available for {short_name(spec.system)}, "
-                "because they need a simulated program with a data_dir; leave them out"
+                "moves: `until_file` and `slow_files` are not available for "
+                f"{short_name(spec.system)}, because they need a simulated program with a "
+                "data_dir; remove these fields"
             )
 
     @property

@@ -233,7 +233,10 @@ def _not_started(program: str, system: ProcessSystem, error: Exception) -> str:
     if (_folder(system) / program).exists():
         return f"{program} cannot be started: its interpreter is missing"
     where = "" if os.path.isabs(program) else " beside the system's file"
-    return f"there is no program {program}{where}; build it first, or in fetch()"
+    return (
+        f"cannot find the program {program}{where}; build it before the test, or in the system's "
+        "fetch() method"
+    )
 
 
 def _shown(line: bytes) -> str:

@@ -92,8 +92,8 @@ class _MarkedClient:
             function = getattr(kind, name, None)
             if inspect.isfunction(function) and name not in marks_of(kind):
                 return (
-                    f"; labrys does not call `{name}` at {place_of(function)}, so rename it to "
-                    "`open` if it connects"
+                    f"; labrys never calls `{name}` at {place_of(function)}; if that method opens "
+                    "the connection, rename it to `open`"
                 )
         return ""
 

@@ -63,8 +63,8 @@ def _of_name(name: str, role: Role) -> Iterator[str]:
         yield "labrys uses this name; choose another"
     elif role._name != name:
         yield (
-            f"this is the same Role object as {role._name}; create a separate Role(...) for each "
-            "role"
+            f"this role reuses the Role object of {role._name}; create a separate Role(...) for "
+            "each role"
         )
 
 
@@ -72,7 +72,10 @@ def _of_arguments(role: Role) -> Iterator[str]:
     wanted: Mapping[str, tuple[Callable[[object], bool], str]] = {
         "system": (_is_system, "the name of a built-in system, or a class without roles"),
         "count": (_is_up_to(COUNT_MAX), f"a whole number from 1 to {COUNT_MAX}"),
-        "command": (_is_command, "a list of words, or a function of self and node"),
+        "command": (
+            _is_command,
+            "a list of command-line arguments, or a function (self, node) that returns one",
+        ),
         "image": (lambda value: isinstance(value, str), "a string, e.g. 'redis:7'"),
         "service": (_is_services, "the name of a service, or a list of them"),
         "port": (_is_up_to(65535), "a whole number from 1 to 65535"),

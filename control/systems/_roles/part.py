@@ -72,7 +72,7 @@ def _runs(self: ProcessSystem, node: str) -> str | None:
     return (
         None
         if self.state(node) is State.RUNNING
-        else "it is not running, and it has no port to probe"
+        else "the process is not running, and its role has no port for a health check"
     )
 
 

@@ -59,7 +59,8 @@ class Goraft(ProcessSystem):
         parsed = super().parse_options(options)
         if not parsed["binary"]:
             raise UsageError(
-                "--system goraft: the program is missing; add --system-option binary=PATH"
+                "--system goraft: needs the path of the goraft program; add --system-option "
+                "binary=PATH"
             )
         return {**parsed, "binary": _whole(str(parsed["binary"]))}
 

@@ -32,11 +32,16 @@ _LATENCY_MS_MAX: Final = 60_000
 _FIRST_LINE_BYTES: Final = 256
 _INIT_S: Final = 10.0
 """How long `init_ok` may take at first; and a second more for each node, as they share the CPU."""
-_FORGETS: Final = "most Maelstrom programs do not persist data; name it in --faults if yours does"
-_KEEPS_MESSAGES: Final = (
-    "a program may assume that only partitions lose messages; name it in --faults to test it"
+_FORGETS: Final = (
+    "most Maelstrom programs do not persist data; if yours does, list this fault in --faults"
 )
-_TRUSTS_CLOCKS: Final = "a program may rely on its clocks; name it in --faults to test it"
+_KEEPS_MESSAGES: Final = (
+    "Maelstrom programs may assume that only partitions lose messages; list this fault in --faults "
+    "to inject it anyway"
+)
+_TRUSTS_CLOCKS: Final = (
+    "Maelstrom programs may assume correct clocks; list this fault in --faults to inject it anyway"
+)
 
 
 class Settings(msgspec.Struct, frozen=True, rename="kebab"):
@@ -83,7 +88,7 @@ class Maelstrom(ProcessSystem):
     _speaks_lines = True
     _refused_faults: ClassVar = {
         "reset": "Maelstrom messages do not use connections; use --faults loss",
-        "oom": "its nodes have no memory limit; use --faults kill",
+        "oom": "Maelstrom nodes have no memory limit; use --faults kill",
     }
     _faults_only_by_name: ClassVar = {
         **dict.fromkeys(("kill", "restart-storm", "disk", "power", "corrupt"), _FORGETS),
@@ -116,7 +121,9 @@ class Maelstrom(ProcessSystem):
         """See `ProcessSystem`."""
         settings = settings_of(options)
         if settings.bin is None:
-            raise UsageError("--system maelstrom: name your program: --system-option bin=./node")
+            raise UsageError(
+                "--system maelstrom: specify your program, e.g. --system-option bin=./node"
+            )
         check_choice(
             "distribution",
             settings.latency_dist,
@@ -131,7 +138,10 @@ class Maelstrom(ProcessSystem):
                 f"max-messages-per-op {settings.max_messages_per_op:g}: must be 0 or more"
             )
         if settings.first_node not in (0, 1):
-            raise UsageError(f"first-node {settings.first_node}: must be 0 or 1, for n0 or n1")
+            raise UsageError(
+                f"first-node {settings.first_node}: must be 0 (node names start at n0) or 1 (they "
+                "start at n1)"
+            )
 
     @classmethod
     def fetch(cls, env: str, options: Mapping[str, Option]) -> None:
@@ -142,7 +152,7 @@ class Maelstrom(ProcessSystem):
         if os.path.isfile(program):
             raise UsageError(f"bin {program}: is not executable; run chmod +x on it")
         what = "is a folder" if os.path.isdir(program) else "there is no such program"
-        raise UsageError(f"bin {program}: {what}; name the file that runs one node")
+        raise UsageError(f"bin {program}: {what}; give the path of your node's executable")
 
     @classmethod
     def _checkers_with(cls, options: Mapping[str, Any]) -> tuple[Checker, ...]:
@@ -205,7 +215,7 @@ class Maelstrom(ProcessSystem):
             why = self._exchange.why_not_ready(first) or "its response arrived too late"
             if dead:
                 how = self._exchange.last_end(first).how
-                said = f"{first} did not start: its program ended{f' with {how}' if how else ''}"
+                said = f"{first} did not start: its program exited{f' with {how}' if how else ''}"
             else:
                 awaited = self._exchange.awaited(first)
                 said = f"{first} did not answer {awaited} within {timeout_s:g} s: {why}"
@@ -253,9 +263,9 @@ def _doubt_about(program: str) -> str:
     with suppress(OSError), open(program, "rb") as file:
         line = file.readline(_FIRST_LINE_BYTES)
         if line.startswith(b"#!") and line.endswith(b"\r\n"):
-            return "; it has Windows line endings; convert them, e.g. with dos2unix"
+            return "; the file has Windows line endings; convert them, e.g. with dos2unix"
         if not line.startswith((b"#!", b"\x7fELF")):
-            return "; it is neither a Linux executable nor a script that begins with #!"
+            return "; the file is neither a Linux executable nor a script that begins with #!"
     return ""
 
 

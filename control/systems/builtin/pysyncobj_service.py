@@ -138,7 +138,7 @@ def main() -> None:
     parser.add_argument("--own", required=True, help="HOST:PORT for the other nodes")
     parser.add_argument("--others", required=True, help="HOST:PORT,HOST:PORT,...")
     parser.add_argument("--http", required=True, help="HOST:PORT for clients")
-    parser.add_argument("--journal", help="file of the log (default: only in memory)")
+    parser.add_argument("--journal", help="path of the log file (default: keep the log in memory)")
     parser.add_argument(
         "--patience", type=float, default=5.0, help="time limit for an answer, in seconds"
     )

@@ -131,11 +131,11 @@ class Redis(PackagedSystem):
         if others < len(self.nodes) - 1:
             return f"its sentinel knows {others} other sentinels"
         if len(masters) != 1:
-            return f"there must be one master, but these nodes are: {', '.join(masters) or 'none'}"
+            return f"expected exactly one master, found: {', '.join(masters) or 'none'}"
         if node in masters:
             return None
         if role[0] != b"slave":  # It was the master a moment ago.
-            return f"its role changes from {role[0].decode()}"
+            return f"its role is changing from {role[0].decode()}"
         follows, state = role[1].decode(), role[3].decode()
         is_well = state == "connected" and follows == self.address(masters[0])
         return None if is_well else f"a replica of {follows}, {state}"

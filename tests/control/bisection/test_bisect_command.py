@@ -205,7 +205,7 @@ def test_a_run_whose_process_dies_is_said(bisect, repository, monkeypatch):
     monkeypatch.setattr(lifecycle, "create_run", lambda *args, **flags: os._exit(7))
     code, out, _ = bisect("--git", str(repository), "v0..v7")
     assert code == 4
-    assert "the last one: the process of the run died: exit code 7" in out
+    assert "the last run: the process of the run died: exit code 7" in out
 
 
 def worktrees(repository):

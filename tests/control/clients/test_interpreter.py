@@ -532,7 +532,7 @@ class _Stuck(Generator, frozen=True):
 
 def test_a_generator_that_waits_for_what_cannot_come_is_an_error_and_not_a_hang() -> None:
     rig = Rig()
-    with pytest.raises(InternalError, match="none is in flight"):
+    with pytest.raises(InternalError, match="no operation is in flight"):
         rig.run([W, _Stuck()])
     assert len(rig.completions()) == 1
 

@@ -330,4 +330,4 @@ def test_time_limit_may_have_units(labrys: Labrys) -> None:
     short = labrys("test", "--env", "sim", "--time-limit", "1s", "--rate", "50", "--seed", "1")
     assert "  1 s  " in short.out.splitlines()[0]
     wrong = labrys("test", "--env", "sim", "--time-limit", "a day")
-    assert (wrong.code, "--time-limit a day: must be a time" in wrong.err) == (2, True)
+    assert (wrong.code, "--time-limit a day: must be a positive duration" in wrong.err) == (2, True)

@@ -234,7 +234,7 @@ class TestRefusals:
     @pytest.mark.netns
     def test_an_attempt_that_dies_without_a_word_has_not_succeeded(self) -> None:
         said = namespaces.attempt(lambda: os.kill(os.getpid(), signal.SIGKILL), timeout_s=10)
-        assert said == "it exited with code 137 without any output"
+        assert said == "the child process exited with code 137 without any output"
 
     @pytest.mark.netns
     def test_an_attempt_that_hangs_is_ended(self) -> None:

@@ -74,7 +74,10 @@ def test_a_cluster_may_say_that_it_is_slower(tmp_path):
 def test_a_flood_ends_the_run_and_convicts_nobody(tmp_path, native):
     outcome = run(tmp_path, "floods", rate=30, availability="total", native=native)
     assert outcome.results["verdict"] == Verdict.UNKNOWN
-    assert "the run was stopped: n1 has logged" in outcome.results["checkers"]["flood"]["summary"]
+    assert (
+        "the run was stopped: n1 is flooding its log"
+        in outcome.results["checkers"]["flood"]["summary"]
+    )
     assert exit_codes(outcome, "check", "replay") == [3, 3]
 
 

@@ -49,7 +49,7 @@ def test_a_regression_test_needs_only_what_the_failure_needed(
         verdicts[regression] = [results[name].verdict for name in ("stats", "coverage")]
         assert results["availability"].verdict is Verdict.UNKNOWN
     assert verdicts == {True: [stats, coverage], False: [Verdict.UNKNOWN] * 2}
-    with pytest.raises(UsageError, match="--regression: only works with --operations"):
+    with pytest.raises(UsageError, match="--regression: needs the steps of a failed run"):
         resolve({"regression": True})
 
 

@@ -142,7 +142,7 @@ def test_a_test_is_repeated_until_it_is_not_valid(labrys):
         ("--latency-dist normal", "unknown distribution 'normal'"),
         ("--max-messages-per-op -1", "must be 0 or more"),
         ("--stable-max-ms 5", "--stable-max-ms: only for the workloads broadcast and g-set"),
-        ("--env netns", "--env netns: the nodes of maelstrom use no network"),
+        ("--env netns", "--env netns: the nodes of maelstrom communicate over"),
         ("--faults power", "--faults power: not available with --env local"),
         ("--faults reset", "messages do not use connections"),
         ("--bin ./absent", "absent: there is no such program"),
@@ -160,7 +160,7 @@ def test_a_wrong_test_is_refused(labrys, line, error):
     [
         ("maelstrom demo", "maelstrom demo: labrys has no demo programs"),
         ("maelstrom doc", "labrys docs maelstrom"),
-        ("test --system maelstrom", "name your program: --system-option bin="),
+        ("test --system maelstrom", "specify your program, e.g. --system-option bin="),
         ("test --env local", "only works with --system maelstrom"),
         ("test --env sim --faults reorder", "--faults reorder: not supported with --system raftkv"),
     ],

@@ -120,7 +120,7 @@ def test_a_node_may_ask_a_service_before_it_answers_init():
     bench.send("n1", "lin-tso", type="ts", msg_id=7)
     bench.rest()
     assert bench.got["n1"][-1]["body"] == {"type": "ts_ok", "ts": 0, "in_reply_to": 7}
-    assert bench.router.why_not_ready("n1") == "it has sent messages, but none to c0"
+    assert bench.router.why_not_ready("n1") == "the node has sent messages, but no reply to c0"
     with pytest.raises(UnavailableError, match="starting"):
         bench.ask("c1", "n1")
 
@@ -161,7 +161,7 @@ def test_a_client_ignores_late_answers_and_names_one_without_a_number():
     bench.send("n1", "c1", type="read_ok")
     bench.rest()
     assert first == second == []
-    assert bench.router.give_up("c1").message.startswith('n1 answered without a number as "in_re')
+    assert bench.router.give_up("c1").message.startswith('n1 sent a reply without a numeric "in_re')
 
 
 def test_lines_may_come_in_any_pieces_and_have_any_size():
@@ -184,7 +184,7 @@ def test_lines_may_come_in_any_pieces_and_have_any_size():
         (b'{"src": "n1", "body": {}}', 'it has no "dest"'),
         (b'{"src": "n1", "dest": "n2", "body": {}, "type": 1}', '"type" belongs in its "body"'),
         (b'{"src": "n1", "dest": "n2", "body": 1}', 'its "body" is not an object'),
-        (b'{"src": null, "dest": "n2", "body": {}}', 'its "src" and "dest" must be names'),
+        (b'{"src": null, "dest": "n2", "body": {}}', 'its "src" and "dest" must be the names of'),
         (b'{"src": "n1", "dest": "n9", "body": {}}', 'its "dest" is not a node, client or service'),
         (b'{"src": "", "dest": "n2", "body": {}}', 'its "src" is not a node, client or service'),
         (b'{"src": "n1", "dest": "n2", "body": {"a": "\xff"}}', "it is not UTF-8"),
@@ -206,7 +206,7 @@ def test_a_line_that_is_no_message_is_invalid_and_the_next_one_passes(line, why)
 @pytest.mark.parametrize(
     ("output", "why"),
     [
-        (b"", "it has written nothing to standard output"),
+        (b"", "the node has written nothing to standard output"),
         (b'{"src"', "line 1 of its output does not end with a newline"),
         (
             b"ready\n",
@@ -375,4 +375,4 @@ def test_a_timeout_says_if_the_answer_went_to_a_client_that_has_never_asked(clie
     bench.ask("c2", "n1", number=7)
     bench.send("n1", client, type="read_ok", in_reply_to=7)
     bench.rest()
-    assert (f"n1 answered to {client}" in bench.router.give_up("c2").message) == is_told
+    assert (f"n1 sent its reply to {client}" in bench.router.give_up("c2").message) == is_told

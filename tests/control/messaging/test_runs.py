@@ -50,7 +50,7 @@ def test_real_nodes_that_use_a_service_are_valid_under_faults_and_drawn(tmp_path
 
 def test_a_node_that_does_not_start_gets_one_sentence(tmp_path):
     run = run_of(tmp_path, script(tmp_path, "test -p /dev/stderr && echo no libfoo >&2; exit 3"))
-    said = "n0 did not start: its program ended with exit code 3 (nor did n1)\n    n0 logged\n"
+    said = "n0 did not start: its program exited with exit code 3 (nor did n1)\n    n0 logged\n"
     assert f"{said}      no libfoo\n" in run.end()
     assert run.process.returncode == 4
 
@@ -121,9 +121,9 @@ def test_a_hunt_tells_the_bugs_of_a_compiled_node_from_its_right_form(tmp_path, 
             pytest.param(*case, marks=pytest.mark.nightly)
             for case in [
                 ("sim", "exec yes", "lines that are not valid messages"),
-                ("local", "exec yes $(printf %09999d 0) >&2", "n0 has logged"),
-                ("sim", "exec yes >&2", "n0 has logged"),
-                ("local", f"exec yes '{TO_ITSELF}'", "MiB of messages wait to be read"),
+                ("local", "exec yes $(printf %09999d 0) >&2", "n0 is flooding its log"),
+                ("sim", "exec yes >&2", "n0 is flooding its log"),
+                ("local", f"exec yes '{TO_ITSELF}'", "MiB of messages are still unread"),
             ]
         ),
     ],
@@ -175,7 +175,7 @@ def test_a_moved_run_finds_the_files_in_its_command_and_names_a_missing_program(
 @pytest.mark.parametrize(
     ("text", "doubt"),
     [
-        ("#!/bin/sh\r\nexit 3\r\n", "it has Windows line endings"),
+        ("#!/bin/sh\r\nexit 3\r\n", "the file has Windows line endings"),
         pytest.param(
             "def main():\n", "nor a script that begins with #!", marks=pytest.mark.nightly
         ),

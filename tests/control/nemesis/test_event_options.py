@@ -37,7 +37,7 @@ def test_an_event_that_cannot_be_seen_is_refused_by_name(env: str, event: str, s
         ({"matching": "x"}, "matching: has no effect without an event"),
         ({"at": ["log"], "matching": "("}, "matching: not a regular expression"),
         ({"at": ["log"], "within_s": 0}, "within_s: must be above 0"),
-        ({"at": ["log"], "after_s": 0.1}, "after_s: has no effect without at"),
+        ({"at": ["log"], "after_s": 0.1}, "after_s: only applies to faults that a request"),
         ({"at": ["request"], "after_s": -1}, "after_s: must be from 0"),
     ],
 )

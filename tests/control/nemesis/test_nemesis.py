@@ -661,7 +661,7 @@ def test_faults_that_need_a_process_of_the_node_are_refused_in_containers_of_a_u
     for kind in ("corrupt", "slow-cpu", "oom", "freeze"):
         with pytest.raises(UsageError, match=f"{kind}: not available with --env containers"):
             assert_possible([kind], "containers")
-    with pytest.raises(UsageError, match=r"disk,power: .* needs a system with an `image`"):
+    with pytest.raises(UsageError, match=r"disk,power: .* the system class sets `image`"):
         assert_possible(["disk", "power"], "containers")
     with pytest.raises(UsageError, match="use --compose without --attach"):
         assert_possible(["clock"], "attached")

@@ -49,7 +49,7 @@ def test_fault_is_chosen_by_the_name_of_its_class(file: Path) -> None:
         resolve({"system": str(file), "faults": ["clear-cash"]})
     with pytest.raises(UsageError, match="unknown fault 'clear-cache'"):
         resolve({"faults": ["clear-cache"]})
-    with pytest.raises(UsageError, match="faults of your own cannot be simulated"):
+    with pytest.raises(UsageError, match="custom faults cannot be simulated"):
         assert_possible(["clear-cache"], "sim", str(file))
 
 
@@ -62,7 +62,7 @@ def test_fault_is_chosen_by_the_name_of_its_class(file: Path) -> None:
             r"db.py:9: ClearCache: has no method undo\(self, node\)",
         ),
         ("evidence(self, node)", "evidence(self)", "db.py:13: ClearCache: evidence is called as"),
-        ("class ClearCache", "class Kill", "fault 'kill': labrys has a fault of this name"),
+        ("class ClearCache", "class Kill", "fault 'kill': a built-in fault already has this name"),
     ],
 )
 def test_wrong_fault_is_refused_with_its_line(

@@ -274,7 +274,7 @@ def test_faults_of_a_run_are_found_in_its_history_and_played_again() -> None:
         ),
         (
             [{"at_s": 1, "hold_s": 1, "kind": "kill", "options": {"weight": 3}, "plan": {}}],
-            "give options or a plan, not both",
+            "set either `options` or `plan`, not both",
         ),
         ([{"at_s": 1, "hold": 1, "kind": "kill"}], "unknown field `hold`"),
     ],

@@ -141,14 +141,14 @@ def test_a_planted_bug_is_found(folder: Path) -> None:
 def test_a_broken_promise_ends_the_run_at_that_step(folder: Path) -> None:
     done = _labrys(folder, "--bug", "early-ack", "--time-limit", "15", "--seed", "1")
     assert done.returncode == 1, done.stdout + done.stderr
-    assert "Broken Raft invariant (durability): 1 is committed" in done.stdout
+    assert "Broken Raft invariant (durability): entry 1 is committed" in done.stdout
     log = (folder / "latest/run.log").read_text()
-    assert "a Raft invariant was violated: durability: 1 is committed" in log
+    assert "a Raft invariant was violated: durability: entry 1 is committed" in log
     results = json.loads((folder / "latest/results.json").read_text())
     assert results["checkers"]["raft"]["verdict"] == "invalid"
     assert results["duration_s"] < 10
     (finding, *_) = results["checkers"]["raft"]["findings"]
-    assert "(durability): 1 is committed, but on no disk" in finding["message"]
+    assert "(durability): entry 1 is committed, but on no disk" in finding["message"]
     hints = [c["hint"] for c in results["checkers"].values() if c["verdict"] == "unknown"]
     assert hints
     assert all("--no-invariants" in hint for hint in hints), "a longer run would end here, too"

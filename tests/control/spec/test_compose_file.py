@@ -68,7 +68,7 @@ def test_without_compose_the_file_is_read_as_it_is(file: Path) -> None:
     [
         ("privileged: true", "agent is privileged"),
         ("network_mode: host", "agent has no network of its own"),
-        ("pid: host", "agent shares the processes of this machine"),
+        ("pid: host", "agent shares the host's PID namespace"),
     ],
 )
 def test_services_that_reach_into_the_machine_are_refused(file: Path, more: str, told: str) -> None:
@@ -133,7 +133,7 @@ def test_a_service_is_left_out_with_all_references_to_it(file: Path) -> None:
     ("text", "more", "told"),
     [
         ("a: {}, m: {privileged: true}", {}, "m is privileged.*do not start it: --without m$"),
-        ("a: {}", {"without": ["a"]}, "--without a: it is a node"),
+        ("a: {}", {"without": ["a"]}, "--without a: this service is a node"),
         ("a: {}", {"without": ["x"]}, "--without: unknown service 'x'"),
         ("a: {}", {"without": ["x"], "attach": True}, "--without: only works with --compose"),
         (
@@ -195,7 +195,7 @@ def test_an_override_that_makes_the_test_impossible_is_left_out_unless_it_is_nam
         patch.setattr(compose_model, "read", merged)
         assert [*cluster_of(resolve(fields(file))).model["services"]] == ["db1", "agent"]
         assert re.match(
-            "compose: compose.override.yaml is left out.*debugger", capsys.readouterr().err
+            "compose: ignoring compose.override.yaml.*debugger", capsys.readouterr().err
         )
         assert resolve(fields(file, without=["debugger"])).compose == [str(file), str(override)]
         with pytest.raises(UsageError, match="debugger is privileged"):

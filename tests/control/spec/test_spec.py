@@ -314,7 +314,7 @@ def test_containers_of_a_cluster_are_the_nodes(tmp_path: Path) -> None:
     assert "leave out --env" in refused({**fields, "env": "netns"})
     assert "2 containers for 3 nodes" in refused({**fields, "nodes": 3})
     assert "name the service of each node" in refused({**fields, "services": []})
-    assert "say where the cluster is" in refused({**fields, "attach": False})
+    assert "no cluster was specified" in refused({**fields, "attach": False})
     assert "listed twice" in refused({**fields, "services": ["db1", "db1"]})
     assert "has no method command" in refused({"system": str(system)})
 

@@ -89,7 +89,7 @@ def test_the_files_of_a_stopped_replay_stay_in_the_run(run):
 def test_a_place_behind_a_linked_folder_is_refused(run, words):
     *command, flag, place = words
     (run / "linked").symlink_to(Path("outside").absolute())
-    with pytest.raises(UsageError, match=f"linked: labrys does not write through .* {flag}$"):
+    with pytest.raises(UsageError, match=f"linked: labrys refuses to write to .* {flag}$"):
         labrys(*command, run, flag, run / place)
     assert outside() == {"notes": "mine"}
 
@@ -105,7 +105,7 @@ def test_heal_appends_to_no_linked_ledger(run, link):
     closed, failures = close_ledgers(Path("runs"), lambda run: False, print)
     assert outside() == before
     if link is os.symlink:
-        assert "faults.jsonl: labrys does not write through a link" in failures[0]
+        assert "faults.jsonl: labrys refuses to write to a link" in failures[0]
     else:
         assert closed
         assert not in_force(read_ledger(run / "faults.jsonl"))

@@ -290,10 +290,14 @@ cat {suite.home}/latest/summary.json
         (
             "matrix: {env: [sim]}",
             ("--time-budget", "45x"),
-            "--time-budget 45x: must be a time above 0",
+            "--time-budget 45x: must be a positive duration",
         ),
         ("matrix: {env: [sim]}", ("--count", "0"), "--count"),
-        ("matrix: {env: [sim]}", ("--shrink", "soon"), "--shrink soon: must be a time"),
+        (
+            "matrix: {env: [sim]}",
+            ("--shrink", "soon"),
+            "--shrink soon: must be a positive duration",
+        ),
         ("matrix: {env: [sim]}", ("--shrink", "1m", "--time-budget", "60"), "leaves no time"),
         (
             "matrix: {env: [sim]}",

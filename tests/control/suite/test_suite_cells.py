@@ -116,7 +116,7 @@ def test_long_names_stay_folders_and_stay_apart(tmp_path: Path) -> None:
         ("matrix: {workload: [regster]}", "1: matrix.workload[0]: unknown workload 'regster'; did"),
         (
             "test: {time_limit: long}",
-            "1: test.time_limit: long: must be a time above 0 such as 45m",
+            "1: test.time_limit: long: must be a positive duration such as 45m",
         ),
         ("test: {nodes: 2.5}", "1: test.nodes: must be a whole number"),
         ("test: {bug: stale-raed}\ninclude: [{nodes: 3}]", "1: test.bug: unknown bug 'stale-raed'"),

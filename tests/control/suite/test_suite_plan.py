@@ -130,7 +130,9 @@ def test_time_budget_is_read(text: str, seconds: float) -> None:
 
 @pytest.mark.parametrize("text", ["", "0", "0m", "-5m", "m", "5 m", "30m1h", "1e9", "nan", "5d"])
 def test_time_that_is_none_is_refused(text: str) -> None:
-    with pytest.raises(UsageError, match=r"--time-budget .*: must be a time above 0 such as 45m"):
+    with pytest.raises(
+        UsageError, match=r"--time-budget .*: must be a positive duration such as 45m"
+    ):
         parse_duration(text, "--time-budget")
 
 

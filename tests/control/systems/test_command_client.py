@@ -237,7 +237,7 @@ def test_a_killed_labrys_takes_the_program_and_its_children_along(tmp_path):
 @pytest.mark.parametrize(
     ("script", "said"),
     [
-        (None, "there is no program ./client beside the system's file; build it first"),
+        (None, "cannot find the program ./client beside the system's file; build it"),
         (
             "echo no libfoo >&2; exit 127",
             "c1 (ended with exit code 127|closed.*); it logged: no lib",

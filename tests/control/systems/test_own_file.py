@@ -228,7 +228,7 @@ def test_damage_that_lasts_is_not_among_all_faults(db: Write) -> None:
     said: list[str] = []
     spec = without_impossible(resolved(db(HEAD + DATA), faults=["all"]), said.append)
     assert "corrupt" not in spec.fault_kinds
-    assert any("left out corrupt" in line and "name corrupt" in line for line in said)
+    assert any("left out corrupt" in line and "use --faults corrupt" in line for line in said)
     assert resolved(db(HEAD + DATA), faults=["corrupt"]).fault_kinds == ("corrupt",)
 
 
@@ -374,7 +374,7 @@ def test_workload_is_found_by_name_in_the_systems_file_or_in_its_own(db: Write) 
             "its generators produce 'read', which is not listed .*, "
             "and never produce 'reads', which is",
         ),
-        (('name="mine"', 'name="register"'), "labrys has a workload of this name"),
+        (('name="mine"', 'name="register"'), "a built-in workload already has this name"),
     ],
 )
 def test_mistakes_in_a_workload_are_told_by_its_line(

@@ -157,7 +157,7 @@ def test_package_that_cannot_be_installed_is_told_with_what_was_said(rig: OwnRig
         ("        return [", "        return 1 / 0, [", "1 / 0|ZeroDivisionError: division"),
         ("        self.upload", "        self.uplaod", "uplaod|AttributeError: 'Db' object has"),
         ("        return Client()", "        return 1 / 0", "1 / 0|ZeroDivisionError: division"),
-        ("        return Client()", "        return None", "|client: returned None instead of"),
+        ("        return Client()", "        return None", "|client() returned None instead of"),
         (
             "    def cas(",
             "    def cass(",

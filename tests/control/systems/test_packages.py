@@ -146,7 +146,7 @@ def test_release_of_conda_forge_is_installed_by_the_first_program_that_is_there(
     bin_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", str(bin_dir))
-    with pytest.raises(MachineError, match=r"or conda on PATH; install one: .*; fix it$"):
+    with pytest.raises(MachineError, match=r"or conda on PATH; install one of .*; fix it$"):
         packages.conda("db=1.2", "fix it")
     program(bin_dir / "conda", CREATE)
     folder = packages.conda("db=1.2", "fix it")
@@ -189,9 +189,11 @@ def test_without_a_program_for_conda_forge_no_other_version_is_suggested(
     bin_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", str(bin_dir))
-    with pytest.raises(MachineError, match=r"on PATH; install one: [^;]*$"):
+    with pytest.raises(MachineError, match=r"on PATH; install one of [^;]*$"):
         MongoDb.fetch("netns", MongoDb.parse_options({}))
-    with pytest.raises(MachineError, match=r"install one: .*; or leave out the option `version`$"):
+    with pytest.raises(
+        MachineError, match=r"install one of .*; or leave out the option `version`$"
+    ):
         Redis.fetch("netns", Redis.parse_options({"version": "7.2.4"}))
     program(bin_dir / "conda", "exit 1")
     with pytest.raises(MachineError, match=r"exit 1; try another version$"):

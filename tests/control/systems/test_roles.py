@@ -173,13 +173,16 @@ def test_shrinking_leaves_each_operation_at_its_node():
         (["minority = Role('redis')"], r"role minority: labrys uses this name"),
         (["db = Role('maelstrom')"], r"role db: its nodes do not use a network"),
         (["db = Role(port=1)"], r"role db: labrys does not know how to start"),
-        (["db = Role(command='db --fast', port=1)"], r"command must be a list of words"),
+        (
+            ["db = Role(command='db --fast', port=1)"],
+            r"command must be a list of command-line arguments",
+        ),
         (["db = Role('redis', count=0)"], r"count must be a whole number from 1"),
         (["db = Role('postgres', count=2)"], r"role db: 2 nodes: Postgres runs on 1"),
         (["db = Role('postgress')"], r"unknown system 'postgress'"),
         (["db = Role('postgres', options={'isolation': 'none'})"], r"unknown level 'none'"),
         (["db = Role(image='redis:7', port=1)"], r"all roles or none must run from an image"),
-        (["db = cache = Role('redis')"], r"role cache: this is the same Role object as db"),
+        (["db = cache = Role('redis')"], r"role cache: this role reuses the Role object of db"),
         (["a = Role(serves=True)", "b = Role(serves=True)"], r"only one role can serve"),
     ],
 )
@@ -196,7 +199,10 @@ def test_a_mistake_in_the_roles_is_named(file_with, lines, said):
         ({"roles": {"app": 0}}, "--roles app=0: must be from 1"),
         ({"system": "etcd", "roles": {"app": 2}}, "etcd has no roles"),
         ({"system_options": {"app.cache": True}}, "unknown system option"),
-        ({"env": "ssh", "hosts": ["a", "b"]}, "name one for each of database, app1, app2"),
+        (
+            {"env": "ssh", "hosts": ["a", "b"]},
+            "one entry for each of the nodes database, app1, app2",
+        ),
         (
             {"attach": True, "services": ["app-1", "app-2", "database"]},
             "app-1 would be used for database",

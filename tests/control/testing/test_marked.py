@@ -49,7 +49,7 @@ def test_a_system_of_one_node_keeps_that_number(tmp_path: Path) -> None:
 
 
 def test_clients_that_would_leave_the_namespaces_are_refused(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match=r"clients of redis go to .*env='docker'"):
+    with pytest.raises(UsageError, match=r"redis redirects clients to .*env='docker'"):
         cluster_spec("test", {"system": "redis"}, Wishes(tmp_path))
     spec, _ = cluster_spec("test", {"system": "redis", "env": "docker"}, Wishes(tmp_path))
     assert spec.env == "docker"

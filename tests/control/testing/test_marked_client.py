@@ -30,9 +30,9 @@ def test_methods_take_their_own_arguments_and_return_their_own_results(settings)
         for wrong, words in (
             (lambda: client.spend("a"), r"spend\(key, amount\): missing"),
             (lambda: client.spend(1, 5), "has to be a string"),
-            (lambda: client.call("spend", 5, key="a"), "arguments by name"),
+            (lambda: client.call("spend", 5, key="a"), "use keyword arguments"),
             (lambda: client.get("a"), "no marked method 'read'; it has issue, spend, balance"),
-            (lambda: cluster.client(of=lambda connection: connection), "marked methods of Cards"),
+            (lambda: cluster.client(of=lambda connection: connection), "only the methods of Cards"),
         ):
             with pytest.raises(UsageError, match=words):
                 wrong()

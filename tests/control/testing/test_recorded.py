@@ -32,7 +32,7 @@ def client(path: Path) -> RecordedClient:
 def test_what_no_history_can_hold_is_refused(
     client: RecordedClient, path: Path, f: Any, value: Any
 ) -> None:
-    with pytest.raises(UsageError, match=r"recorded with|name of an operation"):
+    with pytest.raises(UsageError, match=r"recorded with|operation name must"):
         client.invoke(f, value, key="x")
     assert path.read_bytes() == b""
 

@@ -103,7 +103,7 @@ def test_client_that_connects_in_another_method_than_open_is_told_so():
     class Connected(Unconnected):
         open = Unconnected.connect
 
-    with pytest.raises(AttributeError, match=r"call `connect` at test_calls.py:\d+, so rename"):
+    with pytest.raises(AttributeError, match=r"calls `connect` at test_calls.py:\d+; if .* rename"):
         invoke(CARDS, Unconnected(), "issue")
     assert invoke(CARDS, Connected(), "issue") is None
 

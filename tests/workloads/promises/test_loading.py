@@ -80,7 +80,7 @@ def test_data_that_outlives_runs_gets_other_unique_values_and_needs_keys(tmp_pat
     spec = scenario_of(tmp_path, text).spec
     assert len({Scenario.of(spec).options.unique_from for _ in range(3)}) > 1
     (tmp_path / "whole").mkdir()
-    with pytest.raises(UsageError, match="its model describes the whole service"):
+    with pytest.raises(UsageError, match="the model assumes that the whole service"):
         scenario_of(tmp_path / "whole", text.replace("self, key", "self"))
 
 

@@ -34,7 +34,7 @@ def run_among(env: object, node: str, argv: Sequence[str], timeout_s: float) -> 
         if code == 0:
             return said
         raise ClusterError(f"{node}: cannot inspect its container: {said.strip()[-300:]}")
-    raise ClusterError(f"{node}: its container has ended")
+    raise ClusterError(f"{node}: its container has exited")
 
 
 @contextmanager

@@ -61,7 +61,8 @@ def isolated(model: Model, folder: Path) -> Isolated:
         shared = msgspec.convert(model.get(SETTING) or {}, _Shared)
     except msgspec.ValidationError as error:
         raise UsageError(
-            f"{SETTING}: {error}; it takes the lists {', '.join(_Shared.__struct_fields__)}"
+            f"{SETTING}: {error}; the allowed keys are {', '.join(_Shared.__struct_fields__)}, and "
+            "each takes a list"
         ) from error
     prefix, notes = _project_name(model, folder), list[str]()
     volumes, originals = _volumes(model, prefix, shared, notes)
@@ -72,11 +73,12 @@ def isolated(model: Model, folder: Path) -> Isolated:
             if other not in getattr(shared, f"shared_{kind}s"):
                 raise UsageError(
                     f"service {name}: its `{key}` uses the {kind} {other}, which is not part of "
-                    f"the test; remove that, or to allow it, {_how_to_share(kind, other)}"
+                    f"the test. Remove that setting, or {_how_to_share(kind, other)} to allow it"
                 )
             notes.append(f"{name} uses the real {kind} {other} for its `{key}`")
         notes += [
-            f"{name} mounts {source} writable, so the test can change it; `:ro` prevents that"
+            f"{name} mounts {source} writable, so the test can change your files; add `:ro` to "
+            "prevent that"
             for source, is_bind, is_read_only in _mounts(service)
             if is_bind and not is_read_only
         ]
@@ -174,8 +176,8 @@ def _volumes(
             originals[key] = Original(name)
         elif options and part.get("driver", "local") != "local":
             raise UsageError(
-                f"volume {key}: the options of its driver {part['driver']} may point to real data; "
-                f"remove them, or to use them in the test, {_how_to_share('volume', key)}"
+                f"volume {key}: the options of its driver {part['driver']} may point to real data. "
+                f"Remove the options, or {_how_to_share('volume', key)} to allow them"
             )
         elif "device" in options and options.get("type") != "tmpfs":
             plain = {option: str(value).replace("$$", "$") for option, value in options.items()}
@@ -210,9 +212,9 @@ def _networks(model: Model, prefix: str, shared: _Shared, notes: list[str]) -> d
         elif part.get("external"):
             if any(place.get("ipv4_address") for place in members):
                 raise UsageError(
-                    f"network {key}: is external, and the network that labrys would create in its "
-                    "place cannot provide its fixed addresses; remove `ipv4_address`, or to join "
-                    f"{name}, {how}"
+                    f"network {key} is external, so labrys replaces it with a test network, which "
+                    f"cannot provide the fixed addresses. Remove `ipv4_address`, or {how} to join "
+                    f"the real network {name}"
                 )
             networks[key] = {"name": name}  # only for aliases: `labelled` drops the name
             notes.append(
@@ -221,8 +223,8 @@ def _networks(model: Model, prefix: str, shared: _Shared, notes: list[str]) -> d
             )
         elif not {*_HOST_NETWORK_OPTIONS}.isdisjoint(part.get("driver_opts") or ()):
             raise UsageError(
-                f"network {key}: its `driver_opts` connect it to a real interface of this machine; "
-                f"remove them, or to use them in the test, {how}"
+                f"network {key}: its `driver_opts` connect it to a real interface of this machine. "
+                f"Remove the options, or {how} to allow them"
             )
     return networks
 

@@ -377,7 +377,8 @@ class GuestProcess(ABC):
         budget = self._machine.log_budget
         if not budget.admits(line, self._world.now_ns) and self.is_alive:
             self._machine.on_flood(
-                f"{self.name} has logged {budget.lines} lines, and done little else"
+                f"{self.name} is flooding its log: it wrote {budget.lines} lines with almost no "
+                "other activity"
             )
 
     def _on_exit(self, code: int) -> None:

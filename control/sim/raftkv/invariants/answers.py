@@ -81,16 +81,16 @@ class Answers:
                 return
         body = answer.body.decode(errors="replace").replace('"', "'")  # it is quoted in the log
         raise Violation(
-            f"answers: {node} answered {body:.200} to {request!r:.200}, which is not the result of "
-            "that command in the committed log"
+            f"answers: {node} answered {body:.200} to {request!r:.200}, but the committed log "
+            "gives a different result for that command"
         )
 
     def _close(self, command: bytes) -> None:
         self._open[command] -= 1
         if self._open[command] < 0:
             raise Violation(
-                f"answers: {command!r:.200} is in the committed log more often than clients "
-                "requested it, not counting requests that were reported as failed"
+                f"answers: {command!r:.200} appears in the committed log more often than clients "
+                "sent it (excluding requests that were reported as failed)"
             )
 
 

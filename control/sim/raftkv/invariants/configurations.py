@@ -54,9 +54,9 @@ class Configurations:
         for (_, before), (index, after) in pairwise(configurations):
             if are_disjoint(before, after):
                 raise Violation(
-                    f"configuration safety: {raft.id} is leader of term {raft.term}, and a "
-                    f"majority of its configuration at {index} does not overlap with a majority of "
-                    f"the previous one: {told(raft)}"
+                    f"configuration safety: {raft.id} is leader of term {raft.term}, and its "
+                    f"configuration at index {index} allows a majority that does not overlap with "
+                    f"a majority of the previous configuration: {told(raft)}"
                 )
 
     def _fit(self, raft: Raft) -> None:
@@ -64,8 +64,8 @@ class Configurations:
         right = next((c for index, c in reversed(self._committed) if index <= base), None)
         if right is not None and first != right:
             raise Violation(
-                f"configuration safety: {raft.id} has the configuration {first} at {base}, but "
-                f"{right} was committed"
+                f"configuration safety: {raft.id} has the configuration {first} at index {base}, "
+                f"but {right} was committed"
             )
 
 

@@ -45,5 +45,6 @@ class Confirmations:
             if any(configuration.has_quorum(since) for configuration in known):
                 return
         raise Violation(
-            f"reads: {node} answers, but since the read began no leader has heard from a majority"
+            f"reads: {node} answered a read, although no leader has heard from a majority since "
+            "the read began"
         )

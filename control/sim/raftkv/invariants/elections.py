@@ -34,8 +34,9 @@ class Elections:
         """Check a node that asks for votes as the successor of a leader."""
         if request.is_transfer and (request.term - 1, node) not in self._chosen:
             raise Violation(
-                f"election safety: {node} asks for votes in term {request.term} as if the leader "
-                f"of term {request.term - 1} had chosen it"
+                f"election safety: {node} requests votes in term {request.term} as the target of a "
+                f"leadership transfer, but the leader of term {request.term - 1} did not transfer "
+                "leadership to it"
             )
 
     def check_leader(self, raft: Raft) -> None:
@@ -43,8 +44,8 @@ class Elections:
         votes = {raft.id} | self._votes[raft.term, raft.id]
         if not raft.configuration.has_quorum(votes):
             raise Violation(
-                f"election safety: {raft.id} leads in term {raft.term} with the votes of "
-                f"{', '.join(sorted(votes))} alone"
+                f"election safety: {raft.id} became leader of term {raft.term} without a majority; "
+                f"only {', '.join(sorted(votes))} voted for it"
             )
 
 
@@ -54,8 +55,8 @@ def check_request(raft: Raft, disk: PersistedState, request: VoteRequest) -> Non
         return  # It may have followed a leader since, and its log may have changed.
     if (request.last_term, request.last_index) != disk.newest:
         raise Violation(
-            f"election safety: {raft.id} asks for votes with a log up to {request.last_index} of "
-            f"term {request.last_term}, but its actual log goes {_told(disk)}"
+            f"election safety: {raft.id} claims in a vote request that its log ends at index "
+            f"{request.last_index} (term {request.last_term}), but its log ends {_told(disk)}"
         )
 
 
@@ -67,11 +68,11 @@ def check_vote(
         return  # One of them may have followed a leader since, and its log may have changed.
     if reply.term == raft.term == candidate.term and disk.newest > its_disk.newest:
         raise Violation(
-            f"election safety: {raft.id} with a log {_told(disk)} votes for {candidate.id}, whose "
-            f"log is {_told(its_disk)}"
+            f"election safety: {raft.id}, whose log ends {_told(disk)}, voted for {candidate.id}, "
+            f"whose log is older and ends {_told(its_disk)}"
         )
 
 
 def _told(disk: PersistedState) -> str:
     term, index = disk.newest
-    return f"up to {index} of term {term}"
+    return f"at index {index} (term {term})"

@@ -98,7 +98,7 @@ class PersistedState:
         is_there = acknowledged < batch.first_index or self.term_at(acknowledged) == held
         if term == self.hard_state.term and not is_there and acknowledged > self.base.index:
             raise Violation(
-                f"persisted state: {node} acknowledged its log up to {acknowledged} in term "
+                f"persisted state: {node} acknowledged its log up to index {acknowledged} in term "
                 f"{term}, then dropped that entry"
             )
 
@@ -138,15 +138,16 @@ class PersistedState:
         old, new = before.hard_state, self.hard_state
         if new.term < old.term or (new.term == old.term and old.vote not in (None, new.vote)):
             raise Violation(
-                f"persisted state: {node} had {old} before its restart, and {new} after it"
+                f"persisted state: {node} lost its term or vote: it had {old} before its restart, "
+                f"and {new} afterwards"
             )
         term, acknowledged = before._acknowledged
         if term == new.term and acknowledged > self.base.index:
             held, found = before.term_at(acknowledged), self.term_at(acknowledged)
             if found is None or (held is not None and found != held):
                 raise Violation(
-                    f"persisted state: {node} acknowledged its log up to {acknowledged} in term "
-                    f"{term}, but restarted with a log up to {self.newest[1]}"
+                    f"persisted state: {node} acknowledged its log up to index {acknowledged} in "
+                    f"term {term}, but restarted with a log that ends at index {self.newest[1]}"
                 )
         self._acknowledged = before._acknowledged
 
@@ -155,8 +156,9 @@ class PersistedState:
         that."""
         if self.newest[1] < to_regain:
             raise Violation(
-                f"persisted state: {node} lost its data and votes again with a log up to "
-                f"{self.newest[1]}, but {to_regain} was committed before"
+                f"persisted state: {node} lost its data and resumed voting before it caught up: "
+                f"its log ends at index {self.newest[1]}, but index {to_regain} was already "
+                "committed"
             )
 
     def _has_voted(self, term: int, candidate: NodeId) -> bool:
@@ -173,8 +175,8 @@ class PersistedState:
     def _knows(self, node: NodeId, is_known: bool, message: RaftMessage) -> None:
         if not is_known:
             raise Violation(
-                f"persisted state: {node} sends {message}, but its disk has {self.hard_state} "
-                f"and a log up to {self.newest[1]}"
+                f"persisted state: {node} sent {message} before persisting that state: its disk "
+                f"has {self.hard_state} and a log that ends at index {self.newest[1]}"
             )
 
     def _note(self, first: int, entries: Sequence[Entry]) -> None:

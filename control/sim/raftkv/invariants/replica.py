@@ -91,8 +91,8 @@ class Replica:
         changed = self._changed.get(revision)
         if changed != key:
             raise Violation(
-                f"answers: {node} answers a request for {key} with revision {revision}, at which "
-                f"{changed or 'nothing'} changed"
+                f"answers: {node} returned revision {revision} for the key {key}, but that "
+                f"revision changed {changed or 'nothing'}"
             )
 
     def remember(self, index: int) -> None:
@@ -106,8 +106,8 @@ class Replica:
         right = self._hashes.get(index)
         if right is not None and machine.state_hash != right:
             raise Violation(
-                f"state machine safety: {node} has the state {machine.state_hash:016x} at "
-                f"{index}, but the log leads to {right:016x}"
+                f"state machine safety: {node} has the state hash {machine.state_hash:016x} at "
+                f"index {index}, but replaying the log gives {right:016x}"
             )
         if index == self._index:
             self._compare_sessions(node, machine)
@@ -122,8 +122,8 @@ class Replica:
         if found != right:
             what = next(each for each in {**right, **found} if found.get(each) != right.get(each))
             raise Violation(
-                f"state machine safety: {node} remembers {found.get(what)!r:.200} of {what} at "
-                f"{self._index}, but the log leads to {right.get(what)!r:.200}"
+                f"state machine safety: {node} has {found.get(what)!r:.200} for {what} at index "
+                f"{self._index}, but replaying the log gives {right.get(what)!r:.200}"
             )
 
     def _check(self, once: Once, outcome: Outcome, *, has_changed: bool) -> None:
@@ -135,7 +135,8 @@ class Replica:
             return
         if first is not None and outcome != first:
             raise Violation(
-                f"exactly-once sessions: {name} got the answer {outcome}, but {first} before"
+                f"exactly-once sessions: a retry of {name} returned {outcome}, but the first "
+                f"attempt returned {first}"
             )
         self._answers[once.session, once.seq] = outcome
 

@@ -86,8 +86,8 @@ class Invariants:
             held = raft.log.since(index, 1)
             if term < raft.term and held != (entry,):
                 raise Violation(
-                    f"leader completeness: {raft.id} is leader of term {raft.term} with {held} "
-                    f"at {index}, but {entry} was committed there in term {term}"
+                    f"leader completeness: {raft.id} is leader of term {raft.term} with {held} at "
+                    f"index {index}, but {entry} was committed at that index in term {term}"
                 )
 
     def lead(self, leader: Raft, disk: PersistedState) -> None:
@@ -104,9 +104,9 @@ class Invariants:
         term = leader.log.term_at(leader.commit)
         if term != leader.term and leader.commit > self._commit_when_elected[leader.term]:
             raise Violation(
-                f"commit rule: {leader.id} is leader of term {leader.term} and committed "
-                f"{leader.commit}, an entry of term {term}, without one of its own term: "
-                "a later leader can still replace it"
+                f"commit rule: {leader.id}, the leader of term {leader.term}, committed entry "
+                f"{leader.commit} from term {term} before any entry from its own term, so a later "
+                "leader can still overwrite that entry"
             )
 
     def _count(self, leader: Raft, disk: PersistedState) -> None:
@@ -114,17 +114,17 @@ class Invariants:
         own = leader.durable_index
         if own > leader.log.base_index and disk.term_at(own) != leader.log.term_at(own):
             raise Violation(
-                f"acknowledgements: {leader.id} is leader of term {leader.term} and counts its own "
-                f"log up to {own}, but its disk has another entry there, or none"
+                f"acknowledgements: {leader.id}, the leader of term {leader.term}, treats its own "
+                f"log as durable up to index {own}, but that entry is not on its disk"
             )
         last = leader.log.last_index
         for node, lag in leader.lags().items():
             term, told = self._acknowledged.get(node, (0, 0))
             if last - lag > (told if term == leader.term else 0) and term <= leader.term:
                 raise Violation(
-                    f"acknowledgements: {leader.id} is leader of term {leader.term} and counts the "
-                    f"log of {node} up to {last - lag}, but {node} acknowledged it up to {told} in "
-                    f"term {term}"
+                    f"acknowledgements: {leader.id}, the leader of term {leader.term}, treats the "
+                    f"log of {node} as replicated up to index {last - lag}, but {node} last "
+                    f"acknowledged index {told} in term {term}"
                 )
 
     def say(
@@ -140,8 +140,8 @@ class Invariants:
             leader = self.leaders.get(message.term)
             if leader != node:
                 raise Violation(
-                    f"election safety: {node} sends as leader of term {message.term}, but its "
-                    f"leader is {leader or 'unknown'}"
+                    f"election safety: {node} sent a message as leader of term {message.term}, but "
+                    f"the leader of that term is {leader or 'unknown'}"
                 )
         disk.say(node, peer, message)
         if (type(message) is AppendReply and message.success) or (
@@ -161,8 +161,8 @@ class Invariants:
         own, others = disk.term_at(reply.index), leader.log.term_at(reply.index)
         if own != others and own is not None and others is not None:
             raise Violation(
-                f"acknowledgements: {node} acknowledges its log up to {reply.index}, "
-                f"but has an entry of term {own} there, and the leader one of term {others}"
+                f"acknowledgements: {node} acknowledged index {reply.index}, but its entry there "
+                f"is from term {own} and the leader's entry is from term {others}"
             )
 
     def govern(self, raft: Raft, disk: PersistedState) -> None:
@@ -172,8 +172,8 @@ class Invariants:
             return
         if disk.configuration != raft.configuration:
             raise Violation(
-                f"configuration safety: {raft.id} follows the members {told(raft)}, but the newest "
-                f"in its log are {in_words(disk.configuration)}"
+                f"configuration safety: {raft.id} uses the configuration {told(raft)}, but the "
+                f"newest configuration in its log is {in_words(disk.configuration)}"
             )
 
     def store(self, node: NodeId, disk: PersistedState, batch: Persist) -> None:
@@ -193,7 +193,8 @@ class Invariants:
             _assert_order(node, index, previous, entry.term)
             if self._born.setdefault((index, entry.term), fact) != fact:
                 raise Violation(
-                    f"log matching: {node} has a different entry at {index} in term {entry.term}"
+                    f"log matching: the entry of {node} at index {index} differs from another "
+                    f"entry with the same index and term ({entry.term})"
                 )
             previous = entry.term
 
@@ -205,7 +206,9 @@ class Invariants:
             previous = entry.term
             fact = self._born.get((index, entry.term))
             if fact is not None and fact[1] != entry.command:
-                raise Violation(f"log matching: {node} restarted with a different entry at {index}")
+                raise Violation(
+                    f"log matching: {node} restarted with a different entry at index {index}"
+                )
 
     def apply(self, raft: Raft, applied: int, first: int, entries: Sequence[Entry]) -> list[int]:
         """Check entries that a node applies after index `applied`; return the indexes that are
@@ -213,7 +216,9 @@ class Invariants:
         new = []
         for index, entry in enumerate(entries, first):
             if index != applied + 1:
-                raise Violation(f"monotone commit: {raft.id} applied {index} after {applied}")
+                raise Violation(
+                    f"monotone commit: {raft.id} applied index {index} right after index {applied}"
+                )
             applied = index
             if index > len(self.committed):
                 self.committed.append((entry, raft.term))
@@ -222,8 +227,8 @@ class Invariants:
                 new.append(index)
             elif self.committed[index - 1][0] != entry:
                 raise Violation(
-                    f"state machine safety: {raft.id} applied {entry} at {index}, another node "
-                    f"applied {self.committed[index - 1][0]}"
+                    f"state machine safety: {raft.id} applied {entry} at index {index}, but "
+                    f"another node applied {self.committed[index - 1][0]}"
                 )
         return new
 
@@ -254,7 +259,7 @@ class Invariants:
                     if holders
                     else "on no disk"
                 )
-                raise Violation(f"durability: {index} is committed, but {where}")
+                raise Violation(f"durability: entry {index} is committed, but is {where}")
         self._cannot_be_lost(new[-1], holders, disks)
 
     def _holders(self, index: int, disks: Mapping[NodeId, PersistedState]) -> set[NodeId]:
@@ -280,14 +285,14 @@ class Invariants:
             voters = {name for name, each in newest.items() if each <= mine}
             if disk.configuration.has_quorum(voters):
                 raise Violation(
-                    f"leader completeness: {index} is committed, but {node}, which lacks it, "
-                    f"can be elected by {sorted(voters)}"
+                    f"leader completeness: entry {index} is committed, but {node} does not have it "
+                    f"and could still be elected by {sorted(voters)}"
                 )
 
 
 def _assert_order(node: NodeId, index: int, previous: int, term: int) -> None:
     if term < previous:
         raise Violation(
-            f"log matching: the log of {node} has an entry of term {term} at {index}, after one of "
-            f"term {previous}"
+            f"log matching: the log of {node} has an entry from term {term} at index {index}, "
+            f"after an entry from the later term {previous}"
         )

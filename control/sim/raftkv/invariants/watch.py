@@ -235,8 +235,8 @@ class Watch:
             self.replica.check_answer(raft.id, asked.key, revision)
         if raft.applied < asked.committed:
             raise Violation(
-                f"reads: {raft.id} answers from its state at {raft.applied}, but "
-                f"{asked.committed} was committed before the read began"
+                f"reads: {raft.id} answered a read from its state at index {raft.applied}, but "
+                f"index {asked.committed} was committed before the read began"
             )
         if asked.moment is not None:
             known = (each.configuration for each in self.rafts.values())
@@ -301,13 +301,16 @@ class WatchedEngine(Engine):
         if raft.is_transferring:
             return "is still transferring its leadership"
         if raft.uncommitted_bytes:
-            return f"counts {raft.uncommitted_bytes} bytes as not committed, but there are none"
+            return (
+                f"still reports {raft.uncommitted_bytes} uncommitted bytes, although all entries "
+                "are committed"
+            )
         if service.refusal is not None:
             return f"refuses writes: {service.refusal}"
         if service.pending_count:
-            return f"counts {service.pending_count} requests as waiting"
+            return f"still reports {service.pending_count} pending requests"
         if snapshotter.is_writing or snapshotter.is_due():
-            return "has not written the snapshot that is due"
+            return "has not written a snapshot, although one is due"
         return None
 
     def _flush(self) -> None:
@@ -319,7 +322,8 @@ class WatchedEngine(Engine):
             watch.lead(raft)
         if raft.commit < self._committed:
             raise Violation(
-                f"monotone commit: {raft.id} committed {self._committed}, then {raft.commit}"
+                f"monotone commit: the commit index of {raft.id} went back from {self._committed} "
+                f"to {raft.commit}"
             )
         self._committed = raft.commit
 

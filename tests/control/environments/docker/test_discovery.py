@@ -58,10 +58,10 @@ def test_nodes_have_any_networks_or_that_of_another_container() -> None:
 @pytest.mark.parametrize(
     ("second", "told"),
     [
-        (container("c", "back", Privileged=True), "is privileged: .*remove `privileged`"),
+        (container("c", "back", Privileged=True), "is privileged, .*remove `privileged`"),
         (container("c", "host", NetworkMode="host"), r"no network of its own .*mode: host\)"),
         (container("c", NetworkMode="container:b"), "db1, db2: both share the network of b"),
-        (container("c", "back", LogConfig={"Type": "none"}), "keeps no log"),
+        (container("c", "back", LogConfig={"Type": "none"}), "has logging disabled"),
         (container("c", "back", PidMode="host"), "remove `pid: host`"),
         (container("c", "back", paused=True), "is paused; unpause it first"),
         (container("c", "back", ipv6="fd00::2"), "db2: has an IPv6 address"),

@@ -185,7 +185,7 @@ class TestNoEngine:
         with socket.socket(socket.AF_UNIX) as unheard:
             unheard.bind(f"{tmp_path}/dead.sock")
         monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/dead.sock")
-        assert "it is not running" in str(docker.probe())
+        assert "the daemon is not running" in str(docker.probe())
 
     def test_a_lack_of_permission_is_told_with_the_mend(
         self, monkeypatch: pytest.MonkeyPatch
@@ -215,7 +215,7 @@ class TestNoEngine:
             unheard.bind(f"{tmp_path}/dead.sock")
         monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/dead.sock")
         (kept,) = heal(print).kept
-        assert "it is not running" in kept
+        assert "the daemon is not running" in kept
 
 
 class TestStrangers:

@@ -120,5 +120,5 @@ def test_only_writable_bind_mounts_are_announced():
 
 @pytest.mark.parametrize("setting", ["{shared: [rows]}", "{shared_volumes: rows}", "shared"])
 def test_a_wrong_setting_is_refused(setting):
-    with pytest.raises(UsageError, match=r"x-labrys: .* takes the lists shared_volumes"):
+    with pytest.raises(UsageError, match=r"x-labrys: .* allowed keys are shared_volumes"):
         plan(f"{MOUNTS}x-labrys: {setting}")

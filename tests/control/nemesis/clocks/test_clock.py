@@ -63,7 +63,8 @@ def test_default_stays_within_what_lease_reads_of_the_node_bear() -> None:
         ({"clocks": []}, "clocks: give at least one of wall, monotonic"),
         (
             {"clocks": ["monotonic"]},
-            "modes: jump changes the wall clock, but clocks has only monotonic; set modes: "
+            "modes: jump changes the wall clock, but the `clocks` option lists only monotonic; "
+            "set modes: "
             "[drift, skip]",
         ),
         ({"clocks": ["wall"], "modes": ["skip"]}, "modes: skip changes the monotonic clock"),
@@ -72,7 +73,10 @@ def test_default_stays_within_what_lease_reads_of_the_node_bear() -> None:
         ({"strobe_ms": [0.5]}, "strobe_ms: must be at least 1 ms"),
         ({"rates": [0]}, "rates: give at least one value, each from 0.01 to 100"),
         ({"rates": [-1]}, "rates: give at least one value, each from 0.01 to 100"),
-        ({"rates": [1]}, "rates: each must differ from 1, the true rate, by at least 0.001"),
+        (
+            {"rates": [1]},
+            "rates: each clock rate must differ from 1 (normal speed) by at least 0.001",
+        ),
         (
             {"strobe_period_ms": [1]},
             "strobe_period_ms: give at least one value, each from 2 to 2000",

@@ -164,7 +164,7 @@ def test_bad_options_are_refused(options: dict[str, Any], told: str) -> None:
 
 
 def test_a_cluster_in_which_nobody_can_be_spared_is_refused() -> None:
-    with pytest.raises(UsageError, match="none can be removed"):
+    with pytest.raises(UsageError, match="cannot remove a member"):
         parse_faults(["membership"], ("n1",))
 
 

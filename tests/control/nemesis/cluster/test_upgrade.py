@@ -82,7 +82,7 @@ def test_nodes_may_stay_as_they_are() -> None:
 @pytest.mark.parametrize(
     ("system", "faults", "told"),
     [
-        ("nats", ["upgrade"], "name the version to change to, e.g. upgrade:"),
+        ("nats", ["upgrade"], "specify the target version, e.g. upgrade:"),
         ("nats", {"upgrade": {"to": ["new"]}}, "version: write 2.12.1, not 'new'"),
         ("raftkv", {"upgrade": {"to": ["2"]}}, "RaftKv has no option version"),
     ],

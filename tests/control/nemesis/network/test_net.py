@@ -119,7 +119,7 @@ def test_simulated_clients_connect_and_ask_but_only_their_rule_takes_the_answer(
 
 
 def test_simulated_raftkv_refuses_to_lose_answers():
-    with pytest.raises(MachineError, match="cannot lose answers"):
+    with pytest.raises(MachineError, match="`answers` fault is not available"):
         RaftLinks().net.prepare("answers")
 
 

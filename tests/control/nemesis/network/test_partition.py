@@ -103,7 +103,7 @@ def test_held_lock_is_told_with_node_and_advice() -> None:
     )
     outcome = partition(env).apply(isolating("n2"))
     assert list(outcome.errors) == ["n3"]
-    assert "holds the iptables lock; waited 5 s. Is another rig running?" in outcome.errors["n3"]
+    assert "holds the iptables lock; waited 5 s. Is another test running" in outcome.errors["n3"]
 
 
 def test_refusal_at_set_up_is_the_machine_that_cannot() -> None:

@@ -158,7 +158,8 @@ def test_memory_is_limited_and_the_dead_are_started() -> None:
 
 def test_environment_without_limits_says_so_before_there_are_nodes() -> None:
     told = (
-        "oom: not available with --env netns on this machine: it cannot limit the memory of a node"
+        "oom: not available with --env netns on this machine: this environment cannot limit "
+        "the memory of a node"
     )
     with pytest.raises(UsageError, match=told):
         assert_possible(["oom"], "netns")
@@ -179,8 +180,8 @@ def test_all_faults_are_those_that_can_be_had_and_the_others_are_told(
     kinds = without_impossible(spec, said.append).fault_kinds
     assert {*kinds} == {*ALL} - {"oom", "reset"}
     assert sorted(said) == [
-        "--faults all: left out oom, which does not work with --env netns: it cannot limit the "
-        "memory of a node; use --env docker, or --faults kill",
+        "--faults all: left out oom, which does not work with --env netns: this environment "
+        "cannot limit the memory of a node; use --env docker, or --faults kill",
         "--faults all: left out reset, which does not work with --env netns: n1: cannot abort "
         "connections",
         "--faults all: trying each fault on empty nodes",

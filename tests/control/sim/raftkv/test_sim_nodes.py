@@ -193,7 +193,10 @@ def test_a_cluster_that_stays_stuck_breaks_a_promise(
     rig.system.kill(rig.system.leaders()[0])
     rig.stage.has_not_recovered(wait)
     told = rig.log("n1").splitlines()[-1]
-    assert 'event=violation what="liveness: even 20 s later the cluster is not healthy' in told
+    assert (
+        'event=violation what="liveness: after waiting another 20 s, the cluster is not healthy'
+        in told
+    )
     assert "n2 is running, follower in term" in told
     assert "connected from n" in told
 
@@ -208,7 +211,7 @@ def test_a_fault_that_nodes_never_let_undo_breaks_a_promise_but_an_error_of_labr
         rig.stage.has_not_recovered(lambda: fail_with(InternalError("a bug")))
     assert "liveness" not in rig.log("n1")
     rig.stage.has_not_recovered(lambda: fail_with(ClusterError("n2: undoing it failed")))
-    assert "liveness: even 20 s later n2: undoing it failed" in rig.log("n1")
+    assert "liveness: after waiting another 20 s, n2: undoing it failed" in rig.log("n1")
 
 
 def does_not_follow(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -234,8 +237,8 @@ def never_compacts_its_log(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
     ("harm", "told"),
     [
         (does_not_follow, "has applied"),
-        (takes_no_writes, "bytes as not committed"),
-        (never_compacts_its_log, "has not written the snapshot that is due"),
+        (takes_no_writes, "uncommitted bytes"),
+        (never_compacts_its_log, "has not written a snapshot, although one is due"),
         (None, None),
     ],
 )

@@ -166,7 +166,7 @@ def test_program_is_named_and_its_path_is_whole(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fields = {"system": "goraft", "workload": "read-write", "seed": 1}
-    with pytest.raises(UsageError, match="--system goraft: the program is missing"):
+    with pytest.raises(UsageError, match="--system goraft: needs the path of the goraft program"):
         resolve(fields)
     monkeypatch.chdir(tmp_path)
     for given, whole in (("./x", f"{tmp_path}/x"), ("x", f"{tmp_path}/x"), ("/y", "/y")):

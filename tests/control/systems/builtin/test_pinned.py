@@ -63,7 +63,5 @@ def test_release_without_a_digest_must_be_on_path(tmp_path: Path) -> None:
     assert "2.10.27" not in Nats.releases()
     program(tmp_path / "bin/nats-server", "echo nats-server: v2.10.27")
     assert Nats._server({"version": "2.10.27"}) == tmp_path / "bin/nats-server"
-    with pytest.raises(
-        MachineError, match=r"checksum it knows: .*put nats-server 2\.10\.2 on PATH"
-    ):
+    with pytest.raises(MachineError, match=r"known versions: .*put nats-server 2\.10\.2 on PATH"):
         Nats.fetch("netns", {"version": "2.10.2"})

@@ -266,7 +266,7 @@ def test_newest_master_comes_first_and_two_are_not_well(system: Saying) -> None:
     system.roles["n3"] = [b"master", 0, []]
     system.sentinels["n2"] = system.sentinels["n3"] = ("n3", 2)
     assert system.leaders() == ("n3", "n1")
-    assert system.health("n3") == "there must be one master, but these nodes are: n3, n1"
+    assert system.health("n3") == "expected exactly one master, found: n3, n1"
 
 
 def test_replica_that_has_not_caught_up_is_not_well(system: Saying) -> None:
@@ -278,7 +278,7 @@ def test_node_whose_role_changes_meanwhile_is_not_well(
     system: Saying, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(system, "leaders", lambda: ("n2",))
-    assert system.health("n1") == "its role changes from master"
+    assert system.health("n1") == "its role is changing from master"
 
 
 def test_sentinel_that_does_not_know_the_others_is_not_well(system: Saying) -> None:

@@ -25,10 +25,10 @@ def asked(*requests: object) -> Answers:
 def test_a_client_gets_the_result_that_its_command_had_once() -> None:
     answers = asked(PUT, PUT)
     answers.execute(encode_request(PUT), DONE)
-    with pytest.raises(Violation, match="not the result"):
+    with pytest.raises(Violation, match="a different result"):
         answers.answer("n1", PUT, answer_to(PUT, [Outcome("ok", 8)]))
     answers.answer("n1", PUT, answer_to(PUT, [DONE]))
-    with pytest.raises(Violation, match="not the result"):
+    with pytest.raises(Violation, match="a different result"):
         answers.answer("n1", PUT, answer_to(PUT, [DONE]))
 
 
@@ -36,7 +36,7 @@ def test_a_refusal_that_says_something_about_the_data_is_a_result_too() -> None:
     swap = Cas("k", 1, 2)
     answers = asked(swap)
     told = answer_to(swap, [Outcome("mismatch", 7, 5)])
-    with pytest.raises(Violation, match="not the result"):
+    with pytest.raises(Violation, match="a different result"):
         answers.answer("n1", swap, told)
     answers.execute(encode_request(swap), Outcome("mismatch", 7, 5))
     answers.answer("n1", swap, told)
@@ -47,7 +47,7 @@ def test_nothing_is_executed_once_more_than_it_was_asked_for(request_: object) -
     answers = asked(request_)
     (command,) = map(encode_request, getattr(request_, "commands", [request_]))
     answers.execute(command, DONE)
-    with pytest.raises(Violation, match="more often than clients requested"):
+    with pytest.raises(Violation, match="more often than clients sent"):
         answers.execute(command, DONE)
 
 
@@ -66,7 +66,7 @@ def test_a_session_may_send_its_command_again_and_gets_the_same_result() -> None
     answers = asked()
     for _ in range(2):
         answers.answer("n1", Once(3, 1, PUT), answer_to(PUT, [DONE]))
-    with pytest.raises(Violation, match="not the result"):
+    with pytest.raises(Violation, match="a different result"):
         answers.answer("n1", Once(3, 2, PUT), answer_to(PUT, [DONE]))
 
 

@@ -26,7 +26,7 @@ CANDIDATE = raft("n2", Role.CANDIDATE)
 def test_a_candidate_names_the_end_of_its_log() -> None:
     request = VoteRequest(5, 10, 0, False, False)
     with pytest.raises(
-        Violation, match="a log up to 10 of term 0, but its actual log goes up to 10 of term 4"
+        Violation, match=r"index 10 \(term 0\), but its log ends at index 10 \(term 4\)"
     ):
         check_request(CANDIDATE, disk(4, 10), request)
     check_request(CANDIDATE, disk(0, 10), request)
@@ -47,7 +47,7 @@ def test_nobody_votes_for_a_log_that_is_older(
     if is_right:
         check_vote(voter, theirs, vote, CANDIDATE, its)
         return
-    with pytest.raises(Violation, match=r"n1 with a log up to .* votes for n2"):
+    with pytest.raises(Violation, match=r"n1, whose log ends .* voted for n2"):
         check_vote(voter, theirs, vote, CANDIDATE, its)
     # It has heard a leader since it decided, and its log has grown.
     check_vote(raft("n1", leader="n3"), theirs, vote, CANDIDATE, its)
@@ -60,7 +60,7 @@ def test_only_whom_the_leader_chose_is_elected_in_spite_of_it() -> None:
     elections.check_successor("n2", VoteRequest(5, 10, 4, False, True))
     elections.check_successor("n3", VoteRequest(5, 10, 4, False, False))
     for node, term in (("n3", 5), ("n2", 6)):
-        with pytest.raises(Violation, match=f"{node} asks for votes in term {term} as if"):
+        with pytest.raises(Violation, match=f"{node} requests votes in term {term} as if"):
             elections.check_successor(node, VoteRequest(term, 10, 4, False, True))
 
 
@@ -71,7 +71,7 @@ def test_a_leader_has_the_votes_of_its_own_term() -> None:
     for vote in (VoteReply(4, True, pre=False), VoteReply(5, True, pre=True)):
         elections.note("n1", "n2", vote)
     elections.note("n3", "n2", VoteReply(5, False, pre=False))
-    with pytest.raises(Violation, match="n2 leads in term 5 with the votes of n2 alone"):
+    with pytest.raises(Violation, match=r"n2 became leader of term 5 .* only n2 voted"):
         elections.check_leader(leader)
     elections.note("n3", "n2", VoteReply(5, True, pre=False))
     elections.check_leader(leader)

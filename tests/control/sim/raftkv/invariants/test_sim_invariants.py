@@ -131,7 +131,7 @@ def test_what_is_acknowledged_is_on_disk_and_stays_there() -> None:
     disk.say("n1", "n2", reply)
     disk.write("n1", Persist(5, 4, None, 2, (*disk.entries[1:], Entry(5, b"x"))))
     with pytest.raises(
-        Violation, match="acknowledged its log up to 3 in term 5, then dropped that entry"
+        Violation, match="acknowledged its log up to index 3 in term 5, then dropped that entry"
     ):
         disk.write("n1", Persist(5, 2, None, 2, (Entry(1, b"1"),)))
 
@@ -173,7 +173,7 @@ def test_a_node_that_lost_its_data_takes_no_part_before_it_knows_the_log(bug: st
         rig.system.start(node)
         rig.stage.sleep(2.0)
         told = rig.stage._watch.broken
-    assert (told is None) if bug is None else "lost its data and votes again" in str(told)
+    assert (told is None) if bug is None else "lost its data and resumed voting" in str(told)
 
 
 @pytest.mark.parametrize("bug", ["lease-across-pause", None])
@@ -192,7 +192,9 @@ def test_an_entry_that_was_changed_on_a_disk_is_seen() -> None:
     promises.find("n1", told)
     changed = kept(5)
     changed.write("n1", Persist(5, 2, None, 1, (Entry(1, b"a"), Entry(2, b"c"))))
-    with pytest.raises(Violation, match="log matching: n1 restarted with a different entry at 2"):
+    with pytest.raises(
+        Violation, match="log matching: n1 restarted with a different entry at index 2"
+    ):
         promises.find("n1", changed)
 
 
@@ -208,9 +210,9 @@ def test_terms_never_fall_in_a_log() -> None:
     invariants = Invariants()
     disk = PersistedState(BASE, HardState(3))
     entries = (Entry(2, b"a"), Entry(3, b"b"), Entry(2, b"c"))
-    with pytest.raises(Violation, match="an entry of term 2 at 3, after one of term 3"):
+    with pytest.raises(Violation, match=r"term 2 at index 3, after .* later term 3"):
         invariants.store("n1", disk, Persist(3, 3, None, 1, entries))
-    with pytest.raises(Violation, match="an entry of term 2 at 3, after one of term 3"):
+    with pytest.raises(Violation, match=r"term 2 at index 3, after .* later term 3"):
         invariants.find("n1", disk)
 
 
@@ -220,7 +222,7 @@ def test_a_follower_acknowledges_only_what_its_leader_has() -> None:
     reply = AppendReply(leader.term, 1, success=True, index=leader.log.last_index)
     cluster.invariants.say(follower, disk, leader.id, reply, leader)
     disk.entries[-1] = Entry(0, b"of another leader")
-    with pytest.raises(Violation, match=f"acknowledgements: {follower} acknowledges its log up to"):
+    with pytest.raises(Violation, match=f"acknowledgements: {follower} acknowledged index"):
         cluster.invariants.say(follower, disk, leader.id, reply, leader)
 
 
@@ -241,7 +243,7 @@ def test_a_node_follows_the_newest_members_in_its_log() -> None:
     disk = cluster.members[leader.id].disk
     cluster.invariants.govern(leader, disk)
     leader._configurations.append((leader.log.last_index, Configuration((leader.id,))))
-    with pytest.raises(Violation, match=f"{leader.id} follows the members .*: {leader.id}, but"):
+    with pytest.raises(Violation, match=f"{leader.id} uses the configuration .*: {leader.id}, but"):
         cluster.invariants.govern(leader, disk)
     leader.extend_log([Entry(leader.term, b"not on disk yet")])
     cluster.invariants.govern(leader, disk)
@@ -316,9 +318,9 @@ def test_an_answer_has_a_revision_at_which_its_key_changed() -> None:
     changed = ["a", "b", "c", "a", "a", "c"]
     for revision, key in enumerate(changed, 1):
         replica.check_answer("n1", key, revision)
-        with pytest.raises(Violation, match=f"with revision {revision}, at which {key} changed"):
+        with pytest.raises(Violation, match=rf"revision {revision} .* changed {key}"):
             replica.check_answer("n1", "d", revision)
-    with pytest.raises(Violation, match="with revision 7, at which nothing changed"):
+    with pytest.raises(Violation, match=r"revision 7 .* changed nothing"):
         replica.check_answer("n1", "c", 7)
 
 
@@ -374,7 +376,7 @@ def test_answers_of_a_whole_node_are_checked(monkeypatch: pytest.MonkeyPatch) ->
         monkeypatch.setattr(Machine, "get", lambda self, key: right(self, "k"))
         with contextlib.suppress(OSError):  # The run would end here.
             rig.get("n3", "k2")
-        assert str(rig.stage._watch.broken).startswith("answers: n3 answers a request for k2")
+        assert str(rig.stage._watch.broken).startswith("answers: n3 returned revision .* key k2")
 
 
 @pytest.mark.parametrize("bug", ["skip-fsync", None])
