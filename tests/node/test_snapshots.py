@@ -74,7 +74,7 @@ def test_a_gap_is_refused_and_everything_begins_anew() -> None:
     source.write(META, RECORDS)
     every = pieces(source, META, 100)
     target.receive(every[0])
-    with pytest.raises(CorruptSnapshot, match="follows"):
+    with pytest.raises(CorruptSnapshot, match="only 100 bytes have arrived"):
         target.receive(every[2])
     assert disk.names_now == {}
     for piece in every[:-1]:
@@ -126,7 +126,7 @@ def test_that_of_another_cluster_or_index_is_refused() -> None:
     with pytest.raises(CorruptSnapshot, match="cluster 'other'"):
         opened(disk).receive(piece)
     wrong = InstallRequest(9, 1, 8, 3, 0, piece.data, True)
-    with pytest.raises(CorruptSnapshot, match="not of 8"):
+    with pytest.raises(CorruptSnapshot, match=r"announced \(index 8"):
         opened(disk, "other").receive(wrong)
     assert disk.names_now == {}
 

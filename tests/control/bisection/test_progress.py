@@ -38,7 +38,7 @@ def test_skipped_revisions_before_it_stay_suspects():
     progress = search(9, lambda name: None if name in ("r3", "r4") else verdict(name))
     conclusion = progress.conclusion("first bad commit")
     assert conclusion.suspects == ["r3", "r4", "r5"]
-    assert conclusion.sentence.startswith("cannot decide between these 3: r3, r4, r5")
+    assert conclusion.sentence.startswith("cannot decide between these 3 revisions: r3, r4, r5")
     assert conclusion.exit_code == 3
 
 
@@ -72,7 +72,7 @@ def test_an_early_end_tells_what_is_known():
     for verdict in (Verdict.INVALID, Verdict.VALID):
         progress.next().add(verdict, "")
     early = progress.conclusion("", "interrupted").sentence
-    assert early == "cannot decide between these 3: a, b, c (interrupted)"
+    assert early == "cannot decide between these 3 revisions: a, b, c (interrupted)"
 
 
 def test_an_answer_is_confirmed_on_both_sides():
@@ -94,7 +94,9 @@ def test_a_search_that_ends_before_the_confirmation_names_nothing():
         revision.add(verdict(revision.name), "")
     conclusion = progress.conclusion("first bad commit", "interrupted")
     assert (conclusion.exit_code, conclusion.suspects) == (3, [])
-    assert conclusion.sentence.startswith("r1 may be the first bad commit, not confirmed yet")
+    assert conclusion.sentence.startswith(
+        "r1 may be the first bad commit, but this is not confirmed yet"
+    )
 
 
 def test_a_revision_that_makes_the_bug_frequent_is_not_blamed():

@@ -84,7 +84,7 @@ def test_a_number_of_moves_fits_into_a_command_and_other_specs_do_not_mention_th
         ({"moves": [{"wait_s": float("nan")}]}, "move 1: wait_s: must be from 0"),
         ({"moves": [{"also": "kill"}]}, "use the move's `away`, `restart` or `crash`"),
         ({"moves": [{"crash": "kill"}]}, "no effect without `until_file`"),
-        ({"moves": [{"away": ["pause"]}], "faults": ["kill"]}, "move 1: needs pause"),
+        ({"moves": [{"away": ["pause"]}], "faults": ["kill"]}, "move 1: needs the fault pause"),
         ({"moves": [{"until_file": "any"}]}, "`slow_files` are not available for raftkv"),
         ({"moves": [{"untill_sent": 1}]}, "untill_sent"),
     ],

@@ -148,7 +148,7 @@ def test_a_broken_promise_ends_the_run_at_that_step(folder: Path) -> None:
     assert results["checkers"]["raft"]["verdict"] == "invalid"
     assert results["duration_s"] < 10
     (finding, *_) = results["checkers"]["raft"]["findings"]
-    assert "(durability): entry 1 is committed, but on no disk" in finding["message"]
+    assert "(durability): entry 1 is committed, but is on no disk" in finding["message"]
     hints = [c["hint"] for c in results["checkers"].values() if c["verdict"] == "unknown"]
     assert hints
     assert all("--no-invariants" in hint for hint in hints), "a longer run would end here, too"

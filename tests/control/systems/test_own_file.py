@@ -237,7 +237,7 @@ def test_damage_that_lasts_is_not_among_all_faults(db: Write) -> None:
     [
         (
             {"damages": ["lose-data"]},
-            "corrupt: .*: lose-data: only works for systems with .* data_files",
+            "corrupt: .*: lose-data: .* only works for systems with .*data_files",
         ),
         ({"files": ["log"]}, "files: log: Db has names with wildcards, such as '\\*.log'"),
     ],

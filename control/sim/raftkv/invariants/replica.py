@@ -135,7 +135,7 @@ class Replica:
             return
         if first is not None and outcome != first:
             raise Violation(
-                f"exactly-once sessions: a retry of {name} returned {outcome}, but the first "
+                f"exactly-once sessions: {name} returned {outcome} on a retry, but the first "
                 f"attempt returned {first}"
             )
         self._answers[once.session, once.seq] = outcome

@@ -164,7 +164,9 @@ class TestHosts:
     def test_a_host_without_an_address_or_with_a_loopback_one_is_refused(self, home: Path) -> None:
         (home / ".ssh" / "config").write_text("Host n1\n  HostName 127.0.0.1\n")
         env = SshEnvironment(("n1",), home, print)
-        with pytest.raises(MachineError, match=r"n1: the host 127\.0\.0\.1 is 127\.0\.0\.1 here"):
+        with pytest.raises(
+            MachineError, match=r"n1: the host 127\.0\.0\.1 resolves to 127\.0\.0\.1"
+        ):
             env.provision()
         env.destroy()
         (home / ".ssh" / "config").write_text("Host n1\n  HostName no-such-host.invalid\n")

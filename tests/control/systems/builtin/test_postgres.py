@@ -210,7 +210,8 @@ def test_there_is_one_node_unless_somebody_asks_for_more() -> None:
 
 def test_faults_between_nodes_are_refused_by_name_and_left_out_of_all() -> None:
     with pytest.raises(
-        UsageError, match="partition: not supported with --system postgres: it needs 2 nodes"
+        UsageError,
+        match="partition: not supported with --system postgres: this fault needs 2 nodes",
     ):
         resolve({"system": "postgres", "faults": ["partition"]})
     assert resolve({"system": "postgres", "faults": ["all"], "time_limit": 300}).nodes == 1

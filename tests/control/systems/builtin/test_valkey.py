@@ -58,7 +58,10 @@ def test_the_program_on_path_runs_unless_a_version_is_chosen(
 
 @pytest.mark.parametrize(
     ("options", "hint"),
-    [({}, "or install valkey-server so that it is on PATH"), ({"version": "9.0.3"}, "one: [^;]*")],
+    [
+        ({}, "or install valkey-server so that it is on PATH"),
+        ({"version": "9.0.3"}, "one of them[^;]*"),
+    ],
 )
 def test_what_to_do_without_a_program_for_conda_forge(
     bin_dir: Path, options: dict[str, str], hint: str

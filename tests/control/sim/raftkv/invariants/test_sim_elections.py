@@ -60,7 +60,7 @@ def test_only_whom_the_leader_chose_is_elected_in_spite_of_it() -> None:
     elections.check_successor("n2", VoteRequest(5, 10, 4, False, True))
     elections.check_successor("n3", VoteRequest(5, 10, 4, False, False))
     for node, term in (("n3", 5), ("n2", 6)):
-        with pytest.raises(Violation, match=f"{node} requests votes in term {term} as if"):
+        with pytest.raises(Violation, match=f"{node} requests votes in term {term} as the target"):
             elections.check_successor(node, VoteRequest(term, 10, 4, False, True))
 
 

@@ -99,7 +99,9 @@ def test_nobody_can_be_elected_without_what_is_committed(has_own: bool) -> None:
     for name, entries in logs.items():
         disks[name].write(name, Persist(4, len(entries), None, 1, entries))
     cluster.invariants.committed += [(first, 1), (old, 4)]
-    can_be_lost = pytest.raises(Violation, match="leader completeness: 2 is committed, but n5")
+    can_be_lost = pytest.raises(
+        Violation, match="leader completeness: entry 2 is committed, but n5"
+    )
     with contextlib.nullcontext() if has_own else can_be_lost:
         cluster.invariants.is_there_to_stay(cluster.up("n1"), [2], disks, [cluster.initial])
 
@@ -302,7 +304,7 @@ def test_what_a_snapshot_lacks_of_the_sessions_is_seen() -> None:
     wrong = Machine.restored(right.freeze().records())
     wrong.sessions.by_id[1].kept.clear()
     assert wrong.state_hash == right.state_hash
-    with pytest.raises(Violation, match=r"n1 remembers .* of session 1 at 2"):
+    with pytest.raises(Violation, match=r"n1 has .* for session 1 at index 2"):
         replica.compare("n1", 2, wrong)
 
 
@@ -334,7 +336,7 @@ def test_a_read_is_confirmed_by_a_majority_that_followed_its_leader_after_it_beg
 
     for of_no_use in (AppendReply(2, 0, success=False, index=0), VoteReply(1, True, False)):
         confirmations.note("n3", of_no_use)
-        with pytest.raises(Violation, match="reads: n1 answers"):
+        with pytest.raises(Violation, match="reads: n1 answered"):
             answers()
     confirmations.note("n3", AppendReply(1, 2, success=False, index=5))
     answers()
@@ -376,7 +378,9 @@ def test_answers_of_a_whole_node_are_checked(monkeypatch: pytest.MonkeyPatch) ->
         monkeypatch.setattr(Machine, "get", lambda self, key: right(self, "k"))
         with contextlib.suppress(OSError):  # The run would end here.
             rig.get("n3", "k2")
-        assert str(rig.stage._watch.broken).startswith("answers: n3 returned revision .* key k2")
+        assert str(rig.stage._watch.broken).startswith(
+            "answers: n3 returned revision 5 for the key k2"
+        )
 
 
 @pytest.mark.parametrize("bug", ["skip-fsync", None])
