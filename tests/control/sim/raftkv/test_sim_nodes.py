@@ -198,7 +198,7 @@ def test_a_cluster_that_stays_stuck_breaks_a_promise(
         in told
     )
     assert "n2 is running, follower in term" in told
-    assert "connected from n" in told
+    assert "connections from n" in told
 
 
 def test_a_fault_that_nodes_never_let_undo_breaks_a_promise_but_an_error_of_labrys_does_not(
