@@ -220,7 +220,7 @@ def _read(path: Path) -> File | Folder:
             return File(path.read_bytes(), _portable(facts.st_mode))
         is_special = facts is not None and not stat.S_ISDIR(facts.st_mode)
         if is_special or str(path) in ("/", *_OF_MACHINE) or path.parts[1] in ("proc", "sys"):
-            raise UsageError("which is a socket, a device or a folder of the running machine")
+            raise UsageError("which is a socket, a device or a system folder of the host")
         return _snapshot(path, [] if facts is None else _listed(path))
     except OSError as error:
         raise UsageError(f"but {error.filename} cannot be read: {error.strerror}") from error

@@ -114,7 +114,7 @@ def _argv(given: Model, config: Model) -> tuple[str, ...]:
     else:
         argv = (*(config.get("Entrypoint") or ()), *(command or config.get("Cmd") or ()))
     if not argv:
-        raise UsageError("has no command, and neither has its image; give it one")
+        raise UsageError("has no command, and its image defines none; set `command`")
     return argv
 
 
