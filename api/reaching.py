@@ -18,5 +18,7 @@ def reached(state: str) -> None:
     """
     line = f"labrys: reached {state}"
     if REACHED.fullmatch(line) is None:
-        raise ValueError(f"the name of a state has letters, digits and ./:-_, not {state!r}")
+        raise ValueError(
+            f"a state name may contain only letters, digits and ./:-_, but got {state!r}"
+        )
     print(line, file=sys.stderr, flush=True)

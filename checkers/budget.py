@@ -54,9 +54,9 @@ class Budget:
         self.moves += moves
         if self._moves_max is not None and self.moves > self._moves_max:
             raise BudgetSpent(
-                f"{self._moves_max} moves of the search",
-                "judge it again with labrys check --moves; or use more keys, fewer operations a "
-                "key, or distinct values",
+                f"{self._moves_max} search moves",
+                "check again with a higher limit (labrys check --moves), or use more keys, fewer "
+                "operations per key, or distinct values",
             )
         self._until_poll -= moves
         if self._until_poll < 0:

@@ -61,7 +61,7 @@ class ByKey:
         if initial is not None and not self.has_start:
             raise ValueError(f"{self.name} starts empty: drop initial")
         if level is not None and level not in self.levels:
-            known = ", ".join(self.levels) or "there is only one, leave it out"
+            known = ", ".join(self.levels) or "its default level only (omit the level)"
             raise ValueError(f"no level {level!r} of {self.name}: choose from {known}")
         self.level = level or (self.levels[0] if self.levels else None)
 
@@ -114,7 +114,8 @@ class ByKey:
                     return CheckResult(
                         Verdict.ERROR,
                         f"the history does not fit {self.name}: {error}",
-                        hint="choose another model, or say how the history is keyed",
+                        hint="choose another model, or use --keyed or --no-keyed to specify "
+                        "whether the values contain keys",
                     )
                 judge = self._judge_in(history)
                 for key, of_one in history.operations_by_key().items():
@@ -235,7 +236,8 @@ def combined(
         summary = f"{len(worst)} of {total} keys {verdict}: {named}{more}"
     if missing:
         summary += (
-            f"; {counted(len(missing), 'key')} saw too little ({next(iter(missing.values()))})"
+            f"; {counted(len(missing), 'key')} had too little evidence "
+            f"({next(iter(missing.values()))})"
         )
     findings = [
         finding for key, one in worst.items() for finding in of_key(key, one.findings[:TOLD_MAX])

@@ -91,13 +91,19 @@ def checker_for(
     if level is not None and model not in _TRANSACTIONS:  # their levels have several names
         if not levels_of(model):
             with_levels = ", ".join(name for name in names() if levels_of(name))
-            raise ValueError(f"{model} has one level: drop level; these have more: {with_levels}")
+            raise ValueError(
+                f"{model} has only one consistency level: drop level, or use a model that has "
+                f"several: {with_levels}"
+            )
         _one_of("level", level, levels_of(model))
     if initial is not None and not has_start(model):
         raise ValueError(f"{model} starts empty: drop initial")
     if model not in _NIL_MODELS:
         if nil_read == "any":
-            raise ValueError(f"a read of null has only one meaning for {model}: drop nil_read")
+            raise ValueError(
+                f"nil_read does not apply to {model}, where a read of null has only one meaning: "
+                "drop nil_read"
+            )
         nil_read = None
     if failed_cas is not None and model not in _CAS_MODELS:
         raise ValueError(f"{model} has no cas: drop failed_cas")
@@ -147,19 +153,19 @@ def _own(
         raise ValueError(f"{model.__name__} reads its operations itself: drop {unused[0]}")
     if not isinstance(model, type) or not issubclass(model, Model):
         raise ValueError(
-            f"{model!r:.100} is no model: write a class that inherits from Model, or pass a plain "
-            "class to Workload.of(CLIENT, model=CLASS)"
+            f"{model!r:.100} is not a model: write a class that inherits from Model, or pass a "
+            "plain class to Workload.of(CLIENT, model=CLASS)"
         )
     if issubclass(model, Narrating):
         if initial is not None:
-            raise ValueError(f"{model.__name__} sets its first state itself: drop initial")
+            raise ValueError(f"{model.__name__} defines its own initial state: drop initial")
         return model.checker(all_keys=all_keys)
     make: Callable[..., Model] = model
     try:
         made = make() if initial is None else make(initial=initial)
     except Exception as error:
         where = place_of(model, "__init__")
-        raise ValueError(f"{where}: {model.__name__} cannot be made: {error}") from error
+        raise ValueError(f"{where}: {model.__name__} cannot be instantiated: {error}") from error
     for member, mistake in mistakes(made):
         raise ValueError(f"{place_of(model, member)}: {model.__name__}: {mistake}")
     return Linearizable(made, all_keys=all_keys)

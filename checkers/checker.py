@@ -115,8 +115,10 @@ def judged(checker: Checker, history: History, evidence: Evidence) -> CheckResul
     if result.verdict is Verdict.VALID and is_untimed and needs_time:
         return CheckResult(
             Verdict.UNKNOWN,
-            f"{result.summary}; but there are no invocations, so nothing is known of real time",
-            hint="ask for a level without real time, such as strong-session-serializable",
+            f"{result.summary}; but the history has no invocations, so the real-time order is "
+            "unknown",
+            hint="choose a level that does not require real-time order, such as "
+            "strong-session-serializable",
         )
     return result
 
@@ -131,8 +133,8 @@ def _about_real_time(history: History) -> Doubt:
         ]
         return History(events, monotonic=False)
 
-    reason = "there are no invocations, so nothing is known of real time"
-    return Doubt(reason, "record them, or use list-append or rw-register", at_once, True)
+    reason = "the history has no invocations, so the real-time order is unknown"
+    return Doubt(reason, "record the invocations, or use list-append or rw-register", at_once, True)
 
 
 def run_checker(checker: Checker, history: History, evidence: Evidence) -> CheckResult:
@@ -157,7 +159,7 @@ def _run_within_memory(checker: Checker, history: History, evidence: Evidence) -
         return CheckResult(
             verdict=Verdict.ERROR,
             summary="a value is nested too deeply",
-            hint="the history is to hold plainer values",
+            hint="use less deeply nested values in the history",
         )
     except MemoryError:
         raise

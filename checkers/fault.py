@@ -62,7 +62,7 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
 def _event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:
     """Return `FaultEvent.at` in words that continue "killed"."""
     if "place" not in at:
-        return f"after waiting in vain for the event {at.get('event')}"
+        return f"after the wait for the event {at.get('event')} timed out"
     event, place = str(at.get("event")), str(at["place"])
     if is_brief and event in _WAY_THERE:
         place = _WAY_THERE[event].sub("", place)

@@ -439,7 +439,8 @@ def _happened(invoke: Op, end: Op, position: int) -> Op:
 def without_effect(end: Op, position: int = 0) -> HistoryError:
     """Return the error for an ok with `false`, which is how many databases say: not done."""
     return HistoryError(
-        f"op {end.index}: {end.f} ended ok with false: if it had no effect, its type is fail",
+        f"op {end.index}: {end.f} ended ok with false: if it had no effect, record it with the "
+        "type fail",
         position,
         op_index=end.index,
     )
@@ -484,7 +485,8 @@ def _about_values(history: History, answer: Op, clients: Mapping[int, int] | Non
     return Doubt(
         f"op {answer.index}: {answer.f} ended ok with {str(answer.value)[:40]}, which is not the "
         "value that it was invoked with",
-        "leave the value out where an ok only repeats what the database answered",
+        "omit the value from ok events if it is only the database's reply and not the value that "
+        "was written",
         as_invoked,
         only_invalid=True,
     )
@@ -506,8 +508,8 @@ def _misused(
             position,
         )
     return HistoryError(
-        f"{where} invokes {op.f} after its op {crashed[op.process].index} ended in info: "
-        "a process is not used again then",
+        f"{where} invokes {op.f} after its op {crashed[op.process].index} ended in info: a "
+        "process id must not be reused after an unknown outcome",
         position,
     )
 

@@ -150,7 +150,7 @@ def unwritten_kind(failed: Operation | None) -> str:
 
 def before_it_began(found: str, cause: Operation, done: str) -> str:
     """Return that a client `found` a value before another one began to have it `done`: to `write
-    it`, or to `put it in`."""
+    it`, or to `enqueue it`."""
     return f"{found}, before {client(cause)} began to {done}{began_at(cause)}."
 
 

@@ -24,8 +24,8 @@ def test_page_is_what_the_code_says() -> None:
         "### `restart-storm`",
         "| `jitter` | `float` | `0.3` | Random variation, as a fraction of the delay: 0.3 means "
         "up to 30 % longer or shorter. |",
-        "| `coverage` | Every kind of fault that was asked for must have been seen to take effect, "
-        "else unknown. |",
+        "| `coverage` | Checks that every requested kind of fault took effect. If not, the verdict "
+        "is unknown. |",
     ],
 )
 def test_page_has_what_is_looked_for(line: str) -> None:

@@ -69,7 +69,7 @@ def mistakes(workload: Workload[Any]) -> Iterator[str]:
     if unlisted and unmade:  # one of them alone may be intended, or rare
         yield (
             f"its generators produce {unlisted[0]!r}, which is not listed in reads or writes, and "
-            f"never produce {unmade[0]!r}, which is listed"
+            f"never produce the listed {unmade[0]!r}; check the spelling"
         )
     if not isinstance(workload.model, str):
         yield from _misfits(workload, ops)

@@ -39,7 +39,7 @@ class MessagesClient(QueueClient):
 MESSAGES: Final = msgspec.structs.replace(
     QUEUE,
     name="messages",
-    description="messages are put into many queues and taken out again; none may be lost",
+    description="messages are enqueued to and dequeued from many queues; none may be lost",
     client=MessagesClient,
     needs=frozenset({"enqueue", "dequeue"}),
     level=lambda options: "at-least-once",

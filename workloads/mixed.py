@@ -138,8 +138,8 @@ def _reads_only(op: Op) -> bool:
 MIXED = Workload(
     name="mixed",
     description=(
-        "all operations, on keys whose values change type; results and refusals must be "
-        "linearizable"
+        "every kind of operation runs on keys whose values change type; results and errors must "
+        "be linearizable"
     ),
     model="mixed",
     reads=frozenset({"read"}),

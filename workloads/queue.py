@@ -126,7 +126,8 @@ def drain(options: QueueOptions, concurrency: int, recorded: Iterable[Op]) -> So
 
 QUEUE = Workload(
     name="queue",
-    description="values are put into many queues and taken out again; each must come out once",
+    description="values are enqueued to and dequeued from many queues; each must be dequeued "
+    "exactly once",
     model="total-queue",
     reads=frozenset(),
     writes=frozenset({"enqueue", "dequeue"}),

@@ -73,7 +73,10 @@ def _without_cas(op: Op) -> Op:
 def _validate(options: RegisterOptions, concurrency: int) -> None:
     workload.validate(options, concurrency)
     if workload.level(options) is not None and options.values is Values.SMALL:
-        raise ValueError("level=eventual has to know which write a read saw: drop values=small")
+        raise ValueError(
+            "level=eventual needs distinct values to identify which write a read saw: drop "
+            "values=small"
+        )
 
 
 READ_WRITE: Final[Workload[RegisterOptions]] = msgspec.structs.replace(

@@ -49,7 +49,7 @@ class ModelChecker(Linearizable):
         result = super().check(history, evidence)
         for finding in result.findings:
             if finding.kind == _MISTAKE:
-                hint = "the mistake is in the model or the client, so the service was not judged"
+                hint = "the mistake is in the model or the client, so the service was not checked"
                 return CheckResult(Verdict.ERROR, finding.message, hint)
         if result.verdict is Verdict.INVALID:
             return msgspec.structs.replace(result, hint=self._hint(result, evidence))
@@ -62,7 +62,7 @@ class ModelChecker(Linearizable):
         if isinstance(decided, Survived):
             return Judged(Verdict.VALID)
         if isinstance(decided, GaveUp):
-            hint = "let fewer calls go to one object: a smaller ops_per_key, or a parameter `key`"
+            hint = "send fewer calls to each object: lower ops_per_key, or add a `key` parameter"
             return msgspec.structs.replace(_undecided(subject, decided), hint=hint)
         if self._shares_id(subject):  # the promises checker reports that, which is the cause
             return Judged(Verdict.UNKNOWN, hint="the service gave two objects the same id")
@@ -104,13 +104,13 @@ class ModelChecker(Linearizable):
             )
         used = {one.key for one in self._history.operations if one.is_ok}
         if len(result.data["invalid_keys"]) == len(used) >= _SUSPICIOUS_MIN:
-            return "every object fails, so check that the model says what you mean"
+            return "every object fails the check, so make sure that the model itself is correct"
         first_fault_ns = min((event.time for event in evidence.faults), default=FOREVER)
         for finding in result.findings:
             if self._is_undisturbed(finding, first_fault_ns):
                 return (
                     f"no fault and no concurrent call is involved in op {max(finding.ops)}, so "
-                    "first check that the model says what you mean"
+                    "first make sure that the model itself is correct"
                 )
         return None
 
@@ -151,7 +151,7 @@ class ModelChecker(Linearizable):
             seen = {promise.refusal_in(each.completion) for each in self._history.operations}
             if is_unknown and outcome.refusal is not ANY and outcome.refusal not in seen:
                 return (
-                    f"refuses with the code {outcome.refusal!r} where the client has "
+                    f"refuses with the code {outcome.refusal!r} where the client reports "
                     f"{response.refusal!r}; use the same code in both"
                 )
         if outcome.refusal is not None or response.refusal is not None:
@@ -170,8 +170,8 @@ class ModelChecker(Linearizable):
             usual = [field for field in sorted(extra) if self._always(name, _has(field))]
             if usual and extra.isdisjoint(promise.model_fields):
                 return (
-                    f"does not know the field {usual[0]!r}, which the responses have; add it, or "
-                    "return containing(...) with the fields that the model knows"
+                    f"does not return the field {usual[0]!r}, which the responses have; add it, "
+                    "or return containing(...) with the fields that the model knows"
                 )
         return None
 

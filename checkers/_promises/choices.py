@@ -22,7 +22,7 @@ def choose(options: Iterable[_T]) -> _T:
     branch = _current("choose")
     listed = list(islice(options, CHOICES_MAX + 1))
     if not listed:
-        raise ValueError("there is nothing to choose from; handle that case before choose()")
+        raise ValueError("choose() was given no options; handle the empty case before calling it")
     if isinstance(options, Set):
         listed.sort(key=repr)
     return listed[branch.decide(len(listed))]
@@ -66,7 +66,9 @@ class NewId:
         return "<a new id>"
 
     def __str__(self) -> str:
-        raise TypeError("an id from new_id() has to be stored and returned as it is")
+        raise TypeError(
+            "an id from new_id() cannot be converted to a string; store and return it unchanged"
+        )
 
 
 class Branch:

@@ -38,12 +38,13 @@ EVENTUALLY_WITHIN_S: Final = 10.0
 _REFUSED_CHECK: Final = "refused-check"
 _NEVER_HELD: Final = "never-held"
 _UNDECLARED: Final = (
-    "if this error means that the service refused the call, let the client raise DefiniteError for "
-    "it (with JsonClient: refusals={STATUS: CODE})"
+    "if this error means that the service refused the call, make the client raise DefiniteError "
+    "for it (with JsonClient: refusals={STATUS: CODE})"
 )
 _WHOLE_RESPONSE: Final = "the @creates method returned a whole response; return only the id"
 _HINTS: Final = {
-    kinds.DUPLICATED: "if equal arguments may get the same id, draw them with unique()",
+    kinds.DUPLICATED: "if the service may return the same id for equal arguments, generate the "
+    "arguments with unique()",
     _REFUSED_CHECK: "if a correct service may refuse here, catch the DefiniteError in the method, "
     "or pass its code to Workload.of as transient=[...]",
     _NEVER_HELD: "if a correct service may take longer, raise --option eventually_within_s",
@@ -144,7 +145,7 @@ class _Kept:
             if (result := operation.value[RETURNED]) is not None:
                 self._mistake = self._mistake or (
                     f"{method.where}: {method.name} returned {shown(result)}, which nothing "
-                    f"checks; an @{method.kind} states its promise with `assert`"
+                    f"checks; an @{method.kind} must check its condition with `assert`"
                 )
             if self._waiting.pop(call, None):
                 self._progress_ns = max(self._progress_ns, end.time)
@@ -180,7 +181,7 @@ class _Kept:
 
     def result(self) -> CheckResult:
         if self._mistake is not None:
-            hint = "the mistake is in the client, so the service was not judged"
+            hint = "the mistake is in the client, so the service was not checked"
             return CheckResult(Verdict.ERROR, self._mistake, hint)
         late = [each for each in self._waiting.values() if self._is_late(each)]
         for operation in late:
@@ -212,7 +213,7 @@ class _Kept:
         for operation in self._unanswered.values():
             end = ended(operation)
             yield (
-                f"{with_object(operation)} got no answer after the recovery; it ended with "
+                f"{with_object(operation)} got no response after the recovery; it ended with "
                 f"{error_code(end)}{_example(end)}",
                 _WHOLE_RESPONSE
                 if isinstance(operation.invoke.value.get(KEY), dict)
@@ -220,7 +221,7 @@ class _Kept:
             )
         for operation in self._waiting.values():
             yield (
-                f"the run ended while it waited for {with_object(operation)}",
+                f"the run ended while waiting for {with_object(operation)}",
                 "the service was still catching up; lower --rate, or raise healthy_within_s",
             )
         for method in self._promise.of_kind(*CHECKS) if self._has_final_phase else ():

@@ -180,7 +180,7 @@ class PlainModel(Narrating):
         for outcome in outcomes:
             candidates = _candidates(outcome.result, response or Response(None, None)).values()
             if old := [each for some in candidates for each in some if each in outcome.state.ids]:
-                return f"{text}, and the id {shown(old[0])} was given out before"
+                return f"{text}, and the id {shown(old[0])} had already been issued"
         return text
 
     def expected(self, action: Action, state: Hashable) -> list[Outcome]:
@@ -199,7 +199,7 @@ class PlainModel(Narrating):
         problem = (
             f"{call.method.name} was called for an object that "
             + ("was not created yet" if states[0] is NOT_CREATED else "was already created")
-            + ", and the model cannot say what happens then"
+            + ", and the model does not define that case"
         )
         self.mistake = self.mistake or PromiseError(problem, call.method.where)
         return _ILLEGAL

@@ -203,15 +203,16 @@ class Objects:
         try:
             return Outcome(self._state_of(instance, state, branch), result)
         except (pickle.PicklingError, TypeError, RecursionError) as error:
-            return self._mistake(state, call, f"left a state that cannot be copied ({error})")
+            return self._mistake(state, call, f"produced a state that cannot be copied ({error})")
 
     def _checked(self, state: State, call: Call, names: Mapping[NewId, Any]) -> list[Outcome]:
         """Return the outcomes, or a mistake if the model does not behave like a function."""
         first, second = self._branches(state, call, names), self._branches(state, call, names)
         if self._summary(first) != self._summary(second):
             problem = (
-                "did two different things in the same state. A model must not use a clock, random "
-                "numbers or global variables; use ANY, choose() or new_id() for what it cannot know"
+                "behaved differently in two identical calls from the same state. A model must not "
+                "use a clock, random numbers or global variables; use ANY, choose() or new_id() "
+                "for what it cannot know"
             )
             return [self._mistake(state, call, problem)]
         if not call.is_query or names:

@@ -191,5 +191,5 @@ def _simpler(value: Any) -> Any:
     if isinstance(value, Collection) or hasattr(type(value), "keys"):
         return list(value)
     if inspect.isawaitable(value):
-        raise TypeError("that is not a result yet; an `await` is missing")
+        raise TypeError("the value is an awaitable; an `await` is missing")
     raise TypeError(f"an object of the type {type(value).__name__} is not a JSON value")

@@ -66,5 +66,5 @@ def _lines(path: Path) -> Iterator[_Line]:
             except (ValueError, RecursionError) as error:
                 raise HistoryError(
                     f"{path}:{number}: damaged: {error}; delete this file to check the history "
-                    "alone"
+                    "without it"
                 ) from None

@@ -30,10 +30,11 @@ from labrys.checkers.wording import key_name, place
 UNTRUE_REFUSAL: Final = "untrue-refusal"
 _WRONG_RESPONSE: Final = "wrong-response"
 _HINTS: Final = {
-    UNTRUE_REFUSAL: "mismatch, not-found and wrong-type are claims about the data; a client "
-    "that only lost a race between two requests should raise DefiniteError('conflict')",
+    UNTRUE_REFUSAL: "the errors mismatch, not-found and wrong-type are checked against the stored "
+    "data; if the client only lost a race between two requests, raise DefiniteError('conflict') "
+    "instead",
     "add": "add must return the new sum, or None if the store does not report it",
-    "txn": "if the transactions of the system may read old data, declare its transaction_level",
+    "txn": "if the system's transactions may read stale data, set transaction_level in its class",
 }
 
 
@@ -164,11 +165,11 @@ class _Report:
                 msgspec.structs.replace(one, key=one.data["key"])
                 for one in sorted(self._tally.findings(()), key=lambda one: one.moment or 0)
             )
-            summary = f"{counted(wrong, 'response')} that no correct store gives"
+            summary = f"{counted(wrong, 'response')} that no correct store would return"
             return CheckResult(Verdict.INVALID, summary, self._hint, findings, data)
         if self.count and self._unrecorded is not None:
             reason = f"the calls of op {self._unrecorded.call} were not recorded"
-            self.doubt(reason, "let the run come to its end, and keep its files as they are")
+            self.doubt(reason, "let the run finish, and do not change its files")
         if self._doubt is not None:
             return CheckResult(Verdict.UNKNOWN, *self._doubt, data=data)
         return CheckResult(Verdict.VALID, f"{counted(self.count, noun)} checked", data=data)

@@ -40,7 +40,7 @@ class InOrder(Model):
         if isinstance(turn := action.arg, _Turn):
             now, following = (turn.operation, turn.place), (turn.operation, turn.place + 1)
             if turn.place and now not in turns:
-                return Illegal("an earlier call of its operation comes first")
+                return Illegal("an earlier call of the same operation must come first")
             turns = (turns - {now}) | (set() if turn.is_last else {following})
         held = self._store.step(held, _plain(action))
         return held if isinstance(held, Illegal) else (held, turns)

@@ -88,7 +88,9 @@ class CallSearch:
             own = [one for one in self._made if one.operation is made.operation]
             calls = ", then ".join(in_words(one.call) for one in own)
             return Impossible(
-                made, f"no correct store gives its client this sequence: {calls}", own
+                made,
+                f"no correct store would give one client this sequence of responses: {calls}",
+                own,
             )
         number = self._culprit(stuck)
         if number == stuck.step and stuck.dead_ends:

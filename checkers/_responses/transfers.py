@@ -122,7 +122,8 @@ def _tell(
     ]
     tally.tell(
         "wrong-balance",
-        f"Wrong balance: {answered(read, found)}, but the transfers so far leave {allowed}.",
+        f"Wrong balance: {answered(read, found)}, but after the transfers so far the balance must "
+        f"be {allowed}.",
         [read.call, *(one.call for one in latest)],
         [*proof, ended(read, f"shows {found}")],
         moment=read.ret,

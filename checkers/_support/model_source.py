@@ -40,8 +40,8 @@ def mistakes(model: Model) -> Iterator[tuple[str, str]]:
     if not model.observers and type(model).observes is Model.observes:
         yield (
             "observers",
-            "`observers` is empty, so no history could be valid: name the operations whose "
-            'outcome says something about the state, such as frozenset({"read"})',
+            "`observers` is empty, so no history could be valid: list the operations whose "
+            'results reveal the state, such as frozenset({"read"})',
         )
 
 

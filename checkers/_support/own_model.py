@@ -36,9 +36,9 @@ _HOOKS: Final = (
     "unseen", "blurred", "states", "parts", "distinct", "observes", "needs", "leaves",
 )  # fmt: skip
 _NO_RESULT: Final = (
-    "an operation with an unknown outcome has no result: in `action`, use `operation.value` only "
-    "if `operation.is_ok` and None otherwise, and let `step` apply the operation without a check "
-    "of its result when that is None"
+    "an operation with an unknown outcome has no result: in `action`, use `operation.value` if "
+    "`operation.is_ok` and None otherwise; in `step`, apply the operation but skip the result "
+    "check when the result is None"
 )
 _RETURN: Final = "`step` must return the next state, or Illegal(reason)"
 _IMMUTABLE: Final = (
@@ -324,7 +324,10 @@ class GuardedModel(Model):
                 )
                 advice = "convert the result in `action`: a list never equals a tuple or a set"
             elif action.f not in self.observers:
-                is_same, advice = True, f"add {action.f!r} to `observers`, or it gets no result"
+                is_same, advice = (
+                    True,
+                    f"add {action.f!r} to `observers`; only observers receive their result",
+                )
             else:
                 is_same = not isinstance(expected, str) and _text(expected) == action.result
                 advice = _AS_TEXT
@@ -347,7 +350,7 @@ class GuardedModel(Model):
             except (HistoryError, RecursionError, MemoryError):
                 raise
             except Exception as error:
-                advice = f"correct `{name}`, or remove it if it is not meant for labrys"
+                advice = f"fix `{name}`, or rename it if labrys is not meant to call it"
                 raise self._raised(name, error, "", advice) from error
 
         return hook

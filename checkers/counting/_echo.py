@@ -12,7 +12,7 @@ from labrys.checkers.wording import answered, shown
 
 
 class Echo(ByKey):
-    """Does every `echo` that succeeds return its own value?"""
+    """Checks that every successful `echo` returns the value that was sent."""
 
     name = "echo"
     functions: ClassVar[Mapping[str, str]] = {"echo": "echo"}

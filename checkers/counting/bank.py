@@ -25,7 +25,7 @@ _KINDS = ("wrong-total", "unknown-account", "missing-account", "negative-balance
 
 
 class Bank(ByKey):
-    """Does every read show all accounts with the same total, and no balance below zero?
+    """Checks that every read shows all accounts, the same total, and no negative balance.
 
     With `overdrafts` a balance may be below zero. A read returns {account: balance}, or a list of
     [account, balance]; a `transfer` is {"from", "to", "amount"}, and fails when the money is not
@@ -54,8 +54,8 @@ class Bank(ByKey):
         elif initial is not None:
             if type(initial) is not int:
                 raise ValueError(
-                    f'a bank starts with a total or with {{"account": balance}}, '
-                    f"not {json_text(initial)}"
+                    'the initial value of a bank must be a total or {"account": balance}, not '
+                    f"{json_text(initial)}"
                 )
             self._total = initial
 
@@ -95,8 +95,8 @@ class Bank(ByKey):
             elif found != total:
                 tally.tell(
                     "wrong-total",
-                    f"Wrong total: {answered(operation, f'balances that come to {found}')}, not to "
-                    f"{total} as at {total_of} ({found - total:+}).\n"
+                    f"Wrong total: {answered(operation, f'balances that sum to {found}')}, but "
+                    f"the total was {total} at {total_of} ({found - total:+}).\n"
                     f"{json_text(balances)[:_BALANCES_CHARS_MAX]}",
                     [operation.call],
                     _proof(operations, operation, found, total),
@@ -131,7 +131,7 @@ def _proof(
     before = [other for other in right if (other.ret or 0) < read.call]
     after = [other for other in right if other.call > (read.ret or 0)]
     for other in before[-1:]:
-        yield ended(other, f"the last read before it, with a total of {total}")
+        yield ended(other, f"the last correct read before the wrong one, with a total of {total}")
     under_way = [
         other
         for other in operations
@@ -141,11 +141,11 @@ def _proof(
         and (other.ret is None or other.ret > read.call)
     ]
     for other in under_way[-_UNDER_WAY_MAX:]:
-        yield began(other, "a transfer that was under way")
+        yield began(other, "a transfer that was in flight")
     told = json_text(read.value)[:_BALANCES_CHARS_MAX]
     yield ended(read, f"read a total of {found}, {found - total:+} off: {told}")
     for other in after[:1]:
-        yield ended(other, f"the first read after it with {total} again")
+        yield ended(other, f"the next read with the correct total of {total}")
 
 
 def _used(operations: Sequence[Operation]) -> frozenset[str]:
@@ -185,8 +185,10 @@ def _look(
     """Look at the accounts of one read."""
     ops = [read.call]
     for name in sorted(balances.keys() - accounts):
-        message = f"Unknown account: {answered(read, f'account {shown(name)}')}, which is none."
-        fact = ended(read, f"shows account {json_text(name)}, which is none")
+        message = (
+            f"Unknown account: {answered(read, f'account {shown(name)}')}, which does not exist."
+        )
+        fact = ended(read, f"shows account {json_text(name)}, which does not exist")
         tally.tell("unknown-account", message, ops, [fact], moment=read.ret)
     for name in sorted(accounts - {n for n, balance in balances.items() if balance is not None}):
         fact = ended(read, f"lacks account {json_text(name)}")

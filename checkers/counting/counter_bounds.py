@@ -23,7 +23,7 @@ _UNDER_WAY_MAX: Final = 5
 
 
 class CounterBounds(ByKey):
-    """Does every read return a sum that was possible at some moment of it?"""
+    """Checks that every read returns a sum that was possible at some moment during the read."""
 
     name = "counter-bounds"
     has_start = True
@@ -115,8 +115,8 @@ def _judge_read(
         kind, bound = ("Too low", "least") if action.result < low else ("Too high", "most")
         tally.tell(
             "out-of-bounds",
-            f"{kind}: {answered(read, str(action.result))}, but the counter was at "
-            f"{bound} {low if action.result < low else high} all the while.",
+            f"{kind}: {answered(read, str(action.result))}, but the counter was at {bound} "
+            f"{low if action.result < low else high} throughout the read.",
             [read.call],
             proof,
             moment=index,
@@ -142,12 +142,14 @@ def _proof(
     under_way = [(o, by) for o, by in changes if o.ret is None or o.ret > read.call]
     if certain:
         last, by = max(certain, key=lambda change: change[0].ret or 0)
-        yield ended(last, f"the last change before the read was acknowledged: {by:+}")
+        yield ended(last, f"acknowledged a change of {by:+}, the last one before the read")
     for change, by in under_way[-_UNDER_WAY_MAX:]:
-        yield began(change, f"a change by {by:+} that may be in it, or not")
+        yield began(change, f"a change of {by:+} that the read may or may not include")
     yield began(
         read,
-        f"began to read: {len(certain)} changes that come to {sum(by for _, by in certain):+} had "
-        f"been acknowledged, and {len(under_way)} others were under way",
+        f"began to read: {len(certain)} changes that sum to {sum((by for _, by in certain)):+} "
+        f"had been acknowledged, and {len(under_way)} others were in flight",
     )
-    yield ended(read, f"read {json_text(read.value)}: it was at least {low} and at most {high}")
+    yield ended(
+        read, f"read {json_text(read.value)}, but the counter was at least {low} and at most {high}"
+    )

@@ -23,7 +23,8 @@ _KINDS: Final = ("long-fork", "unexpected")
 
 
 class LongFork(ByKey):
-    """Transactions that write one key each, `[["w", x, 1]]`, or read several."""
+    """Checks that reads agree on the order of writes. Each transaction either writes one key, as
+    in `[["w", x, 1]]`, or reads several."""
 
     name = "long-fork"
     functions: ClassVar[Mapping[str, str]] = {"txn": "txn", "read": "txn", "write": "txn"}
@@ -53,7 +54,7 @@ class LongFork(ByKey):
         for seen, unseen in map(_seen, filter(_is_read, operations)):
             if seen and unseen:
                 return None
-        return "no transaction read several keys of which some were written and some not yet"
+        return "no transaction read both a written key and a key that was not yet written"
 
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         writes = _writes(operations)

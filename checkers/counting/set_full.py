@@ -84,7 +84,7 @@ class _Element:
 
 
 class SetFull(ByKey):
-    """Is every element that was added there for good? With `linearizable`, also at once?
+    """Checks that no added element is lost. With `linearizable`, it must be visible at once.
 
     Lost, unexpected and repeated elements are violations; stale ones only where reads have to be
     linearizable. Runs should end in reads after recovery: what the last of them lacks is lost.
@@ -311,9 +311,9 @@ def _tell_of_loss(value: Any, element: _Element, tally: Tally) -> None:
     assert missed is not None, "it was missing"
     name = _introduced(value, element)
     if seen is None or seen is element.known_by:
-        message = f"Lost: {name} is in no later read."
+        message = f"Lost: {name} is missing from all later reads."
     else:
-        message = f"Lost: {name} was last returned {by(seen)} and is in no later read."
+        message = f"Lost: {name} was last returned {by(seen)} and is missing from all later reads."
     ops = [element.adds[0].call, missed.call, *(() if seen is None else (seen.call,))]
     tally.tell("lost", message, ops, _proof(told(value), element), moment=element.known)
 
@@ -335,11 +335,11 @@ def _proof(name: str, element: _Element) -> Iterator[Fact]:
     assert missed is not None, "it was missing"
     yield began(add, f"began to add {name}")
     if add.ret == element.known:
-        yield ended(add, "the add was acknowledged: from now on it has to be there")
+        yield ended(add, "the add was acknowledged, so later reads must include the element")
     else:
         if add.ret is None:
             yield ended(add, "the outcome of the add is unknown")
-        says = f"{name} was read, or an add of it acknowledged: from now on it has to be there"
+        says = f"{name} was read or its add was acknowledged, so later reads must include it"
         yield {"event": element.known, "says": says}
     yield began(missed, "began to read")
     yield ended(missed, f"read {len(missed.value)} elements, and {name} was not among them")

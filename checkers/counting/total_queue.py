@@ -51,7 +51,8 @@ class _Value:
 
 
 class TotalQueue(ByKey):
-    """Is nothing lost, and nothing taken out that was never put in? Exactly once, if asked for.
+    """Checks that no enqueued value is lost and that only enqueued values are dequeued. With
+    `exactly-once`, no value may be dequeued twice.
 
     `dequeue` returns null, and `drain` its list, when the queue is empty.
     """
@@ -76,7 +77,7 @@ class TotalQueue(ByKey):
     def missing(self, operations: Sequence[Operation]) -> str | None:
         if any(taken for operation in operations for taken in _taken(operation)):
             return None
-        return "nothing was ever taken out"
+        return "nothing was ever dequeued"
 
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         values: dict[Any, _Value] = {}
@@ -114,16 +115,16 @@ class TotalQueue(ByKey):
         bad = list(filter(self._convicts, ("lost", "unexpected", "duplicated")))
         is_bad = any(tally.counts[kind] for kind in bad)
         verdict, hint = (Verdict.INVALID if is_bad else Verdict.VALID), None
-        parts = [f"{attempts} put in, {taken} taken out"]
+        parts = [f"{attempts} enqueued, {taken} dequeued"]
         if lost:
             parts.append(f"{lost} lost" if lost > excuses else f"{lost} taken by crashed dequeues")
         parts += [f"{tally.counts[kind]} {kind}" for kind in bad[1:] if tally.counts[kind]]
         if tally.counts["duplicated"] and "duplicated" not in bad:
-            parts.append(f"{tally.counts['duplicated']} came out more than once")
+            parts.append(f"{tally.counts['duplicated']} dequeued more than once")
         if open_ended:
-            parts.append(f"{len(open_ended)} not seen again, nor was the queue found empty since")
+            parts.append(f"{len(open_ended)} not dequeued but possibly still in the queue")
             if not is_bad:
-                verdict, hint = Verdict.UNKNOWN, "let the workload drain the queue at the end"
+                verdict, hint = Verdict.UNKNOWN, "make the workload drain the queue at the end"
         return CheckResult(
             verdict,
             ", ".join(parts),
@@ -186,9 +187,9 @@ def _look_at_takes(key: Any, value: _Value, failed: Mapping[Any, Operation], tal
             put = failed_before(failed, key, take)
             tally.tell(
                 "unexpected",
-                unwritten("put in", answered(take, name), put),
+                unwritten("enqueued", answered(take, name), put),
                 [take.call],
-                [ended(take, f"took {told(key)} out, which was never put in")],
+                [ended(take, f"dequeued {told(key)}, which was never enqueued")],
                 moment=(put or take).ret,
                 precisely=unwritten_kind(put),
             )
@@ -199,12 +200,12 @@ def _look_at_takes(key: Any, value: _Value, failed: Mapping[Any, Operation], tal
             tally.tell(
                 "unexpected",
                 before_it_began(
-                    f"Out too early: {answered(take, name)}", value.puts[0], "put it in"
+                    f"Out too early: {answered(take, name)}", value.puts[0], "enqueue it"
                 ),
                 [take.call, early],
                 [
-                    ended(take, f"had taken {told(key)} out"),
-                    began(value.puts[0], f"began to put {told(key)} in only now"),
+                    ended(take, f"had dequeued {told(key)}"),
+                    began(value.puts[0], f"began to enqueue {told(key)} only now"),
                 ],
                 moment=take.ret,
                 precisely=kinds.TOO_EARLY,
@@ -215,11 +216,11 @@ def _look_at_takes(key: Any, value: _Value, failed: Mapping[Any, Operation], tal
         times = "once" if len(puts) == 1 else f"{len(puts)} times"
         tally.tell(
             "duplicated",
-            f"Duplicate: {name} was put in {times} and handed out {len(takes)} times: {out}.",
+            f"Duplicate: {name} was enqueued {times} but dequeued {len(takes)} times: {out}.",
             [*(put.call for put in puts[:4]), *(take.call for take in takes[:4])],
             [
-                *(began(put, f"began to put {told(key)} in") for put in puts[:4]),
-                *(ended(take, f"took {told(key)} out") for take in takes[:4]),
+                *(began(put, f"began to enqueue {told(key)}") for put in puts[:4]),
+                *(ended(take, f"dequeued {told(key)}") for take in takes[:4]),
             ],
             moment=takes[len(puts)].ret,
         )
@@ -241,11 +242,18 @@ def _first_surplus(value: _Value) -> tuple[list[Operation], list[Operation]]:
 def _tell_of_lost(
     gone: Sequence[tuple[Any, _Value, int]], excuses: float, empty: Operation, tally: Tally
 ) -> None:
-    excused = f"; {excuses:g} of them may be with crashed dequeues" if excuses else ""
+    excused = (
+        (
+            f"; {excuses:g} of the missing values may have been taken by dequeues with an unknown "
+            "outcome"
+        )
+        if excuses
+        else ""
+    )
     for key, value, count in gone:
         put = value.acknowledged[0]
         times = "" if count == 1 else f" {count} times"
-        gone_since = "never came out" if not value.takes else "came out too few times"
+        gone_since = "was never dequeued" if not value.takes else "was dequeued too few times"
         tally.tell(
             "lost",
             f"Lost{times}: {shortened(told(key))}, acknowledged {by(put)}, {gone_since}; "
@@ -253,10 +261,10 @@ def _tell_of_lost(
             f"found the queue empty{ended_at(empty)}{excused}.",
             [put.call, empty.call],
             [
-                began(put, f"began to put {told(key)} in"),
-                ended(put, "acknowledged: it has to come out"),
-                *(ended(take, f"took {told(key)} out") for take in value.takes[:4]),
-                began(empty, "began to look"),
+                began(put, f"began to enqueue {told(key)}"),
+                ended(put, "the enqueue was acknowledged, so the value must be dequeued"),
+                *(ended(take, f"dequeued {told(key)}") for take in value.takes[:4]),
+                began(empty, "began to dequeue"),
                 ended(empty, f"found the queue empty, and {told(key)} {gone_since}{excused}"),
             ],
             moment=put.ret,

@@ -18,7 +18,7 @@ _LISTED_MAX: Final = 100
 
 
 class UniqueIds(ByKey):
-    """Is every id that `generate` returned another one? Ids that nobody got to see do not count."""
+    """Checks that `generate` never returns an id twice. Only ids that a client received count."""
 
     name = "unique-ids"
     functions: ClassVar[Mapping[str, str]] = {"generate": "generate"}
@@ -30,7 +30,11 @@ class UniqueIds(ByKey):
 
     def missing(self, operations: Sequence[Operation]) -> str | None:
         acknowledged = sum(operation.is_ok for operation in operations)
-        return None if acknowledged > 1 else f"{acknowledged} ids were given out: two can differ"
+        return (
+            None
+            if acknowledged > 1
+            else f"checking uniqueness takes at least 2 ids, but the history has {acknowledged}"
+        )
 
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         given: dict[Any, list[Operation]] = {}

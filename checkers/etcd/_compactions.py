@@ -44,16 +44,16 @@ class Compactions:
         elif isinstance(asked, Compact | Range) and refusal.endswith(_FUTURE):
             if asked.revision <= newest:
                 raise Wrong(
-                    f"Wrong refusal: {who} that revision {asked.revision} lies in the future, "
-                    f"though revision {newest} was known before that call"
+                    f"Wrong refusal: {who} that revision {asked.revision} is in the future, "
+                    f"although revision {newest} had been observed before that call"
                 )
         elif isinstance(asked, Compact | Range) and refusal.endswith(_COMPACTED):
             # The compacted revision itself can still be read.
             heappush(self._answers, (operation.ret, asked.revision + isinstance(asked, Range), who))
         else:
             raise Undecided(
-                f"{who} with a refusal that labrys does not know: {refusal}",
-                "report this with the version of etcd's tests",
+                f"{who} an error that labrys does not recognize: {refusal}",
+                "report this to the labrys project, with the version of etcd's robustness tests",
             )
 
     def _acknowledge(self, who: str, revision: int, time: int) -> None:
@@ -74,8 +74,8 @@ class Compactions:
             place = bisect_left(self._asked, at_least)
             if place == len(self._asked):
                 self._unexplained = self._unexplained or (
-                    f"Wrong refusal: {who} that its revision had been compacted, but nobody had "
-                    f"compacted revision {at_least} or a later one"
+                    f"Wrong refusal: {who} that its revision had been compacted, but no client "
+                    f"had compacted revision {at_least} or a later one"
                 )
             elif self._asked[place] > self._revisions[-1]:
                 self._times.append(time)

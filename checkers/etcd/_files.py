@@ -13,8 +13,8 @@ _FILES: Final = ("operations.json", "watch.json")
 _FIRST_LAYOUT: Final = "full-history.json"
 """The file that held the operations of all clients until May 2023."""
 TOO_OLD: Final = (
-    "etcd's tests wrote this before 26 June 2023, when a report did not say what its watches asked "
-    "for; record a new one with later tests, which can run an old etcd"
+    "this report is from etcd tests older than 26 June 2023, which did not record watch requests; "
+    "record a new one with newer tests (they can run an old etcd)"
 )
 
 
@@ -42,7 +42,7 @@ def client_folders(folder: Path) -> dict[int, Path]:
                 "rename this one, or move it out of the report"
             )
         if path.name not in _FILES and not path.with_suffix("").is_file():
-            raise HistoryError(f"{path}: unpack or rename it, so that there is {path.stem}")
+            raise HistoryError(f"{path}: unpack or rename this file to {path.stem}")
     return dict(sorted(found.items()))
 
 

@@ -77,7 +77,7 @@ def _summary(revisions: Revisions | None, watches: Watches, client_count: int) -
     told = f"{counted(watches.events, 'event') if watches.events else 'no events'} of watches"
     if revisions is None:
         return told
-    late = f" ({revisions.late} by requests without an answer)" if revisions.late else ""
+    late = f" ({revisions.late} by requests without a response)" if revisions.late else ""
     return (
         f"{counted(revisions.operations, 'operation')} of {counted(client_count, 'client')}, "
         f"{counted(revisions.revision, 'revision')}{late}, {told}"

@@ -308,9 +308,10 @@ def _displaced(path: Path, budget: Budget) -> dict[int, Operation]:
         outcome = outline.output
         if outcome.partial_response or outcome.persisted or outcome.persisted_revision:
             raise Undecided(
-                f"{path}:{line}: an answer has `Persisted`, `PersistedRevision` or "
-                "`PartialResponse`, which etcd's validator sets and no client records",
-                "check the report as the clients recorded it",
+                f"{path}:{line}: a response has `Persisted`, `PersistedRevision` or "
+                "`PartialResponse`, which are added by etcd's validator and never recorded by a "
+                "client",
+                "check the original report, as the clients recorded it",
             )
         if outcome.err is not None or (outcome.error and outline.call <= latest):
             operation = _decoded(_OPERATION, text, path, line)
@@ -319,7 +320,7 @@ def _displaced(path: Path, budget: Budget) -> dict[int, Operation]:
         elif outline.call <= latest:
             raise HistoryError(
                 f"{path}:{line}: the call at {outline.call} is not after the one before it, at "
-                f"{latest}; a client's file has each request once, in the order of the calls"
+                f"{latest}; a client's file must list each request once, in the order of the calls"
             )
         else:
             latest = outline.call
@@ -336,7 +337,7 @@ def _complete(operation: Operation, path: Path, line: int) -> Operation:
         return operation
     result = answer.txn if asked.txn else answer.range if asked.range else answer.revision
     if not (result or answer.client_error or asked.compact or asked.defragment):
-        raise _damaged(f"the {asked.type} has no answer and no error", path, line)
+        raise _damaged(f"the {asked.type} has neither a response nor an error", path, line)
     if operation.ret < operation.call:
         raise _damaged(f"the {asked.type} returns before its call", path, line)
     return operation
@@ -354,7 +355,7 @@ def read_watches(
         if b'"Request"' not in text:
             if b'"Events"' in text:
                 raise HistoryError(f"{path}:{line}: {TOO_OLD}")
-            raise _damaged("these are no watches", path, line)
+            raise _damaged("this is not a list of watches", path, line)
         watch = _decoded(_WATCH, text, path, line)
         for response in watch.responses or ():
             yield watch.request, _decoded(_WATCH_RESPONSE, response, path, line)
@@ -373,15 +374,16 @@ def _decoded(
 
 def _not_known(what: str, path: Path, line: int) -> Undecided:
     return Undecided(
-        f"{path}:{line} holds what labrys does not know: {what}",
-        "report this with the version of etcd's tests, or check a report of an earlier one",
+        f"{path}:{line} contains something that labrys does not recognize: {what}",
+        "report this to the labrys project with the version of etcd's tests, or check a report "
+        "from an earlier version",
     )
 
 
 def _damaged(what: str, path: Path, line: int) -> HistoryError:
     return HistoryError(
-        f"{path}:{line}: {what}; etcd's robustness tests do not write that, so copy the report "
-        "again, whole and unchanged"
+        f"{path}:{line}: {what}; etcd's robustness tests never write this, so the report is "
+        "damaged; copy it again, complete and unchanged"
     )
 
 

@@ -154,9 +154,10 @@ class Revisions:
         is_writer = _has_written(operation)
         if revision < self._newest + is_writer:
             raise Wrong(
-                f"Stale answer: {_who(call)} {'that it made' if is_writer else 'with'} revision "
-                f"{revision}, though revision {self._newest} was known{at(self._news[-1][0])}, "
-                "before that call"
+                f"Stale answer: {_who(call)} "
+                f"{'that it created' if is_writer else 'that the store was at'} revision "
+                f"{revision}, although revision {self._newest} had been "
+                f"observed{at(self._news[-1][0])}, before that call"
             )
         heappush(self._known, (operation.ret, revision, False))
         level = self._levels.setdefault(revision, _Level())
@@ -167,8 +168,8 @@ class Revisions:
             level.writer = call
         else:
             raise Wrong(
-                f"Revision made twice: {_who(level.writer)} that it made revision {revision}, but "
-                f"{_who(call)} the same"
+                f"Revision made twice: {_who(level.writer)} that it created revision {revision}, "
+                f"but {_who(call)} the same"
             )
 
     def _replay(self, until: int) -> None:
@@ -188,7 +189,8 @@ class Revisions:
                 if self._is_new:
                     raise
                 raise Undecided(
-                    "nobody saw the store while it was new, so what it held at first is not known",
+                    "no client read the store before its first change, so its initial contents "
+                    "are unknown",
                     "begin with a read of the empty store, as etcd's tests do",
                 ) from None
             if level.others:
@@ -211,16 +213,19 @@ class Revisions:
                 wrong = str(reason)
             if len(ways) > _STORES_MAX:
                 raise Undecided(
-                    f"more than {_STORES_MAX} combinations of requests without an answer can have "
-                    f"led to revision {self.revision}",
-                    "record a watch of all keys, which tells what took effect",
+                    f"more than {_STORES_MAX} combinations of requests without a response could "
+                    f"have led to revision {self.revision}",
+                    "record a watch of all keys, which shows which requests took effect",
                 )
         if not ways:
             known_at = self._known_at()  # just before FOREVER if a message had no time
             raise Wrong(
                 wrong
-                or f"Change from nowhere: no request can have made revision {self.revision}, which "
-                f"was known{at(known_at) if known_at < FOREVER - 1 else ' to a watcher'}"
+                or (
+                    "Change from nowhere: no request could have created revision "
+                    f"{self.revision}, which was "
+                    f"observed{at(known_at) if known_at < FOREVER - 1 else ' by a watcher'}"
+                )
             )
         self._is_new |= self.revision == 2 and bool(told.events)
         self.late += all(number for _, _, number, _ in ways)
@@ -287,7 +292,9 @@ class Revisions:
         return {}
 
     def _wrong_answer(self, call: Call, reason: str) -> Wrong:
-        return Wrong(f"Wrong answer: {_who(call)} with revision {self.revision}, but {reason}")
+        return Wrong(
+            f"Wrong answer: {_who(call)} a result for revision {self.revision}, but {reason}"
+        )
 
     def _forget_certain(self) -> None:
         """Forget the requests of which it is certain now that they took effect."""
@@ -340,7 +347,7 @@ class Revisions:
                 store.leases.remove(lease)
             case Txn() as txn:
                 if store.play(txn, answer.txn):
-                    raise Wrong("it had to make a revision")
+                    raise Wrong("it should have created a revision")
                 self.has_read = True
 
     def _assert_readable(self, revision: int, called_at: int) -> None:
@@ -391,4 +398,4 @@ def _shows_first_change(answer: Answer) -> bool:
 def _who(call: Call) -> str:
     """Say who was answered, and when."""
     operation = call.operation
-    return f"client {call.client}'s {operation.input.type} was answered{at(operation.ret)}"
+    return f"client {call.client}'s {operation.input.type} reported{at(operation.ret)}"

@@ -165,7 +165,9 @@ def assert_found(keys: Keys, asked: Range, told: Found, *, has_versions: bool = 
         ):
             raise Wrong(f"there was {_shown(name, stored)}, not {_told(one)}")
     if 0 < asked.limit < len(found):
-        raise Wrong(f"{len(found)} keys are more than its limit of {asked.limit}")
+        raise Wrong(
+            f"the response has {len(found)} keys, more than the requested limit of {asked.limit}"
+        )
     if len(found) > len(names):
         raise Wrong(f"{shown(found[len(names)].key)} was not there")
     if len(found) < len(names):

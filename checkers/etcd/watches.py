@@ -45,7 +45,7 @@ class Watch:
         events = response.events or ()
         if events and events[0].revision == self.last > self._notified:
             raise Wrong(
-                f"Split revision: {self.name} was told of revision {self.last} in two messages"
+                f"Split revision: {self.name} received revision {self.last} in two messages"
             )
         seen = set()
         for event in events:
@@ -53,7 +53,7 @@ class Watch:
                 raise Wrong(f"Foreign event: {self._was_told(event)}")
             if event.revision < max(2, self.first):
                 raise Wrong(
-                    f"Early event: {self._was_told(event)}, though it began at revision "
+                    f"Early event: {self._was_told(event)}, though the watch began at revision "
                     f"{self.first}"
                 )
             if event.revision < self.last:
@@ -62,7 +62,8 @@ class Watch:
                 )
             if event.revision <= self._notified:
                 raise Wrong(
-                    f"Late event: {self._was_told(event)} after a notification that it had them all"
+                    f"Late event: {self._was_told(event)} after a progress notification that "
+                    "already covered this revision"
                 )
             if (event.revision, event.key) in seen:
                 raise Wrong(f"Repeated event: {self._was_told(event)} twice")
@@ -73,14 +74,14 @@ class Watch:
         if response.is_progress_notify:
             if response.revision < self.last:
                 raise Wrong(
-                    f"Progress went back: {self.name} was at revision {self.last}, and then "
-                    f"notified that it is at {response.revision}"
+                    f"Progress went back: {self.name} was at revision {self.last}, but then "
+                    f"received a progress notification for revision {response.revision}"
                 )
             self.first = self.first or response.revision + 1
             self.last = self._notified = response.revision
 
     def _was_told(self, event: Event) -> str:
-        return f"{self.name} was told of {_shown(event)}"
+        return f"{self.name} received {_shown(event)}"
 
     def matches(self, key: str) -> bool:
         """Whether it is to be told of changes of this key."""
@@ -109,21 +110,22 @@ class Told(NamedTuple):
         """Raise Wrong if it is not `change`, which makes this revision out of `store`."""
         for event in self.events:
             if difference := _difference(event, store, change):
-                raise Wrong(f"Wrong event: a watcher was told of {_shown(event)}, {difference}")
+                raise Wrong(f"Wrong event: a watcher received {_shown(event)}, {difference}")
         for watch, count in self.counts:
             keys = [key for key in change if watch.matches(key)]
             if count < len(keys):
                 what = ("all of " if count else "") + _listed(map(shown, keys))
                 raise Wrong(
-                    f"Missing event: {watch.name} was never told of {what} in revision "
-                    f"{self.revision}, but of everything else up to {watch.last}"
+                    f"Missing event: {watch.name} did not receive {what} in revision "
+                    f"{self.revision}, but received everything else up to revision {watch.last}"
                 )
         for order in self.orders:
             keys = list(filter(set(order).__contains__, change))
             if keys != list(order):
                 raise Wrong(
-                    f"Events out of order: a watcher was told of {_listed(map(shown, order))} in "
-                    f"revision {self.revision}, which changed {_listed(map(shown, keys))}"
+                    f"Events out of order: a watcher received {_listed(map(shown, order))} in "
+                    f"revision {self.revision}, but the order of the changes was "
+                    f"{_listed(map(shown, keys))}"
                 )
 
 
@@ -210,7 +212,7 @@ def _difference(event: Event, store: Store, change: Keys) -> str | None:
         or (previous.version != before.version and (previous.version or store.has_versions))
     ):
         place = f"revision {previous.mod_revision}, version {previous.version}"
-        return f"with {shown(previous.value.content)} ({place}) before it, which is wrong"
+        return f"with the wrong previous value {shown(previous.value.content)} ({place})"
     return None
 
 

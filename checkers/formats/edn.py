@@ -185,7 +185,7 @@ def _collection(inner: _Open) -> Any:
     if inner.bracket != "{":
         return inner.items
     if len(inner.items) % 2:
-        raise EdnError("a map with a key and no value", inner.line)
+        raise EdnError("a map has a key without a value", inner.line)
     pairs = zip(inner.items[::2], inner.items[1::2], strict=True)
     return {key if isinstance(key, str) else json_text(key): value for key, value in pairs}
 
@@ -224,4 +224,4 @@ def _unescaped(text: str, line: int) -> str:
     try:  # two escapes can be one character
         return _ESCAPE.sub(char, text).encode("utf-16", "surrogatepass").decode("utf-16")
     except UnicodeDecodeError:
-        raise EdnError(f"half a character in the string {text[:40]!r}", line) from None
+        raise EdnError(f"unpaired Unicode surrogate in the string {text[:40]!r}", line) from None

@@ -81,7 +81,7 @@ class _Reader:
             raise ValueError("no line is an event")
         torn = self._read_last(bracket[1] if bracket else b"", text[tail:end])
         if not self._pieces.keywords.isdisjoint(self._pieces.strings):
-            raise ValueError("some keyword and some string have the same letters")
+            raise ValueError("a keyword and a string have the same spelling")
         return Events(self._ops, self._lines, torn)
 
     def _read_lines(self, chunk: bytes) -> None:
@@ -133,9 +133,9 @@ class _Reader:
         for form, line in forms:
             fields = plain_fields(form)
             if not isinstance(fields, dict) or type(fields.get("time")) is float:
-                raise ValueError("no event, or one with its time in seconds")
+                raise ValueError("the record is not an event, or its time is in seconds")
             if not isinstance(fields.get("key", ""), str):
-                raise ValueError("a key that may be called like another")
+                raise ValueError("a non-string key may collide with a string key")
             self._ops.append(op_of(fields))
             self._lines.append(first_line + line - 1)
 

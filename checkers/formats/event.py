@@ -53,7 +53,7 @@ class KeyNames:
         """Return the name of an object. Raises `ValueError` if another key has it: 1 beside "1"."""
         name, text = key_text(key), json_text(key)
         if (other := self._keys.setdefault(name, text)) != text:
-            raise ValueError(f"the keys {text} and {other} would be taken for one")
+            raise ValueError(f"the keys {text} and {other} would be treated as the same key")
         return name
 
 
@@ -127,8 +127,8 @@ def _assert_ok_without_error(events: Events, *, are_remarks: bool = False) -> No
 
         if not is_harmless_error(word_of(op.error), is_remark=are_remarks):
             raise UnclearLine(
-                f"'type' is ok, but 'error' is {word_of(op.error)[:60]}: if the operation was done "
-                f"in spite of it, say {field_is(IGNORE, 'error').flags()}",
+                f"'type' is ok, but 'error' is {word_of(op.error)[:60]}: if the operation "
+                f"succeeded despite the error, use {field_is(IGNORE, 'error').flags()}",
                 events.lines[place],
                 Layout(outcomes=(("ok", "return"),)),
             )
@@ -140,4 +140,4 @@ def _assert_text(fields: Mapping[str, Any]) -> None:
         json_text(fields).encode()
     except UnicodeEncodeError as error:
         half = error.object[error.start : error.end]
-        raise ValueError(f"half a character in a text: {half!r}") from None
+        raise ValueError(f"unpaired Unicode surrogate in a string: {half!r}") from None

@@ -97,7 +97,7 @@ class EventFile:
         self._assert_ours()
         for lines in self.pieces():
             if self.recorded_bytes is None and may_have_halves(lines):
-                raise Unfit("its texts may have half characters in them")
+                raise Unfit("the file's strings may contain unpaired Unicode surrogates")
             yield lines
 
     def _assert_ours(self) -> None:

@@ -125,7 +125,7 @@ def _pair(records: Records, record: Record, *, has_returns: bool) -> tuple[Op, O
     call_ns = records.time(record, call_role)
     if not has_returns and (found := guess.about_return(record)):
         ((_, path),) = found.fields
-        message = f"unknown field {path!r}: if it is the time of the return, call it 'return'"
+        message = f"unknown field {path!r}: if it is the return time, rename it to 'return'"
         raise Unclear(message, found)
     if plan.rivals or plan.suspects:
         records.assert_clear(record)
@@ -143,7 +143,7 @@ def _pair(records: Records, record: Record, *, has_returns: bool) -> tuple[Op, O
     return_ns = _return_ns(records, record, call_role, call_ns)
     if return_ns is None and kind is OpType.OK:
         if is_confirmed and "return" not in plan.roles:
-            raise ValueError("the operation is ok, but no field has the time of its return")
+            raise ValueError("the operation is ok, but no field holds its return time")
         return invoke, None
     if f in UPDATES or value is None:
         value = asked
@@ -164,7 +164,8 @@ def _return_ns(records: Records, record: Record, call_role: str, call_ns: int) -
         named = plan.units[call_role] or plan.units[role]
         if named != 1 or role == "duration":
             raise ValueError(
-                f"only one of {call!r} and {ret!r} has a unit: end both names in one, as _ms"
+                f"only one of {call!r} and {ret!r} has a unit: give both names a unit suffix, "
+                "such as _ms"
             )
     return_ns = records.time(record, role) + (call_ns if role == "duration" else 0)
     if return_ns < call_ns:

@@ -43,7 +43,7 @@ def jepsen_lines(ops: Iterable[Op], *, key: str | None = None) -> Iterator[str]:
         elif key is None and first[1] != (about is not None):
             raise HistoryError(
                 f"op {op.index}: some operations name a key and others do not (op {first[0]}): "
-                "Jepsen has no such histories"
+                "Jepsen's format cannot represent that"
             )
         if key is None:
             yield _line(op, op.value if about is None else [about, op.value])

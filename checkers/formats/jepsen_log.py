@@ -77,7 +77,7 @@ def read_log(text: bytes) -> Events:
         numbers.append(number)
         values.append(event["value"])
     if not ops and text.strip():
-        raise LineError("no event of Jepsen in this log", 1)
+        raise LineError("this log contains no Jepsen events", 1)
     return Events(ops, numbers)
 
 

@@ -112,7 +112,7 @@ def _lacks_key(op: Op, place: int, line: int, key: str = "key") -> LineError:
     """Return the error for a value without its key, and say what to do about it."""
     return LineError(
         f"{_where(op, place)}: with keyed values, {op.f} needs [{key}, value], not "
-        f"{json_text(op.value)[:80]}; if they have no keys, say --no-keyed",
+        f"{json_text(op.value)[:80]}; if the values have no keys, use --no-keyed",
         line,
     )
 

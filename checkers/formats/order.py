@@ -115,8 +115,8 @@ def _about_ties(entries: Iterable[Entry]) -> tuple[Doubt, ...]:
         return ()
     return (
         Doubt(
-            "some operations began in the same moment as others ended, so their order is unknown",
-            "record times in nanoseconds, or all events in one file as they happen",
+            "some operations began at the same moment as others ended, so their order is unknown",
+            "record times in nanoseconds, or write all events to one file as they happen",
             lambda: _history(loosened(entries)),
             only_invalid=True,
         ),
@@ -162,7 +162,8 @@ def _by_lines_or_time(entries: Iterable[Entry], clients: Mapping[int, int], stor
         doubts = _about_ties(timed)
         if _end_late(clients_of(entries)):
             by_lines = Doubt(
-                "operations end in one order by their lines, and in another by their times",
+                "the line order and the timestamps disagree about the order in which operations "
+                "ended",
                 hint,
                 lambda: _history(_unnumbered(entries), clients=clients),
                 only_invalid=_are_joined(clients_of(entries)),
@@ -172,7 +173,7 @@ def _by_lines_or_time(entries: Iterable[Entry], clients: Mapping[int, int], stor
     if _overlap(clients_of(entries)):
         return _Order(entries, "lines", clients=clients)
     earliest = Doubt(
-        "the times of one client go back, and no two operations overlap by their lines",
+        "one client's timestamps go backwards, and in line order no two operations overlap",
         hint,
         lambda: _history(store.sort(_earliest(entries)), clients=clients),
     )

@@ -130,7 +130,7 @@ def _detect_all(paths: Sequence[str | Path]) -> str:
     formats = {detect(path): path for path in paths if len(paths) == 1 or read_head(path).strip()}
     if len(formats) > 1:
         found = " and ".join(f"{path} is {form}" for form, path in formats.items())
-        raise HistoryError(f"files that are joined must have one format, but {found}")
+        raise HistoryError(f"joined files must have the same format, but {found}")
     return next(iter(formats), "jsonl")
 
 
@@ -190,9 +190,12 @@ def _arranged(
         flags = ", ".join(layout.flag_names())
         raise HistoryError(f"{paths[0]}: {flags}: a file of the format {form} has no named fields")
     if keyed and form in ("polysi", "dbcop"):
-        raise HistoryError(f"{paths[0]}: --keyed: the transactions of {form} name their own keys")
+        raise HistoryError(
+            f"{paths[0]}: --keyed: {form} transactions already contain their keys; remove this "
+            "option"
+        )
     if len({Path(path).resolve() for path in paths}) < len(paths):
-        raise HistoryError(f"{paths[0]}: a file is named twice among those that are joined")
+        raise HistoryError(f"{paths[0]}: the same file is listed twice in the files to join")
     files = []
     for path in paths:
         with _located([path]):
@@ -269,8 +272,8 @@ def _assert_named(path: str | Path, events: Events, layout: Layout) -> None:
     for ours, theirs in layout.fields:
         if events.ops and not any(f"{one}.".startswith(f"{theirs}.") for one in events.fields):
             raise HistoryError(
-                f"{path}: --field {ours}={theirs}: no record has this field; they have "
-                f"{', '.join(sorted(events.fields))[:300]}"
+                f"{path}: --field {ours}={theirs}: no record has this field; the available fields "
+                f"are {', '.join(sorted(events.fields))[:300]}"
             )
 
 
@@ -291,7 +294,7 @@ def _about_functions(history: History, message: str) -> str:
 def _about_keys(events: Events) -> Doubt:
     return Doubt(
         _PAIRS,
-        "--keyed says that they are, --no-keyed that each is one value",
+        "use --keyed if the pairs are [key, value], or --no-keyed if each pair is a single value",
         lambda: arrange(by_value(events)).history,
         only_invalid=True,
     )
@@ -306,7 +309,9 @@ def _about_empty(events: Events, layout: Layout) -> tuple[Doubt, ...]:
         ops = [msgspec.structs.replace(op, value=_emptied(op.value)) for op in events.ops]
         return arrange(events._replace(ops=ops)).history
 
-    hint = """add --outcome '""=absent' if it does, or --outcome '""=ok' if it is a value"""
+    hint = (
+        'add --outcome \'""=absent\' if "" means not found, or --outcome \'""=ok\' if it is a value'
+    )
     return (Doubt(_EMPTY_READ, hint, without_empty, only_invalid=True),)
 
 

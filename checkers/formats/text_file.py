@@ -67,7 +67,7 @@ def read_unpacked(path: str | Path) -> bytes:
     data = Path(path).read_bytes()
     for magic, name in _PACKED.items():
         if data.startswith(magic):
-            raise LineError(f"the file is packed with {name}: unpack it first", 1)
+            raise LineError(f"the file is compressed with {name}: unpack it first", 1)
     return _in_utf8(_unpacked(path) if data.startswith(GZIP) else data)
 
 

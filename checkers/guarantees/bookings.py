@@ -52,7 +52,7 @@ class _Booking(NamedTuple):
 
 
 class Bookings(ByKey):
-    """Does no booking overlap with another one, and does each read return all of them?
+    """Checks that no two bookings overlap, and that each read returns all bookings.
 
     `book [start, stop, id]` ends ok if it was free until then; ids are distinct. If it fails with
     the error `mismatch`, another booking must overlap. `read` returns all bookings as a list.
@@ -60,7 +60,7 @@ class Bookings(ByKey):
 
     name = "bookings"
     functions: ClassVar[Mapping[str, str]] = {"book": "book", "read": "read"}
-    _gaps: ClassVar[Mapping[str, str]] = {"bookings": "bookings were never looked for"}
+    _gaps: ClassVar[Mapping[str, str]] = {"bookings": "bookings were never checked by a read"}
     _essential = "bookings"
     _collections = frozenset({"read"})
 
@@ -85,7 +85,7 @@ class Bookings(ByKey):
                     Verdict.UNKNOWN,
                     f"{told(as_key(one.invoke.value))} is requested twice: it is unknown which of "
                     "them was read",
-                    hint="let the workload give each booking an id of its own",
+                    hint="make the workload give each booking an id of its own",
                 )
         certain = {
             key: _booking(one, one) for key, one in paced(books.items(), tally.budget) if one.is_ok
@@ -160,8 +160,8 @@ def _look_for_overlaps(bookings: Sequence[_Booking], tally: Tally) -> None:
             pair = sorted((longest, booking), key=lambda one: one.book.call)
             tally.tell(
                 "phantom",
-                f"Phantom: {pair[0].name}, overlaps with {pair[1].name}, though each "
-                "transaction booked only if nothing was in the way.",
+                f"Phantom: {pair[0].name}, overlaps with {pair[1].name}, though each transaction "
+                "first checked that the room was free.",
                 [one.book.call for one in pair],
                 [
                     *(
@@ -238,7 +238,10 @@ def _look_at_refusals(
                 [refused.call, *(read.call for read, _ in later)],
                 [
                     ended(refused, f"refused to book {start} to {stop}"),
-                    *(ended(read, "returned no earlier booking in the way") for read, _ in later),
+                    *(
+                        ended(read, "returned no earlier booking that overlaps")
+                        for read, _ in later
+                    ),
                 ],
                 moment=refused.ret,
             )

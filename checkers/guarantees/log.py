@@ -102,7 +102,7 @@ class _Message(NamedTuple):
 
 
 class Log(ByKey):
-    """Is each log one sequence of all its messages, and does every group receive all of them?
+    """Checks that each log has all its messages in one order, and every group receives them all.
 
     `send` sends a value and returns its offset. `read` returns the next messages from an offset on,
     as [[offset, value], ...]. `poll` does so for a group, and returns [] only if nothing is left
@@ -177,7 +177,7 @@ class Log(ByKey):
                         Verdict.UNKNOWN,
                         f"{told(as_key(send.invoke.value))} is sent twice (by op {other.call} and "
                         f"op {send.call}): it is unknown which of them was read",
-                        hint="let the workload send distinct values",
+                        hint="make the workload send distinct values",
                     )
         messages = _told_of(operations, sends, tally)
         reads = paced((o for o in _answers(operations) if o.f == "read" and o.value), tally.budget)
@@ -202,9 +202,9 @@ def _result(
     verdict, hint = (Verdict.INVALID if counts else Verdict.VALID), None
     parts = [", ".join(f"{count} {kind}" for kind, count in counts.items())] if counts else []
     if not counts and (unread or undelivered):
-        verdict, hint = Verdict.UNKNOWN, "let the workload read and poll to the end of the log"
-        parts += [f"{unread} acknowledged messages were never looked for"] if unread else []
-        parts += [f"{undelivered} deliveries to groups are open"] if undelivered else []
+        verdict, hint = Verdict.UNKNOWN, "make the workload read and poll to the end of the log"
+        parts += [f"{unread} acknowledged messages were never checked by a read"] if unread else []
+        parts += [f"{undelivered} deliveries to groups are outstanding"] if undelivered else []
     parts.append(f"{len(messages)} messages, {reads} reads, {len(groups)} groups")
     return CheckResult(
         verdict,
@@ -357,7 +357,10 @@ def _look_at_places(messages: Sequence[_Message], tally: Tally, level: str | Non
         if latest is not None and message.known < latest.send.call:
             is_same = latest.send.process == message.send.process
             who = "the same client" if is_same else client(latest.send)
-            says = f"{latest.name} stands before {message.name}, which was {message.source} before "
+            says = (
+                f"{latest.name} has a lower offset than {message.name}, which was "
+                f"{message.source} before "
+            )
             says += f"{who} began to send {shortened(told(latest.value))}{began_at(latest.send)}."
             _tell_of_two("reordered", f"Reordered: {says}", message, latest, tally)
         if latest is None or message.send.call > latest.send.call:
@@ -377,7 +380,7 @@ def _look_at_order(read: Operation, tally: Tally) -> None:
         if offset <= top:
             what = f"offset {offset} after offset {top}"
             if top < read.invoke.value:
-                what = f"offset {offset} to a read from offset {read.invoke.value} on"
+                what = f"offset {offset} to a read that starts at offset {read.invoke.value}"
             facts = [
                 began(read, f"asked for offset {read.invoke.value} and what follows"),
                 ended(read, f"returned {told(as_key(value))} at {what}"),
@@ -444,8 +447,8 @@ class _Group:
         name = f"{shortened(told(pair[1]))} (offset {pair[0]})"
         tally.tell(
             "redelivered",
-            f"Redelivered: group {self.name} received {name} again {by(again)}, though that was "
-            f"committed {by(commit)}.",
+            f"Redelivered: group {self.name} received {name} again {by(again)}, though that "
+            f"offset was committed {by(commit)}.",
             [first.call, commit.call, again.call],
             [
                 ended(first, f"delivered {name} to group {self.name}"),
@@ -462,7 +465,7 @@ class _Group:
         tally.tell(
             "skipped",
             f"Skipped: group {self.name} never received {message.name}, {message.source}, though "
-            f"it received offset {top} and had nothing left{ended_at(empty)}.",
+            f"it received offset {top} and a poll found no more messages{ended_at(empty)}.",
             [message.send.call, message.by.call, later.call, empty.call],
             [
                 *message.facts,

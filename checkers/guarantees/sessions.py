@@ -63,7 +63,7 @@ class _Demand(NamedTuple):
 
 
 class Sessions(ByKey):
-    """Do the sessions, one for each process, get what they were promised?
+    """Checks session guarantees, such as read-your-writes. Each process is one session.
 
     Levels: each guarantee by itself, and `all` of them together: one order of versions for all.
     """
@@ -103,9 +103,9 @@ class Sessions(ByKey):
             if version in versions:
                 return CheckResult(
                     Verdict.UNKNOWN,
-                    f"{told(version)} is written twice (again by op {operation.call}): it "
-                    "is unknown which of the two a read found",
-                    hint="let the workload write distinct values",
+                    f"{told(version)} is written twice (again by op {operation.call}): it is "
+                    "unknown which of the two writes a read saw",
+                    hint="make the workload write distinct values",
                 )
             versions[version] = len(versions)
             writers.append(operation.call)
@@ -239,7 +239,8 @@ class _Demands:
             elif before is None and not operation.is_ok:
                 found = told(as_key(expected))
                 says = (
-                    f"must have replaced {found}, for {told(as_key(_written(operation)))} was read"
+                    f"must have replaced {found}, because {told(as_key(_written(operation)))} was "
+                    "read"
                 )
                 message = f"Value that was never written: {client(operation)} {says}, "
                 message += f"and no operation writes {found}."
@@ -372,7 +373,7 @@ def _tell(
     proof: list[Fact] = []
     start: _Demand | None = None
     replaced = ", ".join(names[d.before] for d in circle if d.before < len(names))
-    sentence, moment = f"Impossible cas: {replaced} replaced each other in a circle.", None
+    sentence, moment = f"Impossible cas: {replaced} replaced each other in a cycle.", None
     for demand in circle:
         if start is None:
             start = demand
@@ -398,7 +399,7 @@ def _reason(first: _Demand, last: _Demand, before: str, after: str) -> str:
     who, op = f"process {last.process}", f"op {last.op}"
     match last.guarantee:
         case "start":
-            return f"{before} was there before anything was written"
+            return f"{before} was the initial value"
         case "cas":
             return f"{who} replaced it ({op})"
         case "monotonic-reads":

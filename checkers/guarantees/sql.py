@@ -39,20 +39,20 @@ _TOKEN: Final = re.compile(
 
 
 class Sql(ByKey):
-    """Does each `query` return the rows that SQLite returns after the same `execute`s?"""
+    """Checks that each `query` returns the same rows as SQLite does after the same statements."""
 
     name = "sql"
     functions: ClassVar[Mapping[str, str]] = {"query": "query", "execute": "execute"}
     _gaps: ClassVar[Mapping[str, str]] = {
-        "answers": "answers were not compared (beside a change, after overlapping changes, or "
-        "with rows that the query leaves open)"
+        "answers": "query results were not compared (the query overlapped a write, followed "
+        "concurrent writes, or has more than one correct result)"
     }
     _essential = "answers"
     _collections = frozenset({"query"})
 
     def assert_sound(self, operation: Operation) -> None:
         if not isinstance(operation.invoke.value, str):
-            raise wanted(operation, "a statement of SQL", operation.invoke.value)
+            raise wanted(operation, "an SQL statement", operation.invoke.value)
         if operation.f == "execute":
             assert_had_effect(operation)
         elif operation.is_ok and not isinstance(operation.value, list):
@@ -64,7 +64,7 @@ class Sql(ByKey):
             if operation.f == "query" and is_changed:
                 return None
             is_changed = is_changed or operation.f == "execute"
-        return "no query was answered after a change"
+        return "no query succeeded after the data was changed"
 
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
         answers = sum(one.f == "query" and one.is_ok for one in operations)
@@ -76,12 +76,12 @@ class Sql(ByKey):
                 return CheckResult(
                     Verdict.UNKNOWN,
                     f"SQLite gave up on {error}",
-                    hint="use statements that take less work, or smaller tables",
+                    hint="use cheaper statements, or smaller tables",
                 )
             except sqlite3.Error as error:
                 return CheckResult(
                     Verdict.UNKNOWN,
-                    f"SQLite cannot go back to try a change of unknown outcome: {error}",
+                    f"SQLite cannot roll back to try a change whose outcome is unknown: {error}",
                     hint="use statements that neither begin nor end a transaction",
                 )
         if reached is None:
@@ -99,7 +99,7 @@ class Sql(ByKey):
                 return CheckResult(
                     Verdict.ERROR,
                     f"op {operation.call}: SQLite refuses {shortened(statement)}: {rows}",
-                    hint="use statements that mean the same in both",
+                    hint="use statements that mean the same in SQLite and in the tested database",
                 )
             unknown = sum(one.call < _ret(operation) for one in replay.unknown)
             _tell(tally, operation, rows, _needed(changes, statement, rows, tally.budget), unknown)
@@ -357,11 +357,17 @@ def _tell(
     tally: Tally, query: Operation, rows: list[list[Any]], changes: Sequence[str], unknown: int
 ) -> None:
     rows = rows[:_LISTED_MAX]  # more than a sentence shows
-    message = f"Different answer: {answered(query, shown(query.value))}, but SQLite {shown(rows)}."
+    message = (
+        f"Different answer: {answered(query, shown(query.value))}, but SQLite returned "
+        f"{shown(rows)}."
+    )
     if unknown:
-        message += f" The {counted(unknown, 'change')} of unknown outcome cannot explain it."
+        message += (
+            f" The {counted(unknown, 'change')} with an unknown outcome cannot explain the "
+            "difference."
+        )
     if len(changes) > _LISTED_MAX:
         changes = [*changes[:_LISTED_MAX], f"-- and {len(changes) - _LISTED_MAX} more changes"]
     message += "\n" + "\n".join([*changes, query.invoke.value])
-    facts = [ended(query, f"the answer is {shown(query.value)}, and SQLite's {shown(rows)}")]
+    facts = [ended(query, f"the result is {shown(query.value)}, but SQLite returned {shown(rows)}")]
     tally.tell("different", message, [query.call], facts, moment=query.ret)

@@ -84,7 +84,7 @@ class _Change:
 
 
 class Watch(ByKey):
-    """Is each watcher told of every change, once, in one order that fits real time?
+    """Checks that all watchers receive every change once, in one order that respects real time.
 
     `write` writes a value, or a list of values at once. `watch` is invoked with the last revision
     that is known, 0 for none, and returns [[revision, value], ...]; a [revision] says that there is
@@ -114,7 +114,7 @@ class Watch(ByKey):
     def missing(self, operations: Sequence[Operation]) -> str | None:
         answers = [operation.value for operation in _ok(operations) if operation.f == "watch"]
         if not any(len(entry) == 2 for answer in answers for entry in answer):
-            return "no watcher was told of any change"
+            return "no watcher received any change"
         if not any(operation.f == "write" for operation in _ok(operations)):
             return "no write succeeded"
         return None
@@ -139,8 +139,8 @@ class Watch(ByKey):
             result,
             verdict=Verdict.UNKNOWN,
             summary=f"{len(behind)} watchers did not catch up after recovery: process "
-            f"{last.process} was not told of its own {_written(last)} (op {last.call})",
-            hint="look at the last watches of that process: were they answered at all?",
+            f"{last.process} did not receive its own write of {_written(last)} (op {last.call})",
+            hint="check whether the last watch requests of that process got any response",
         )
 
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
@@ -153,7 +153,7 @@ class Watch(ByKey):
                         Verdict.UNKNOWN,
                         f"{told(value)} is written twice (by op {other.call} and op {write.call}): "
                         "it is unknown which of them a watcher received",
-                        hint="let the workload write distinct values",
+                        hint="make the workload write distinct values",
                     )
         answers = [_answer(one) for one in _ok(operations) if one.f == "watch"]
         order = _Order(writers, tally)
@@ -181,13 +181,18 @@ def _result(
 ) -> CheckResult:
     counts = {kind: tally.counts[kind] for kind in KINDS if tally.counts[kind]}
     watchers = len({answer.watch.process for answer in answers})
-    seen = f"{len(changes)} changes, told to {watchers} processes in {len(answers)} answers"
+    seen = f"{len(changes)} changes, delivered to {watchers} processes in {len(answers)} answers"
     verdict, hint = (Verdict.INVALID if counts else Verdict.VALID), None
     parts = [", ".join(f"{count} {kind}" for kind, count in counts.items())] if counts else []
     if open_ended:
-        parts.append(f"{open_ended} acknowledged writes may stand where no watcher looked")
+        parts.append(
+            f"{open_ended} acknowledged writes may be in revisions that no watcher covered"
+        )
         if not counts:
-            verdict, hint = Verdict.UNKNOWN, "let watchers follow to the end after the last write"
+            verdict, hint = (
+                Verdict.UNKNOWN,
+                "keep the watchers running until they have caught up with the last write",
+            )
     return CheckResult(
         verdict,
         "; ".join([*parts, seen]),
@@ -242,24 +247,24 @@ def _look_at_sequence(
         if revision in seen or len(set(piece.values)) < len(piece.values):
             broken.setdefault("unique", (change, "again"))
         elif revision <= mark:
-            how = f"after a bookmark had said that this was all up to revision {mark}"
+            how = f"after a bookmark had confirmed delivery of all changes up to revision {mark}"
             broken.setdefault("bookmarkable", (change, how))
         elif revision <= after:
-            how = f"again, having asked for what came after revision {after}"
+            how = f"again, although it asked only for changes after revision {after}"
             broken.setdefault("unique", (change, how))
         elif revision < top:
             broken.setdefault("ordered", (change, f"after revision {top}"))
         seen.add(revision)
         top = max(top, revision)
     for promise, (change, how) in broken.items():
-        _tell(tally, promise, watch, change, f"was told of {change.name} {how}")
+        _tell(tally, promise, watch, change, f"received {change.name} {how}")
 
 
 def _tell(tally: Tally, promise: str, watch: Operation, change: _Change, says: str) -> None:
     """Tell that a watcher was told of a change as it should not have been."""
     facts = [began(change.write, f"began to write {_written(change.write)}")]
     if change.by is not watch:
-        facts.append(ended(change.by, f"was told of {change.name}, the first that was"))
+        facts.append(ended(change.by, f"was the first to receive {change.name}"))
     facts += [began(watch, _asked(watch)), ended(watch, says)]
     ops = [change.write.call, watch.call]
     tally.tell(
@@ -268,7 +273,7 @@ def _tell(tally: Tally, promise: str, watch: Operation, change: _Change, says: s
 
 
 def _sentence(kind: str, watch: Operation, says: str) -> str:
-    """Return what is wrong with an answer: `Not unique: process 5, watching n3, was told ...`."""
+    """Return what is wrong with an answer: `Not unique: process 5, watching n3, received ...`."""
     node = watch.invoke.node
     where = "" if node is None else f", watching {node},"
     title = kind.replace("-", " ").capitalize()
@@ -277,7 +282,7 @@ def _sentence(kind: str, watch: Operation, says: str) -> str:
 
 def _asked(watch: Operation) -> str:
     after = watch.invoke.value
-    return f"asked for what came after revision {after}" if after else "asked for all changes"
+    return f"asked for changes after revision {after}" if after else "asked for all changes"
 
 
 # --- The one order --------------------------------------------------------------------------------
@@ -309,7 +314,7 @@ class _Order:
             self._tally.budget.spend(len(written))
             missing = [value for value in written if value not in got]
             if missing:
-                says = f"was told of revision {piece.revision} without {told(missing[0])}"
+                says = f"received revision {piece.revision} without {told(missing[0])}"
                 _tell(self._tally, "atomic", answer.watch, change, says)
             else:
                 whole[place] = change
@@ -321,7 +326,7 @@ class _Order:
         for value in piece.values:
             write = self._writers.get(value)
             if write is None:
-                says = f"was told of {told(value)}, which was never written"
+                says = f"received {told(value)}, which was never written"
                 facts = [ended(watch, says)]
                 message = _sentence(UNEXPECTED, watch, says)
                 self._tally.tell(
@@ -333,23 +338,23 @@ class _Order:
                     precisely=kinds.UNWRITTEN,
                 )
             elif write.is_fail:
-                says = f"was told of {told(value)}, whose write was reported as failed {by(write)},"
+                says = f"received {told(value)}, whose write was reported as failed {by(write)},"
                 message = _sentence(UNEXPECTED, watch, says)
                 facts = [
                     began(write, f"began to write {told(value)}"),
                     ended(write, "failed: it certainly wrote nothing"),
-                    ended(watch, f"was told of {told(value)} as revision {piece.revision}"),
+                    ended(watch, f"received {told(value)} as revision {piece.revision}"),
                 ]
                 ops = [write.call, watch.call]
                 self._tally.tell(
                     UNEXPECTED, message, ops, facts, moment=watch.ret, precisely=kinds.FAILED_WRITE
                 )
             elif write.call > _ret(watch):
-                says = f"was told of {told(value)}, which {client(write)} began to write only"
+                says = f"received {told(value)}, which {client(write)} began to write only"
                 says += f"{began_at(write)},"
                 message = _sentence(UNEXPECTED, watch, says)
                 facts = [
-                    ended(watch, f"had been told of {told(value)}"),
+                    ended(watch, f"had received {told(value)}"),
                     began(write, f"began to write {told(value)} only now"),
                 ]
                 ops = [watch.call, write.call]
@@ -373,10 +378,10 @@ class _Order:
         assert other is not None, "one of them is there"
         kind = DISAGREED if there is not None else BROKEN["unique"]
         mine = f"{_written(write)} as revision {revision}"
-        says = f"was told of {mine}, but process {other.by.process} of {other.name},"
+        says = f"received {mine}, but process {other.by.process} received {other.name},"
         facts = [
-            ended(other.by, f"was told of {other.name}"),
-            ended(watch, f"was told of {mine}"),
+            ended(other.by, f"received {other.name}"),
+            ended(watch, f"received {mine}"),
         ]
         if kind is not DISAGREED:
             facts.insert(0, began(write, f"began to write {_written(write)}, once"))
@@ -405,9 +410,10 @@ def _look_for_gaps(
                 one for one in map(revisions.__getitem__, range(begin, stop)) if one not in own
             )
             says = {
-                "resumable": f"was told of revision {first} next",
-                "reliable": f"was told of what came before and after revision {missing}",
-                "bookmarkable": f"was told that this was all up to revision {mark}",
+                "resumable": f"received revision {first} next",
+                "reliable": f"received the changes before and after revision {missing}",
+                "bookmarkable": "received a bookmark that covers all changes up to revision "
+                f"{mark}",
             }[promise]
             _tell_of_gap(promise, answer.watch, changes[missing], says, left_out, tally)
 
@@ -417,12 +423,12 @@ def _tell_of_gap(
 ) -> None:
     write = change.write
     more = f" and {left_out - 1} more" if left_out > 1 else ""
-    says += f", but not of {change.name}{more}"
+    says += f", but not {change.name}{more}"
     facts = [began(write, f"began to write {_written(write)}")]
     if write.is_ok:
         facts.append(ended(write, "the write was acknowledged"))
     facts += [
-        ended(change.by, f"was told of {change.name}"),
+        ended(change.by, f"received {change.name}"),
         began(watch, _asked(watch)),
         ended(watch, says),
     ]
@@ -441,7 +447,7 @@ def _look_at_real_time(changes: Sequence[_Change], tally: Tally) -> None:
     latest: _Change | None = None
     for change in changes:
         if latest is not None and change.known < latest.write.call:
-            how = "acknowledged" if change.known == _ret(change.write) else "told"
+            how = "acknowledged" if change.known == _ret(change.write) else "delivered"
             message = f"Against real time: {latest.name} has a lower revision than {change.name}, "
             message += f"which was {how} before {client(latest.write)} began to write "
             message += f"{_written(latest.write)}{began_at(latest.write)}."
@@ -449,8 +455,8 @@ def _look_at_real_time(changes: Sequence[_Change], tally: Tally) -> None:
                 began(change.write, f"began to write {_written(change.write)}"),
                 {"event": change.known, "says": f"{_written(change.write)} was {how}"},
                 began(latest.write, f"began to write {_written(latest.write)} only now"),
-                ended(latest.by, f"was told of {latest.name}"),
-                ended(change.by, f"was told of {change.name}, which stands behind it"),
+                ended(latest.by, f"received {latest.name}"),
+                ended(change.by, f"received {change.name}, which has a higher revision"),
             ]
             ops = [change.write.call, latest.write.call]
             tally.tell(REAL_TIME, message, ops, facts, moment=latest.write.call)
@@ -487,14 +493,14 @@ def _look_for_lost(
         written = _written(write)
         tally.tell(
             LOST,
-            f"Lost: {written}, acknowledged {by(write)}, was never reported to a watcher, but "
-            f"{later.name}, which was written later, was.",
+            f"Lost: {written}, acknowledged {by(write)}, was never reported to a watcher, "
+            f"although the later write {later.name} was.",
             [write.call, later.write.call, later.by.call],
             [
                 began(write, f"began to write {written}"),
-                ended(write, "acknowledged: watchers have to be told"),
+                ended(write, "the write was acknowledged, so watchers must receive it"),
                 began(later.write, f"began to write {_written(later.write)}"),
-                ended(later.by, f"was told of {later.name}, but no process ever of {written}"),
+                ended(later.by, f"received {later.name}, but no process ever received {written}"),
             ],
             moment=write.ret,
         )

@@ -53,7 +53,7 @@ class Judged(msgspec.Struct, frozen=True):
 
 
 class Linearizable:
-    """Is there, for every key, one order of its operations that fits real time and the model?
+    """Checks that each key's operations have an order that agrees with real time and the model.
 
     Operations that failed did not happen. Those with an unknown outcome may have taken effect at
     any time after their invocation, or never.
@@ -127,7 +127,8 @@ class Linearizable:
             return CheckResult(
                 Verdict.ERROR,
                 f"the history does not fit the model {self._model_name}: {error}",
-                hint="choose another model, or say how the history is keyed",
+                hint="choose another model, or use --keyed or --no-keyed to specify whether the "
+                "values contain keys",
             )
         marks = (mark.index for mark in history.phases.marks if mark.value == FINAL_WRITES)
         final_writes_at = next(marks, None)
@@ -277,8 +278,8 @@ def _convicted(subject: Subject, violation: Violation, budget: Budget) -> Judged
             return Judged(
                 Verdict.ERROR,
                 Finding(
-                    f"{subject.name()}: two checks disagree, this is a bug in labrys: "
-                    f"one says {violation.message}, the other finds an order",
+                    f"{subject.name()}: two checks disagree, which is a bug in labrys: one says "
+                    f"{violation.message}, the other finds a valid order",
                     ops=violation.ops,
                     key=subject.key,
                     kind="checks-disagree",
@@ -349,10 +350,11 @@ def _blind(subject: Subject, spare: Sequence[int]) -> Judged:
     if 2 * later < len(subject.steps):
         return Judged(Verdict.VALID, blind_after=event)
     lines = [
-        f"Nothing is proven of {subject.name()} after op {event}"
-        f"{at(subject.kept[spare[-1]].invoke.time)}: any wrong read since then would be explained "
-        "by writes with unknown outcome.",
-        f"all is linearizable, but {later} of {len(subject.steps)} operations came later",
+        f"Nothing is proven about {subject.name()} after op "
+        f"{event}{at(subject.kept[spare[-1]].invoke.time)}: any wrong read since then could be "
+        "explained by writes with unknown outcome.",
+        f"the history is linearizable, but {later} of {len(subject.steps)} operations came after "
+        "that point",
         "these writes could each take effect just before a wrong read, or just after it:",
         *(f"  {subject.told(number)}" for number in spare[:_NAMED_MAX]),
     ]
@@ -392,7 +394,7 @@ def _summary(figures: dict[str, Any], broken: Sequence[str | None]) -> str:
     total, operations = figures["keys"], figures["ops"]
     invalid, undecided = figures["invalid_keys"], figures["unknown_keys"]
     blind = "".join(
-        f"; nothing is proven{f' of {json_text(key)}' if key else ''} after op {event}"
+        f"; nothing is proven{f' about {json_text(key)}' if key else ''} after op {event}"
         for key, event in list(figures["blind_after"].items())[:_NAMED_MAX]
     )
     if total == 1 and not broken:
@@ -406,7 +408,7 @@ def _summary(figures: dict[str, Any], broken: Sequence[str | None]) -> str:
     if undecided:
         parts.append(f"{len(undecided)} of {total} keys undecided{_listed(undecided)}")
     if figures["unchecked"]:
-        parts.append(f"{figures['unchecked']} not looked at after that")
+        parts.append(f"{figures['unchecked']} not checked after that")
     if not parts:
         parts.append(f"all {total} keys linearizable")
     return f"{'; '.join(parts)}; {operations} operations{blind}"

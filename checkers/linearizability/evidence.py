@@ -58,7 +58,7 @@ def passed_over(found: Sequence[Subject]) -> str:
         else:
             if lost := [call for call in reads if call > known]:
                 return (
-                    f"; op {lost[0]} read null though there was a value (op {writer}): that is "
-                    "taken for no answer, and for a lost value with --nil-read absent"
+                    f"; op {lost[0]} read null though there was a value (op {writer}): such reads "
+                    "are ignored; use --nil-read absent to treat them as lost values"
                 )
     return ""

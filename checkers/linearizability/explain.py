@@ -58,7 +58,10 @@ def explained(
     except (_Overdue, MemoryError) as limit:
         why = _unexplained(limit)
     except Exception as fault:
-        why = f"(no more can be said: {type(fault).__name__}: {fault}; this is a bug in labrys)"
+        why = (
+            f"(no explanation is available: {type(fault).__name__}: {fault}; this is a bug in "
+            "labrys)"
+        )
     return Finding(
         f"{_not_linearizable(subject, stuck)}\n{why}",
         ops=(subject.steps.call[stuck.step],),
@@ -294,7 +297,10 @@ def _why_not(subject: Subject, number: int, prefix: Sequence[int], state: Hashab
     step = steps[number]
     after = model.step(state, step.action)
     if not isinstance(after, Illegal):
-        return f"it can be placed, leaving {model.shown(after)}, but not all the others after it"
+        return (
+            f"it could come next, giving the state {model.shown(after)}, but then the remaining "
+            "operations have no valid order"
+        )
     if isinstance(model, Narrating):
         return model.objection(step.action, state)
     wanted = model.needs(step.action)

@@ -162,11 +162,14 @@ class _Register:
         sentence = wording.unwritten("written", found, None)
         if alike is not None:
             sentence += (
-                f" {alike} was, which is another value: does the client decode what it reads?"
+                f" The similar value {alike} was written; check that the client decodes what it "
+                "reads."
             )
         elif cut is not None and self._value.startswith('"'):
             kept = len(msgspec.json.decode(self._value))
-            sentence += f" It is the first {kept:,} characters of a written text of {cut:,}."
+            sentence += (
+                f" It is the first {kept:,} characters of a written string of {cut:,} characters."
+            )
         return self._headline(sentence, kind=kinds.UNWRITTEN)
 
     def _last_written(self) -> int:
@@ -217,9 +220,9 @@ class _Register:
     def _lost(self, number: int, now: str, *, was_read: bool) -> Headline:
         other, old = self._subject.kept[number], answered(self._operation, shortened(self._value))
         if self._was_found(number):
-            fate = f"is gone: {old}, and no later read has it"
+            fate = f"is gone: {old}, and no later read returns it"
         else:
-            fate = f"is in no later read: {old}"
+            fate = f"is missing from all later reads: {old}"
         how = "read" if was_read else "acknowledged"
         sentence = f"Lost write: {now}{of_key(other)}, {how} {by(other)}, {fate}."
         headline = self._headline(sentence, other, kind=kinds.LOST)
@@ -294,8 +297,8 @@ class _Register:
             if is_before and self._finds_it_too(number) and left not in (None, self._value):
                 other = self._subject.kept[number]
                 return self._headline(
-                    f"Impossible cas: {self._found()}. {shortened(self._value)} was there only "
-                    f"once, and had been replaced by {shortened(str(left))}, acknowledged "
+                    f"Impossible cas: {self._found()}. {shortened(self._value)} was stored only "
+                    f"once, and had already been replaced by {shortened(str(left))}, acknowledged "
                     f"{by(other)}.",
                     other,
                     kind="impossible-cas",

@@ -118,10 +118,11 @@ def _explored(
     else:
         if is_proof(found):
             return Survived(None)
-        fault = "it found an order that is none"
+        fault = "it returned an invalid order"
     warnings.warn(
-        f"the compiled search failed, which is a bug in labrys: {fault}. Another search makes the "
-        f"verdict, so that is right; {PURE}=1 turns the compiled one off",
+        f"the compiled search failed, which is a bug in labrys: {fault}. The verdict comes from "
+        f"the Python search instead and is not affected; set {PURE}=1 to disable the compiled "
+        "search",
         RuntimeWarning,
         stacklevel=2,
     )

@@ -99,13 +99,11 @@ class Subject:
         return what if self.part is None else f"{self.part} in {what}"
 
     def told(self, number: int) -> str:
-        """Return one operation in words: `op 1219, client 3: read() returned 5 at 12.410 s`."""
+        """Return one operation in words: `op 1219, process 3: read() returned 5 at 12.410 s`."""
         operation, step = self.kept[number], self.steps[number]
         if isinstance(self.model, Narrating):
             return f"op {operation.call}: {self.model.told(operation)}"
-        # Findings about a history without nodes say "process", as its file does.
-        who = "process" if wording.node_of(operation) is None else "client"
-        text = f"op {operation.call}, {who} {operation.process}: {as_call(step.action)}"
+        text = f"op {operation.call}, process {operation.process}: {as_call(step.action)}"
         completion = operation.completion
         if step.ret is None:
             return f"{text}{at(operation.invoke.time)}, outcome unknown"

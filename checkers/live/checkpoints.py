@@ -59,7 +59,7 @@ class Part:
             self._alone = None if self._open else op.process
             self._open.add(op.process)
             if not self._left.isdisjoint(_keys(op)):
-                raise Unfit("a key was used again that had been left")
+                raise Unfit("a key was used again after the workload had retired it")
         else:
             self._open.discard(op.process)
             is_read = op.type is OpType.OK and self._alone == op.process

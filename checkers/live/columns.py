@@ -72,7 +72,7 @@ class Columns:
     def __init__(self, model: Model) -> None:
         """Begin without events. Raises Unfit if the model is no register."""
         if not model.is_register or model.by_process:
-            raise Unfit("only registers can be judged in columns")
+            raise Unfit("the columnar checker supports only register models")
         self._reading = Reading(model)
         self._latest: defaultdict[str | None, list[int]] = defaultdict(list)
         self._packed: dict[str | None, array[int]] = {}
@@ -135,7 +135,7 @@ class Columns:
                 raise Unfit("its events are not in order")
             if event.type is invoke:
                 if event.process in open_:
-                    raise Unfit(f"process {event.process} does two things at a time")
+                    raise Unfit(f"process {event.process} has two operations in flight at once")
                 numbers: _Numbers = latest[event.key]
                 open_[event.process] = event, numbers, len(numbers)
                 numbers += (_SAYS_NOTHING, index, FOREVER)
@@ -172,9 +172,9 @@ class Columns:
         if end.process == _NOBODY:
             return
         if begun is _IDLE[0] or end.f != begun.f or end.key not in (None, begun.key):
-            raise Unfit(f"process {end.process} ends what it did not begin")
+            raise Unfit(f"process {end.process} completes an operation that it did not invoke")
         if end.type is OpType.OK and end.error is not None:
-            raise Unfit("an operation is ok and has an error")
+            raise Unfit("an operation has the type ok but also an error")
         what = end.type, end.f, begun.value, end.value
         if (number := self._known.get(what)) is None:
             number = self._known[what] = self._class_of(begun, end)
@@ -189,9 +189,9 @@ class Columns:
     def _class_of(self, begun: _Event, end: _Event | None) -> int:
         invoke, completion = _as_op(begun), None if end is None else _as_op(end)
         if completion is not None and as_happened(invoke, completion) is not invoke:
-            raise Unfit("what was done differs from what was asked for")
+            raise Unfit("an operation completed with a value that differs from its invocation")
         if self._reading.model.functions.get(begun.f) == "read" and begun.value is not None:
-            raise Unfit("a read has a value before it is done")
+            raise Unfit("the invocation of a read already has a value")
         try:
             return self._reading.compiler.number(Operation(invoke, completion))
         except (HistoryError, RecursionError) as error:
@@ -201,7 +201,7 @@ class Columns:
         """Raise Unfit if the values so far are of another kind than this is made for."""
         actions = self._reading.compiler.classes.actions
         if any(map(_has_list, actions[self._looked_at :])):
-            raise Unfit("its values are lists, which may have keys or versions in them")
+            raise Unfit("the history's values are lists, which may contain keys or versions")
         self._looked_at = len(actions)
         repeat = len(actions) <= max(_CLASSES_MIN, self._events // 2 // _STEPS_PER_CLASS)
         if not (repeat or self._takes_any_values) or len(actions) > _CLASSES_MAX:

@@ -242,8 +242,8 @@ class LiveRegister:
                 continue
             if other.last_call > chain.first_return:
                 raise Violated(
-                    f"{told(other.values[-1].value)} and {told(chain.values[-1].value)} were each "
-                    "there before and after the other",
+                    f"the reads require {told(other.values[-1].value)} to come both before and "
+                    f"after {told(chain.values[-1].value)}",
                     [other.last_call, call],
                 )
             if other.over_at == FOREVER:

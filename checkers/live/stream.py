@@ -91,7 +91,10 @@ class Stream:
 
     def _invoke(self, op: Op, process: int, at: int) -> None:
         if process in self._open:
-            raise HistoryError(f"op {at}: process {process} invokes {op.f} while it is busy")
+            raise HistoryError(
+                f"op {at}: process {process} invokes {op.f} while its previous operation is in "
+                "flight"
+            )
         register = self._register(op.key, at)
         match self._functions.get(op.f):
             case "read":
@@ -104,7 +107,7 @@ class Stream:
                 expected, new = map(_plain, op.value)
                 register.write(process, at, new, expected)
             case _:
-                raise Unfit(f"op {at} is no read, write or cas of a known value")
+                raise Unfit(f"op {at} is not a read, write or cas of a known value")
         self._open[process] = op
         self.operations += 1
 
@@ -112,7 +115,7 @@ class Stream:
         invoke = self._open.pop(process, None)
         if invoke is None or invoke.f != op.f or op.key not in (None, invoke.key):
             raise HistoryError(
-                f"op {at}: process {process} completes {op.f}, which it did not begin"
+                f"op {at}: process {process} completes {op.f}, which it did not invoke"
             )
         register = self._register(invoke.key, at)
         f = self._functions[op.f]
@@ -128,7 +131,7 @@ class Stream:
         elif f == "delete" and op.value is False:
             raise Unfit(f"op {at} ended ok with false")
         elif op.value is not invoke.value and as_happened(invoke, op) is not invoke:
-            raise Unfit(f"op {at} ended ok with another value than it was invoked with")
+            raise Unfit(f"op {at} ended ok with a value that differs from its invocation")
         else:
             register.succeeded(process, at)
             self.observed += f == "cas"
@@ -139,7 +142,9 @@ class Stream:
         register = self._registers.get(key)
         if register is None:
             if self._is_forgotten(key):
-                raise Unfit(f"{told(key)} is used again after a long time")
+                raise Unfit(
+                    f"key {told(key)} is used again after the streaming checker discarded its state"
+                )
             rest = self._resting.pop(key, self._start)
             register = self._registers[key] = LiveRegister(rest, at - 1)
         return register
@@ -172,7 +177,7 @@ def stream_for(
     known = MODELS.get(model) if isinstance(model, str) else None
     is_register = isinstance(known, type) and issubclass(known, CasRegister)
     if not is_register or failed_cas == "asserted":
-        raise Unfit("only registers can be judged in pieces")
+        raise Unfit("only registers can be checked incrementally")
     functions = cast(type[CasRegister], known).functions
     return Stream(functions, initial, nil_any=nil_read == "any", resting_max=resting_max)
 
@@ -183,7 +188,7 @@ def stream_of(checker: DataChecker, *, of_run: bool = False) -> Stream:
     That `of_run` needs no more memory however long it takes: a workload leaves old keys alone.
     """
     if not isinstance(checker, Linearizable) or type(checker.model) not in MODELS.values():
-        raise Unfit("only registers can be judged in pieces")
+        raise Unfit("only registers can be checked incrementally")
     how = checker.how
     resting_max = _RESTING_MAX if of_run else None
     return stream_for(

@@ -20,7 +20,7 @@ from labrys.checkers.text import json_text
 
 
 class SetModel(Model):
-    """A set: `add v`, `remove v`, `contains v`, which returns true or false, and whole `read`s.
+    """A set with `add v`, `remove v`, `contains v` (true or false) and `read` (all elements).
 
     A `contains` may also answer with [v, true].
     """
@@ -39,7 +39,9 @@ class SetModel(Model):
 
     def __init__(self, initial: Any = None) -> None:
         if not isinstance(initial, list | None):
-            raise ValueError(f"a set starts with a list of elements, not {json_text(initial)}")
+            raise ValueError(
+                f"the initial value of a set must be a list of elements, not {json_text(initial)}"
+            )
         self.initial = frozenset(json_text(value) for value in initial or ())
         self._start = initial or []
 
@@ -69,7 +71,7 @@ class SetModel(Model):
     def step(self, state: Hashable, action: Action) -> Hashable | Illegal:
         if state == UNSEEN:
             return (
-                Illegal("it has a value that no operation reads")
+                Illegal("the set contains a value that no operation reads")
                 if action.f in self.pure
                 else UNSEEN
             )
@@ -131,7 +133,9 @@ class Counter(Model):
 
     def __init__(self, initial: Any = 0, low: int | None = None, high: int | None = None) -> None:
         if initial is not None and type(initial) is not int:
-            raise ValueError(f"a counter starts with an integer, not {json_text(initial)}")
+            raise ValueError(
+                f"the initial value of a counter must be an integer, not {json_text(initial)}"
+            )
         self.initial = initial or 0
         self._start = initial or 0
         self._low, self._high = low, high
@@ -182,7 +186,9 @@ class AppendList(Model):
 
     def __init__(self, initial: Any = None) -> None:
         if not isinstance(initial, list | None):
-            raise ValueError(f"it starts with a list of values, not {json_text(initial)}")
+            raise ValueError(
+                f"the initial value must be a list of values, not {json_text(initial)}"
+            )
         self.initial = tuple(json_text(value) for value in initial or ())
         self._start = initial or []
 
@@ -208,7 +214,7 @@ class AppendList(Model):
             return (
                 UNSEEN
                 if action.f == "append"
-                else Illegal("it has a value that no operation reads")
+                else Illegal("the list contains a value that no operation reads")
             )
         assert isinstance(state, tuple), f"no state of a list: {state}"
         if action.f == "append":

@@ -21,7 +21,9 @@ class Mutex(Model):
 
     def __init__(self, initial: Any = FREE) -> None:
         if initial not in (None, FREE, HELD):
-            raise ValueError(f'a mutex is "free" or "held" at first, not {json_text(initial)}')
+            raise ValueError(
+                f'the initial value of a mutex must be "free" or "held", not {json_text(initial)}'
+            )
         self.initial = initial or FREE
 
     def action(self, operation: Operation) -> Action | None:
@@ -45,7 +47,9 @@ class OwnedMutex(Model):
 
     def __init__(self, initial: Any = FREE) -> None:
         if initial not in (None, FREE):
-            raise ValueError(f'an owned mutex is "free" at first, not {json_text(initial)}')
+            raise ValueError(
+                f'the initial value of an owned mutex must be "free", not {json_text(initial)}'
+            )
 
     def distinct(self, operations: Sequence[Operation]) -> Outcome:
         self.assert_fit(operations)
@@ -83,7 +87,7 @@ class FencedLock(Model):
     def __init__(self, initial: Any = None) -> None:
         if initial is not None and type(initial) is not int:
             raise ValueError(
-                f"a fenced lock starts with the last token given, an integer, "
+                "the initial value of a fenced lock must be an integer (the last token issued), "
                 f"not {json_text(initial)}"
             )
         self.initial = (FREE, initial)

@@ -24,7 +24,7 @@ _UNSEEN_NUMBER: Final = "(a number that no operation observes)"
 
 
 class Mixed(Model):
-    """Several keys with JSON values, where a refused operation has a result, too.
+    """Several keys with JSON values. The errors of refused operations are checked like results.
 
     The value of an operation begins with its key: `read [k]`, `write [k, v]`, `delete [k]`,
     `cas [k, expected, new]`, `append [k, element]` to a list, `add [k, n]` to a number; for `txn`
@@ -43,7 +43,9 @@ class Mixed(Model):
 
     def __init__(self, initial: Any = None) -> None:
         if not isinstance(initial, dict | None):
-            raise ValueError(f'it starts with a map like {{"x": 0}}, not {json_text(initial)}')
+            raise ValueError(
+                f'the initial value must be a map like {{"x": 0}}, not {json_text(initial)}'
+            )
         self.initial = frozenset((key, json_text(value)) for key, value in (initial or {}).items())
 
     def action(self, operation: Operation) -> Action | None:

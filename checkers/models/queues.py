@@ -23,7 +23,9 @@ class FifoQueue(Model):
 
     def __init__(self, initial: Any = None) -> None:
         if not isinstance(initial, list | None):
-            raise ValueError(f"it starts with a list of values, not {json_text(initial)}")
+            raise ValueError(
+                f"the initial value must be a list of values, not {json_text(initial)}"
+            )
         self.initial = tuple(json_text(value) for value in initial or ())
 
     def action(self, operation: Operation) -> Action | None:
@@ -55,7 +57,7 @@ class FifoQueue(Model):
 
     def distinct(self, operations: Sequence[Operation]) -> Outcome:
         if self.initial:
-            return NotApplicable("it is not empty first")
+            return NotApplicable("it is not initially empty")
         return self._distinct(operations)
 
     def _distinct(self, operations: Sequence[Operation]) -> Outcome:
@@ -85,7 +87,7 @@ class Stack(FifoQueue):
 
 
 class UnorderedQueue(Model):
-    """A bag: `enqueue v`, and `dequeue`, which returns any one of what is in it, or null.
+    """A queue without order: `enqueue v`, and `dequeue`, which returns any element, or null.
 
     A dequeue that nobody saw the result of may have taken anything, so a state is the set of all
     bags that it could be.
@@ -98,7 +100,9 @@ class UnorderedQueue(Model):
 
     def __init__(self, initial: Any = None) -> None:
         if not isinstance(initial, list | None):
-            raise ValueError(f"it starts with a list of values, not {json_text(initial)}")
+            raise ValueError(
+                f"the initial value must be a list of values, not {json_text(initial)}"
+            )
         self.initial = frozenset({tuple(sorted(json_text(value) for value in initial or ()))})
 
     def action(self, operation: Operation) -> Action | None:
@@ -126,7 +130,7 @@ class UnorderedQueue(Model):
 
     def distinct(self, operations: Sequence[Operation]) -> Outcome:
         if self.initial != frozenset({()}):
-            return NotApplicable("it is not empty first")
+            return NotApplicable("it is not initially empty")
         return bag.check(operations)
 
     def parts(self, operations: Sequence[Operation]) -> list[tuple[str, list[Operation]]] | None:

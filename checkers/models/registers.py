@@ -20,8 +20,8 @@ from labrys.checkers.text import json_text
 
 
 class CasRegister(Model):
-    """A register: `read`, `write v`, `delete`, and `cas [expected, new]`, which fails unless it
-    applies. A delete leaves null, whether or not there was a value.
+    """A register with `read`, `write v`, `delete` and `cas [expected, new]`, which fails unless
+    the value is `expected`. After a delete the value is null, whether or not there was one.
 
     A cas that found another value is a `fail` and, as Knossos reads it, no part of the history.
     With `failed_cas` "asserted" (Porcupine's reading) it says that the value was not the expected
@@ -97,7 +97,9 @@ class CasRegister(Model):
 
     def distinct(self, operations: Sequence[Operation]) -> Outcome:
         if self.asserts_failures:
-            return NotApplicable("a failed cas says that a value was not there")
+            return NotApplicable(
+                "a failed cas asserts that the register did not hold the expected value"
+            )
         return register.check(
             operations, self._start, functions=self.functions, nil_any=self._nil_says_nothing
         )
@@ -126,7 +128,7 @@ class Register(CasRegister):
 
 
 class Kv(CasRegister):
-    """The value under one key: a register that also knows `append s`, which joins strings.
+    """The value of one key: a register that also supports `append s` to concatenate strings.
 
     Nothing written yet counts as "" for an append. `get` is `read`, and `put` is `write`.
     """
@@ -152,7 +154,7 @@ class Kv(CasRegister):
         if state == ABSENT:
             return action.arg
         if not _is_string(state):
-            return Illegal(f"the register holds {state}, which is no string")
+            return Illegal(f"the register holds {state}, which is not a string")
         return str(state)[:-1] + str(action.arg)[1:]
 
     def unseen(self, certain: Iterable[Action], crashed: Iterable[Action]) -> Callable[[Any], bool]:

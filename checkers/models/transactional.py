@@ -35,7 +35,9 @@ class Txn(Model):
 
     def __init__(self, initial: Any = None, nil_read: str = "absent") -> None:
         if not isinstance(initial, dict | None):
-            raise ValueError(f'it starts with a map like {{"x": 0}}, not {json_text(initial)}')
+            raise ValueError(
+                f'the initial value must be a map like {{"x": 0}}, not {json_text(initial)}'
+            )
         self.initial: Hashable = frozenset(
             (json_text(key), json_text(value)) for key, value in (initial or {}).items()
         )
@@ -86,7 +88,7 @@ class Txn(Model):
                 elif held.startswith("["):
                     now[key] = f"{held[:-1]},{value}]"
                 else:
-                    return Illegal(f"{key} is {held}, which is no list")
+                    return Illegal(f"{key} is {held}, which is not a list")
             # A list that nobody appended to reads as null or as empty.
             elif value not in (None, held) and (
                 value != "[]" or key in now or "append" not in self.micros

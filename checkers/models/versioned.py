@@ -90,8 +90,8 @@ def assert_unversioned(history: History) -> None:
             is_told = type(value[0]) is int and json_text(value[1]) in written
             if is_asked or (is_told and json_text(value) not in written):
                 raise HistoryError(
-                    f"op {operation.call}: {operation.f} of {json_text(value)[:80]}: values that "
-                    "are [version, value] are judged by the model versioned-register",
+                    f"op {operation.call}: {operation.f} of {json_text(value)[:80]}: for values "
+                    "of the form [version, value], use the model versioned-register",
                     op_index=operation.call,
                 )
 

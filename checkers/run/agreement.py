@@ -13,7 +13,7 @@ from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
 @reads_run
 class Agreement:
-    """Do all nodes that applied the same entries have the same state, by its hash?
+    """Checks that all nodes that applied the same log entries have the same state hash.
 
     Nodes are asked after recovery, when no client writes any more: then all should have applied the
     same. One that did not answer or lags behind has not shown what it holds, so that is unknown.
@@ -64,7 +64,7 @@ class Agreement:
             return CheckResult(
                 Verdict.UNKNOWN,
                 "no node reported its state at the end",
-                hint="let the run come to its end: nodes are asked after recovery",
+                hint="let the run finish: node states are collected after recovery",
                 data=data,
             )
         applied = max(by_index)

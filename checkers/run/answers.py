@@ -52,17 +52,17 @@ class _WrongAnswers:
                 f"Wrong answer{place(operation)}: {end.error[-1]}",
                 ops=(operation.call,),
                 key=operation.key,
-                data={"proof": [ended(operation, "was answered in a wrong form")]},
+                data={"proof": [ended(operation, "got a malformed response")]},
                 moment=end.index,
                 kind=WRONG_ANSWER,
             )
 
     def result(self) -> CheckResult:
         if not self._count:
-            return CheckResult(Verdict.VALID, "none of a wrong form")
+            return CheckResult(Verdict.VALID, "no malformed responses")
         return CheckResult(
             Verdict.INVALID,
-            f"{counted(self._count, 'answer')} of a wrong form",
+            f"{counted(self._count, 'malformed response')}",
             findings=tuple(self._first.values()),
             data={"wrong": self._count},
         )

@@ -38,7 +38,7 @@ _OBJECTS_MAX: Final = 10_000
 _WRITES_MAX: Final = 10
 _OVERLAPPED: Final = (
     "The object was written during this check. If the check sends several requests, they may have "
-    "seen different states; then it has to be an @eventually."
+    "seen different states; in that case, mark it with @eventually."
 )
 _HINT: Final = (
     "an assertion has to hold during faults too; if it only checks the connection or a status "
@@ -62,7 +62,7 @@ def assertion_headline(event: Op) -> str:
 
 @reads_run
 class Assertions(Measuring):
-    """Invalid if an assertion of a client failed."""
+    """Checks that no `assert` in a client failed."""
 
     name = "assertions"
 

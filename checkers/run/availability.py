@@ -21,7 +21,8 @@ _NAMED_MAX: Final = 10
 
 @reads_run
 class Availability(Measuring):
-    """Figures, and invalid only below `--availability`; unknown if nothing worked after the heal.
+    """Measures availability. The verdict is invalid only if it is below `--availability`, and
+    unknown if no operation succeeded after the faults were healed.
 
     A cluster that never came back has not shown what it would have answered.
     """
@@ -140,8 +141,8 @@ class _Demand:
         wanted = "all" if self._least == 1 else f"{self._least * 100:g}%"
         short = f"{ended.ok} of {counted(ended.ops, 'operation')} succeeded, but {wanted} must"
         finding = Finding(
-            f"Unavailable: {short}; the first that did not is the {first.f}{on_node(first)}"
-            f"{began_at(first)} ({error_code(end)}{_example(end)}).",
+            f"Unavailable: {short}; the first unsuccessful one is the "
+            f"{first.f}{on_node(first)}{began_at(first)} ({error_code(end)}{_example(end)}).",
             ops=(first.call,),
             key=first.key,
             moment=end.index,
@@ -219,7 +220,7 @@ class _Availability:
             return CheckResult(
                 Verdict.UNKNOWN,
                 f"inconclusive: {self._why_not_healed}; {summary}",
-                hint="let the run come to its end: recovery is part of the test",
+                hint="let the run finish: recovery is part of the test",
                 findings=findings,
                 data=data,
                 saw_too_little=True,

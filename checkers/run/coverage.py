@@ -19,7 +19,7 @@ _MISSED_MAX: Final = 3
 
 @reads_run
 class FaultCoverage:
-    """Every kind of fault that was asked for must have been seen to take effect, else unknown."""
+    """Checks that every requested kind of fault took effect. If not, the verdict is unknown."""
 
     name = "coverage"
 
@@ -65,9 +65,12 @@ class FaultCoverage:
             return CheckResult(Verdict.VALID, "no faults were planned", data=data)
         told = ", ".join(f"{kind} {_times(kinds[kind]['bit'])}" for kind in evidence.planned_faults)
         if aims.missed:
-            told += f"; {_times(len(aims.missed))} no leader was known to aim at"
+            told += f"; the leader was unknown {_times(len(aims.missed))} when a fault targeted it"
         if aims.guessed:
-            told += f"; {_times(aims.guessed)} the leader was guessed, since several nodes write"
+            told += (
+                f"; the leader had to be guessed {_times(aims.guessed)}, since several nodes "
+                "accept writes"
+            )
         failed = next((f"a {kind} fault had an error: {errors[kind]}" for kind in errors), None)
         hint = aims.hint() or failed
         return CheckResult(Verdict.VALID, f"took effect: {told}", hint=hint, data=data)
@@ -91,13 +94,16 @@ class _Aims:
 
     def why_not(self, kind: str) -> str | None:
         count = sum(event.kind == kind for event in self.missed.values())
-        return f"aimed at the leader {_times(count)}, but none was known" if count else None
+        return f"aimed at the leader {_times(count)}, but no leader was known" if count else None
 
     def hint(self) -> str | None:
         if self._error is not None:
             return f"leaders() raised an error: {self._error}"
         if self.is_blind and self._is_observed:
-            return "no write was acknowledged before them; try --fault-rounds, or define leaders()"
+            return (
+                "no write was acknowledged before these faults, so the leader could not be "
+                "inferred; try --fault-rounds, or define leaders()"
+            )
         return "check that the system's leaders() returns the leader" if self.is_blind else None
 
 
@@ -109,7 +115,10 @@ def _met_no_data(event: FaultEvent) -> bool:
 
 def _why_not(counts: dict[str, Any], met_no_data: bool) -> str:
     if met_no_data:
-        return "its disks never saw a write; is data_dir the folder that the database writes to?"
+        return (
+            "the fault's disks never saw a write; check that data_dir is the directory that the "
+            "database writes to"
+        )
     if counts["applied"]:
         return f"applied {_times(counts['applied'])}, without an observable effect on any node"
     if counts["failed"]:

@@ -139,7 +139,7 @@ class _Errors:
             f"{counted(self._unchecked, 'response')} could not be checked, the first in op "
             f"{end.index} ({first.f}{place(first)}): {code}{_example(end)}",
             hint="no fault accounts for this error, so either the response is corrupt or the "
-            "client has a mistake; if the system may behave like this, declare it with "
+            "client has a bug; if the system may behave like this, declare it with "
             f'harmless_errors = ["{code}"]',
             findings=tuple(each for each in listed.findings if each.data["code"] == code),
             data={**listed.data, "unchecked": self._unchecked},
@@ -183,8 +183,8 @@ def _is_mistake(code: str) -> bool:
 def _about(op: Op) -> str:
     what = f"{error_code(op)}{_example(op)}"
     return (
-        f"the client failed at op {op.index} with {what}: what the database answered there was not "
-        "checked"
+        f"the client failed at op {op.index} with {what}: the database's response to that "
+        "operation was not checked"
     )
 
 

@@ -37,7 +37,7 @@ _KEPT_MAX: Final = 1_000
 _HINTS: Final = {
     "whole": "let the run finish, and do not change its files",
     "ends": "see the logs of the nodes",
-    "keys": "see the errors of the final reads; a workload of your own has to read all its keys in "
+    "keys": "see the errors of the final reads; a custom workload has to read all its keys in "
     "final_generator",
     "nodes": "see the logs of these nodes; with a health check that writes, labrys can tell "
     "whether they have recovered",
@@ -187,22 +187,26 @@ class _Collected:
 
     def _answers_judged(self) -> dict[str, Any]:
         if (first := self._first_unusable) is None:
-            return _item(True, "every answer stands in the history")
+            return _item(True, "every response is recorded in the history")
         says = f"no checker saw {counted(self._unusable, 'answer')}, first op {first.index}"
         return _item(False, f"{says}{_example(first)}", unusable=self._unusable)
 
     def _why_not_whole(self) -> str | None:
         had = self._recorded.operations
         if not self._recorded.has_ended:
-            return "it has no results, so it was killed or is still in progress"
+            return "no results were saved, so the run was killed or is still in progress"
         if had is not None and had != self._operations:
             return f"it had {counted(had, 'operation')}, and its history has {self._operations}"
         if self._after is None:
             return None
         if DEAD in self._phases.began_ns:
             at_s = self._phases.began_ns[DEAD] / 1e9
-            return f"it was given up at {at_s:.1f} s, as nodes that had to serve answered no write"
-        for phase, what in ((MAIN, "main phase"), (HEAL, "heal"), (FINAL, "final reads")):
+            return (
+                f"labrys aborted the run at {at_s:.1f} s because nodes that should have been "
+                f"available "
+                "answered no write"
+            )
+        for phase, what in ((MAIN, "main phase"), (HEAL, "heal"), (FINAL, "final phase")):
             if phase not in self._phases.began_ns:
                 return f"it ended before the {what}"
         return f"{counted(self._unended, 'operation')} never ended" if self._unended else None
@@ -210,12 +214,12 @@ class _Collected:
     def _answers(self, after: AfterHeal) -> dict[str, Any]:
         """The final phase begins when every node has passed its health check."""
         if FINAL not in self._phases.began_ns:
-            return _item(False, "no node was asked after the heal")
+            return _item(False, "no request was sent to any node after the heal")
         silent, refusing = list(after.silent()), after.refusing()
         unasked = [n for n in self._nodes if n not in {*after.answering, *silent, *refusing}]
         says = f"{counted(len(after.answering), 'node')} responded"
         if refusing:
-            says += f", {', '.join(refusing)} only refused, as before the first fault"
+            says += f", {', '.join(refusing)} refused all requests, as before the first fault"
         if silent:
             says = f"{', '.join(silent)} answered nothing after the heal: "
             says += after.in_words(silent[0])
@@ -234,7 +238,7 @@ def _keys(after: AfterHeal) -> dict[str, Any]:
         says = "all data" if None in after.written else counted(count, "key")
         says += " read back after recovery"
     elif unread == [None]:
-        says = "not all data that was written was read after the heal"
+        says = "some written data was not read back after the heal"
     else:
         says = f"{len(unread)} of {counted(count, 'written key')} not read after the heal: "
         says += _named(unread)

@@ -31,7 +31,7 @@ _CAS_ON_MISSING: Final = "a cas on a missing key"
 
 @reads_run
 class Exercise(Measuring):
-    """What the run did not exercise, and the share of writes that were read after a later fault.
+    """Reports what the run did not exercise, and the share of writes read after a later fault.
 
     It shows how much a verdict is worth, and is always valid.
     """

@@ -24,7 +24,7 @@ NAME: Final = "liveness"
 _STALL_S: Final = 5.0
 """A stall of this length is named, whatever was promised."""
 _MEMBERSHIP: Final = "membership"
-_NEEDS_LONGER: Final = "a database that needs longer can say so with healthy_within_s"
+_NEEDS_LONGER: Final = "if the database needs longer to recover, raise healthy_within_s"
 _SECOND_NS: Final = 1_000_000_000
 
 
@@ -104,7 +104,7 @@ class _Progress:
         if (progress := self._progress()) is not None:
             parts.append(progress)
         if not parts:
-            return CheckResult(Verdict.VALID, "no stall beside a healthy majority")
+            return CheckResult(Verdict.VALID, "no stall while a majority was healthy")
         verdict = combine(part.verdict for part in parts)
         return CheckResult(
             verdict,
@@ -125,7 +125,7 @@ class _Progress:
         if stall is None:
             if promised_s is None:
                 return None
-            says = f"no stall of {promised_s:g} s beside a healthy majority"
+            says = f"no stall of {promised_s:g} s while a majority was healthy"
             return CheckResult(Verdict.VALID, says, data={"promised_s": promised_s})
         return _stalled(stall, what, promised_s)
 
@@ -133,19 +133,22 @@ class _Progress:
 def _stalled(stall: Stall, what: str, promised_s: float | None) -> CheckResult:
     start_s, length_s = stall.start_ns / _SECOND_NS, stall.length_ns / _SECOND_NS
     says = (
-        f"{what} succeeded for {length_s:.1f} s from {start_s:.1f} s on, while no fault touched "
-        f"{', '.join(stall.well)}"
+        f"{what} succeeded for {length_s:.1f} s starting at {start_s:.1f} s, while no fault "
+        f"affected {', '.join(stall.well)}"
     )
     facts: dict[str, Any] = {"from_s": start_s, "seconds": length_s, "well": list(stall.well)}
     data = {"stall": facts, "promised_s": promised_s}
     if promised_s is None:
-        hint = "if the database promises progress beside a healthy majority: --progress-within S"
+        hint = (
+            "if the database promises progress while a majority is healthy, enforce that with "
+            "--progress-within SECONDS"
+        )
         return CheckResult(Verdict.VALID, says, hint=hint, data=data)
     if length_s < promised_s:
         return CheckResult(Verdict.VALID, f"{says}; {promised_s:g} s are allowed", data=data)
     finding = Finding(
-        f"Stall: {says}; {len(stall.failed)} operations failed there, and progress is promised "
-        f"within {promised_s:g} s.",
+        f"Stall: {says}; {len(stall.failed)} operations failed on these nodes, but progress is "
+        f"required within {promised_s:g} s.",
         ops=(stall.failed[0], stall.failed[-1]),
         data={"anomaly": kinds.STALL, **facts},
         moment=stall.failed[-1],
@@ -177,15 +180,15 @@ def judge_recovery(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> CheckRe
         return CheckResult(
             Verdict.UNKNOWN,
             f"{says}, but {'; '.join(doubts)}",
-            hint="run it again without that cause: then a cluster that does not recover is "
+            hint="rerun without that possible cause, so that a failure to recover counts as "
             f"invalid; {_NEEDS_LONGER}",
             findings=(with_notes(finding, notes),),
             data=data,
         )
     but = " except a membership change that the cluster refuses" * bool(_in_force(faults))
     finding = Finding(
-        f"No recovery: {says}: {stuck.problems}.\nThe cluster was healthy at first, every fault is "
-        f"undone{but}, the links carry packets, and the machines had time.{logs}",
+        f"No recovery: {says}: {stuck.problems}.\nThe cluster was healthy at first, every fault "
+        f"is undone{but}, the network works, and the machines were not overloaded.{logs}",
         data={"anomaly": kinds.NOT_RECOVERED, "nodes": list(stuck.nodes)},
     )
     finding = with_notes(finding, notes)
@@ -209,10 +212,10 @@ def _doubts(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> Iterator[str]:
         elif event.kind == "corrupt" and event.bit:
             yield "files were damaged"
         elif event.kind == "disk" and any(seen.get("failed") for seen in facts):
-            yield "a disk returned errors, after which a database may wait for its operator"
+            yield "a disk returned errors, after which a database may need manual recovery"
         elif event.kind == "power" and (
             event.plan.get("unsynced") == "holes" or event.plan.get("lie")
         ):
-            yield "a power failure took what no database can keep"
+            yield "a power failure destroyed data that even a correct database cannot protect"
         elif event.kind == "clock" and event.plan.get("mode") in ("jump", "strobe"):
-            yield "clocks were set back, and a database may wait for them"
+            yield "clocks were set back, and a database may wait for them to catch up"

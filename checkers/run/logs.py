@@ -34,7 +34,7 @@ _ALWAYS_BUGS: Final = (SIGSEGV, SIGBUS, SIGFPE)
 _OF_UNCAUGHT_ERRORS: Final = (1, 2, 101)
 """With these codes Python and Java, Go, and Rust end after a stack trace."""
 _STOPS: Final = (SIGKILL, SIGTERM, SIGINT)
-_IN_SET_UP: Final = "the cluster had not been healthy yet"
+_IN_SET_UP: Final = "the cluster had not yet become healthy"
 _AFTER_UNKNOWN_CALLS: Final = "crashed_after_unknown_calls"
 _LINE_CHARS_MAX: Final = 300
 _TOLD_PER_NODE_MAX: Final = 10
@@ -43,7 +43,7 @@ _ERROR_LINES_MAX: Final = 20
 
 @reads_run
 class LogPatterns:
-    """Looks for crashes and failed assertions of the nodes; any is invalid."""
+    """Checks the nodes' logs for crashes and failed assertions, which make the run invalid."""
 
     name = "logs"
 
@@ -114,17 +114,17 @@ class LogPatterns:
         has_trace = life.fatal or any(one.trace for one in life.reports if one in life.last_lines)
         is_uncaught = end.code in _OF_UNCAUGHT_ERRORS and has_trace
         if end.code in self._exit_codes and not is_uncaught:
-            return "the system leaves with this code on purpose"
+            return "the system exits with this code on purpose"
         if _is_always_bug(life):
             return None
         if any(exit.search(one.text) for exit in self._exit_logs for one in life.last_lines):
-            return "its log says that it left on purpose"
+            return "its log says that it exited on purpose"
         if life.fatal is not None and self._reader.is_harmless(life.fatal):
-            return "the system calls its last error harmless"
+            return "its last error is declared harmless in the system's class"
         if SET_UP in end.during:
             return _IN_SET_UP
         if OOM in end.during and (end.signal is SIGKILL or excuses.had_oom_kills()):
-            return "the fault oom left it no memory"
+            return "the oom fault made it run out of memory"
         own = [what.partition(":")[2] for what in end.during if what.startswith(OWN_FAULT)]
         if own and (end.code == 0 or end.signal in _STOPS):
             return f"the fault {own[0]} stopped it"
@@ -213,7 +213,10 @@ class _Tally:
         """Note the setting that would accept a finding, if a correct system can have caused it."""
         end = life.end if is_crash else None
         if end is None:
-            hint = f"if {node} logs this line although nothing is wrong, match it in harmless_logs"
+            hint = (
+                f"if {node} logs this line although nothing is wrong, add a pattern for it to "
+                "harmless_logs"
+            )
             self._cures.setdefault("harmless_logs", hint)
         elif end.code is not None and end.signal in (None, *_STOPS) and not _is_always_bug(life):
             if life.fatal or life.reports:
@@ -262,7 +265,7 @@ class _Tally:
         )
         if self._after_unknown_calls:
             nodes = ", ".join(self._after_unknown_calls)
-            crashed = f"{nodes} crashed after a system call that the simulation does not have"
+            crashed = f"{nodes} crashed after a system call that the simulation does not support"
             summary = f"{summary}; {crashed}" if total else crashed
         if errors := sum(group["count"] for group in survived):
             summary += (
@@ -290,9 +293,9 @@ class _Tally:
         hints = [*self._cures.values()]
         if self._unflushed:
             hints.append(
-                f"{', '.join(self._unflushed)}: a file of assertions is empty or cut off, so a "
-                "broken one may be missing; the program has to flush each line, because labrys "
-                "kills it"
+                f"{', '.join(self._unflushed)}: an assertion file is empty or truncated, so a "
+                "failed assertion may be missing; flush after each line, because labrys kills the "
+                "program"
             )
         if self._services:
             hints.append(

@@ -22,7 +22,9 @@ from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
 NO_MESSAGE: Final = "labrys: no message, line "
 FLOOD: Final = "labrys: flood: "
-FLOOD_HINT: Final = "look for a loop that writes, or for a message that is passed on for ever"
+FLOOD_HINT: Final = (
+    "look for a loop that keeps writing output, or for a message that is forwarded forever"
+)
 _COUNTS: Final = "labrys: messages:"
 _NUMBER: Final = re.compile(r" (\w+)=(\d{1,18})\b")
 
@@ -80,7 +82,7 @@ class _PerOperation:
         if not counts or len(counts) < len(read):
             return CheckResult(
                 Verdict.INVALID if findings else Verdict.UNKNOWN,
-                "not counted: the logs of the nodes do not end with their numbers",
+                "not counted: the node logs do not end with the message counts",
                 findings=tuple(findings),
             )
         data: dict[str, Any] = {
@@ -92,12 +94,12 @@ class _PerOperation:
         summary = _summary(data)
         if self._per_op_max is not None and per_op is not None and per_op > self._per_op_max:
             sentence = (
-                f"Too many messages: {per_op:.2f} per operation ({between} for "
-                f"{self._operations}), but at most {self._per_op_max:g} are allowed."
+                f"Too many messages: {per_op:.2f} per operation ({between} messages for "
+                f"{self._operations} operations), but at most {self._per_op_max:g} are allowed."
             )
             findings.append(Finding(sentence, kind="too-many-messages"))
         if findings:
-            hint = "standard output is for messages; log to standard error"
+            hint = "standard output is reserved for protocol messages; log to standard error"
             hinted = hint if data["bad_lines"] else None
             return CheckResult(Verdict.INVALID, summary, hinted, tuple(findings), data)
         if flood := next((each.flood for each in read if each.flood), None):
@@ -138,7 +140,8 @@ def _read(node: str, lines: Sequence[str]) -> _Marks:
         if finding is None and NO_MESSAGE in line:
             number, _, why = line.partition(NO_MESSAGE)[2].partition(": ")
             finding = Finding(
-                f"Line {number} of the standard output of {node} is no message, as {why}",
+                f"Line {number} of the standard output of {node} is not a valid message, because "
+                f"{why}",
                 data={"node": node, "line": place, "text": why},
                 kind="no-message",
             )

@@ -22,7 +22,7 @@ _TIMED_MIN: Final = 5
 
 @reads_run
 class Perf(Measuring):
-    """Latencies by function and outcome, and throughput, in the main phase.
+    """Measures throughput, and latency by function and outcome, in the main phase.
 
     Figures, not demands: no latency is wrong, so it is always valid. A slowdown that outlasts the
     faults is named.
@@ -115,7 +115,7 @@ class _Latencies:
 
     def result(self) -> CheckResult:
         if self._first_ns is None:
-            return CheckResult(Verdict.VALID, "nothing was timed in the main phase")
+            return CheckResult(Verdict.VALID, "no latencies were measured in the main phase")
         seconds = (self._last_ns - self._first_ns) / _SECOND_NS
         figures: dict[str, Any] = {
             f: {

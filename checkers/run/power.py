@@ -17,13 +17,14 @@ def power_hint(faults: Sequence[FaultEvent]) -> str | None:
     hints = []
     if names:
         hints.append(
-            f"power failures took {_on(names, 'file name')} that ext4 and XFS keep: "
+            f"power failures discarded {_on(names, 'file name')} that ext4 and XFS would keep: "
             "without names=posix the history may be valid"
         )
     if never_flushed:
         hints.append(
-            f"power failures took {_on(never_flushed, 'file')} that the database never flushed by "
-            "fsync; if it calls sync or syncfs instead, the disk of this fault does not notice"
+            f"power failures discarded {_on(never_flushed, 'file')} that the database never "
+            "flushed with fsync; if it calls sync or syncfs instead, the power fault cannot "
+            "detect those flushes"
         )
     return "; ".join(hints) or None
 

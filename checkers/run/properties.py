@@ -93,7 +93,7 @@ class Properties:
         return CheckResult(
             verdict,
             "; ".join(told),
-            hint="let the program write each assertion at once, as one line of JSON"
+            hint="make the program write each assertion as one line of JSON, in a single write"
             if verdict is Verdict.UNKNOWN
             else None,
             findings=(*broken.values(), *doubtful)[:_TOLD_MAX],
@@ -154,7 +154,8 @@ def _broken(node: str, found: _Assertion, fact: dict[str, Any]) -> Finding:
 
 def _unreadable(node: str, number: int, line: str) -> Finding:
     return Finding(
-        f"Unreadable assertion: it may have been broken on {node} (log line {number}).",
+        f"Unreadable assertion: an assertion on {node} cannot be parsed and may have failed (log "
+        f"line {number}).",
         data={
             "node": node,
             "line": number,

@@ -34,7 +34,8 @@ _TOLD_MAX: Final = 20
 
 @reads_run
 class RaftLog:
-    """Looks for broken invariants in the nodes' logs; any is invalid. No such lines: unknown."""
+    """Checks the nodes' logs for violations of Raft's invariants. The verdict is unknown if the
+    logs contain no Raft events."""
 
     name = "raft"
 
@@ -75,7 +76,7 @@ class RaftLog:
             )
         if not seen.terms and self._events is not None and not _are_whole(evidence.logs):
             return CheckResult(
-                Verdict.VALID, "no term was mentioned since the run began", data=data
+                Verdict.VALID, "no log has mentioned a Raft term since the run began", data=data
             )
         if not seen.terms:
             return CheckResult(
@@ -83,7 +84,7 @@ class RaftLog:
                 "no log mentions a term",
                 hint="the logs of the nodes were not collected; run.log says why"
                 if self._events is None
-                else "the system's method events found none in any line",
+                else "the system's events() method found no Raft term in any log line",
                 data=data,
             )
         terms = len(seen.leaders)
@@ -249,8 +250,8 @@ def _compare(node: str, number: int, line: str, facts: Mapping[str, str], seen: 
     if known != state_hash:
         seen.add(
             STATES_DIFFER,
-            f"States differ: after index {index} {node} had state {state_hash} (log line {number}) "
-            f"but {other}{' before' if other == node else ''} {known}.",
+            f"States differ: after index {index}, {node} had state {state_hash} (log line "
+            f"{number}), but {other} had {known}{' before' if other == node else ''}.",
             [
                 logged(other, *first[2:], f"had state {known} after index {index}"),
                 logged(node, number, line, f"had state {state_hash} after index {index}"),

@@ -32,8 +32,8 @@ _REFUSALS_MAX: Final = 30
 
 @reads_run
 class Stats(Measuring):
-    """Counts per phase and function. Without successes in the main phase, or in it after the first
-    fault: unknown.
+    """Counts operations by phase and function. The verdict is unknown if too few succeeded in the
+    main phase, or none of them after the first fault.
 
     Only the main phase counts, where the faults are: what works before or after them is no
     evidence. The nemesis is no client and is left out.
@@ -167,7 +167,10 @@ class _Counts:
                 )
                 yield f"no {f} succeeded ({tried} tried)", hint
             elif method.sources:
-                hint = f"no call returned what {f} takes; check its result_of() ({method.where})"
+                hint = (
+                    f"no call returned a value that {f} needs as an argument; check its "
+                    f"result_of() ({method.where})"
+                )
                 yield f"{f} was never called", hint
             else:
                 yield f"{f} was never called", "run longer, or raise the rate"

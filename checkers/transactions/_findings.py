@@ -75,7 +75,7 @@ def _cycles(
         finding = _told(graph, cycle, reason, budget)
         if cycle.edges in names:
             headline = finding.message.split("\n", 1)[0]
-            told = f"{headline}: the cycle of {names[cycle.edges]}"
+            told = f"{headline}: the same cycle as {names[cycle.edges]}"
             finding = msgspec.structs.replace(finding, message=told)
         names.setdefault(cycle.edges, cycle.name)
         yield finding
@@ -100,7 +100,7 @@ def _told(graph: Graph, cycle: Cycle, reason: Reason, budget: Budget) -> Finding
         why = f"{type(fault).__name__}: {fault}; this is a bug in labrys"
     ops = tuple(sorted({graph.call[e.source] for e in cycle.edges if e.source < graph.size}))
     return Finding(
-        f"{cycle.name}: a cycle of {len(ops)} transactions; no more can be said: {why}",
+        f"{cycle.name}: a cycle of {len(ops)} transactions; no explanation is available: {why}",
         ops=ops,
         data={"anomaly": cycle.name, "core": list(ops), "window": [min(ops), max(ops)]},
     )

@@ -29,7 +29,7 @@ _MILDEST: Final = {
     "serializable": "G2-item",
 }
 """What a history that breaks a level has at least."""
-_BEHIND: Final = "is on a cycle, or depends on one"
+_BEHIND: Final = "is part of a dependency cycle, or depends on one"
 
 
 class _Inquiry:
@@ -77,7 +77,7 @@ class _Inquiry:
             if cyclic:
                 self._note_unnamed("not-serializable", cyclic[0], _BEHIND)
             if late:
-                what = "returned before a transaction began on which it depends"
+                what = "depends on a transaction that began only after it had returned"
                 self._note_unnamed("not-strict-serializable", late[0], what)
         if not self._is_timed:  # its events were put into some order, which proves nothing
             self.cycles = [cycle for cycle in self.cycles if not cycle.name.endswith(REALTIME)]
@@ -117,7 +117,7 @@ class _Inquiry:
         if name in LEVELS[self._wanted] and not self.levels.is_decided(self._wanted):
             assert self.spent is not None, "the search would have found it"
             call = self._graph.call[txn]
-            message = f"op {call} {what}; no more can be said: reached {self.spent.limit}"
+            message = f"op {call} {what}; no explanation is available: reached {self.spent.limit}"
             self._graph.direct.append(Direct(name, message, ((call, what),)))
             self.levels.anomalies.add(name)
 

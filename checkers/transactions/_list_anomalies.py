@@ -32,10 +32,10 @@ def _see_internal(graph: Graph, number: int, key: Any, expected: Any, value: Any
     if graph._has_room("internal"):
         call, read, left = graph.call[number], _ending(value), _ending(expected)
         message = (
-            f"op {call} contradicts itself: it read {read} of key {told(key)} "
-            f"where its own operations before that leave {left} at the end"
+            f"op {call} contradicts itself: it read {read} from key {told(key)} although its own "
+            f"earlier operations imply that the list ends with {left}"
         )
-        says = ((call, f"read {read} after it had left {left}"),)
+        says = ((call, f"read {read}, but its own earlier operations imply {left}"),)
         graph.direct.append(Direct("internal", message, says))
 
 
@@ -51,7 +51,8 @@ def _see_own(graph: Graph, key: Any, reader: int, element: Any) -> None:
     if graph._has_room("future-read"):
         call = graph.call[reader]
         message = (
-            f"op {call} read {told(element)} of key {told(key)} before it appended that itself"
+            f"op {call} read {told(element)} from key {told(key)} before appending that element "
+            "itself"
         )
         says = ((call, f"read {told(element)}, and appended it only then"),)
         graph.direct.append(Direct("future-read", message, says))
@@ -61,8 +62,8 @@ def _see_intermediate(graph: Graph, key: Any, reader: int, writer: int, last: An
     if graph._has_room("G1b"):
         call = graph.call
         message = (
-            f"op {call[reader]} read key {told(key)} up to {told(last)}, in the "
-            f"middle of what op {call[writer]} appended"
+            f"op {call[reader]} read key {told(key)} up to {told(last)}, which is only part of "
+            f"what op {call[writer]} appended"
         )
         says = (
             (call[writer], f"appended {told(last)}, and more after that"),
@@ -80,8 +81,8 @@ def _see_parts(graph: Graph, key: Any, known: _Key) -> None:
         if is_alone and graph._has_room("G1b"):
             writer = graph.call[known.writers[element]]
             message = (
-                f"op {reader} read {told(element)} of key {told(key)}, but not before it "
-                f"{told(earlier)}, which op {writer} had appended first"
+                f"op {reader} read {told(element)} from key {told(key)} without the preceding "
+                f"element {told(earlier)}, which op {writer} had appended first"
             )
             says = (
                 (writer, f"appended {told(earlier)}, and then {told(element)}"),
@@ -102,10 +103,10 @@ def _see_elements(
             continue
         what, says = "which was never appended", []
         if element in aborted:
-            what = f"which op {aborted[element]} appended and that failed"
+            what = f"which was appended by the failed op {aborted[element]}"
             says = [(aborted[element], f"appended {told(element)} and failed")]
-        message = f"op {call} read {told(element)} of key {told(key)}, {what}"
-        says.append((call, f"read {told(element)} all the same"))
+        message = f"op {call} read {told(element)} from key {told(key)}, {what}"
+        says.append((call, f"read {told(element)} anyway"))
         graph.direct.append(Direct(name, message, tuple(says)))
     if len(elements) < len(read):
         _see_twice(graph, key, number, read)
@@ -125,8 +126,8 @@ def _see_dirty(graph: Graph, key: Any, element: Any, writer: int, aborted: dict[
     if element in aborted and graph._has_room("dirty-update"):
         failed, after = aborted[element], graph.call[writer]
         message = (
-            f"op {after} appended to key {told(key)} after {told(element)}, "
-            f"which op {failed} appended and that failed"
+            f"op {after} appended to key {told(key)} after {told(element)}, which was appended by "
+            f"the failed op {failed}"
         )
         says = (
             (failed, f"appended {told(element)} and failed"),
@@ -155,8 +156,8 @@ def _see_incompatible(graph: Graph, key: Any, known: _Key, reader: int, read: li
     one, other = graph.call[reader], graph.call[known.reader]
     mine, longest = _ending(read[: place + 1]), _ending(known.longest[: place + 1])
     message = (
-        f"op {one} and op {other} read key {told(key)} in different orders: "
-        f"{mine} against {longest} at element {place + 1}"
+        f"op {one} and op {other} read key {told(key)} in different orders: {mine} versus "
+        f"{longest} at element {place + 1}"
     )
     says = tuple(sorted([(one, f"read {mine}"), (other, f"read {longest}")]))
     graph.direct.append(Direct("incompatible-order", message, says))

@@ -60,7 +60,7 @@ _DATA: Final = {
 
 
 class Transactions:
-    """Are the transactions of a history as isolated as a level demands?
+    """Checks that the transactions of a history satisfy an isolation level.
 
     In the manner of Elle (Kingsbury and Alvaro, VLDB 2020): dependencies between transactions are
     inferred from what they read, and anomalies are cycles in them.
@@ -102,7 +102,7 @@ class Transactions:
 
     def _collected(self, history: History, budget: Budget) -> dict[str | None, _Collected]:
         if self._initial is not None and history.readings.get("format") in _WITH_START:
-            raise HistoryError("in this format every key begins with 0: drop --initial")
+            raise HistoryError("in this format every key has the initial value 0: drop --initial")
         keys = history.operations_by_key() or {None: []}
         return {key: self._collect(operations, budget) for key, operations in keys.items()}
 
@@ -267,8 +267,8 @@ class Transactions:
         """Return a hint if a read found a value that may be from before the history."""
         if self._data == "rw-register" and self._initial is None and "phantom-element" in anomalies:
             return (
-                "a key that was never written must read null; for a history file whose keys "
-                "begin with another value, use labrys check --initial JSON"
+                "a key that was never written must read null; for a history file whose keys have "
+                "another initial value, use labrys check --initial JSON"
             )
         return None
 

@@ -25,13 +25,14 @@ Reason = Callable[[Graph, Edge, str, str], Why]
 """Takes the names of the two transactions."""
 
 _MEANINGS: Final = {
-    "G0": "writes of two transactions were mixed",
-    "G1c": "transactions saw each other's writes in a circle",
-    "fractured-read": "a transaction saw one part of another and missed the rest",
-    "causal-violation": "a transaction saw an effect without its cause",
-    "G-single": "a transaction missed what came before something that it saw",
-    "G-nonadjacent": "transactions each missed what others saw, which snapshots cannot explain",
-    "G2-item": "transactions each missed what the other wrote (write skew)",
+    "G0": "transactions overwrote each other's writes in a cycle",
+    "G1c": "transactions read or overwrote each other's writes in a cycle",
+    "fractured-read": "a transaction saw only some of another transaction's writes",
+    "causal-violation": "a transaction saw a write but missed a write that causally precedes it",
+    "G-single": "a transaction missed a write of a transaction that must have come before it",
+    "G-nonadjacent": "transactions saw writes in conflicting orders, which snapshot isolation "
+    "forbids",
+    "G2-item": "transactions missed each other's writes (write skew)",
 }
 
 
@@ -78,7 +79,7 @@ def tell(graph: Graph, cycle: Cycle, reason: Reason) -> Finding:
         why = _why(graph, edge, names, reason, order)
         last = number == len(edges)
         lines.append(
-            f"  {names[edge.source]} {'came' if not last else 'came, too,'} before "
+            f"  {names[edge.source]} {'came' if not last else 'also came'} before "
             f"{names[edge.target]} ({KINDS[edge.kind]}): {why.text}"
             f"{': a contradiction' if last else ''}"
         )
@@ -127,8 +128,8 @@ def tell(graph: Graph, cycle: Cycle, reason: Reason) -> Finding:
 
 _FORMS: Final = {
     "": "",
-    "-process": ", given the order in which a process worked",
-    "-realtime": ", given what had ended before something else began",
+    "-process": ", given the order of each process's transactions",
+    "-realtime": ", given the real-time order of the transactions",
 }
 
 
@@ -231,7 +232,7 @@ def _why(
         target = _written(graph, edge.target, order.key)
         if edge.kind == RW:
             source = _missing(graph, edge.source, order)
-            text = f"{one} read {json_text(source.value)} of key {told(order.key)}, before "
+            text = f"{one} read {json_text(source.value)} from key {told(order.key)}, before "
             text += f"{other} wrote {json_text(target.value)}"
         else:
             source = _written(graph, edge.source, order.key)

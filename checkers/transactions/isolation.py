@@ -229,8 +229,8 @@ class Isolation:
         if self.has_order(level, budget, inferred):
             return []
         raise BudgetSpent(
-            f"{WHOLE_MAX} transactions whose versions have no known order",
-            "let transactions read a key before they write it, or make the history shorter",
+            f"{WHOLE_MAX} transactions whose writes have no known order",
+            "make transactions read a key before they write it, or make the history shorter",
         )
 
     def _refute(

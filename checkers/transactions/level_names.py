@@ -51,7 +51,7 @@ def _level_named(name: str) -> str:
         return _SYNONYMS[plain]
     if plain in _NEAREST:
         raise ValueError(
-            f"level {name!r} is not checked for transactions: "
-            f"the nearest is {' or '.join(_NEAREST[plain])}"
+            f"level {name!r} is not checked for transactions: the nearest supported level is "
+            f"{' or '.join(_NEAREST[plain])}"
         )
     raise ValueError(f"unknown level {name!r}: choose from {', '.join(LEVELS)}")

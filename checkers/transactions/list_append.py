@@ -139,8 +139,8 @@ def _collect_appends(txns: Txns, keys: dict[Any, _Key], budget: Budget) -> None:
 
 def _twice(txns: Txns, key: Any, element: Any, one: int, other: int) -> HistoryError:
     return HistoryError(
-        f"op {txns.call[other]}: {told(element)} is appended to key {told(key)} again "
-        f"(op {txns.call[one]} did already): elements must be unique for each key",
+        f"op {txns.call[other]}: {told(element)} is appended to key {told(key)} again (op "
+        f"{txns.call[one]} already appended it): elements must be unique for each key",
         op_index=txns.call[other],
     )
 
@@ -293,7 +293,8 @@ def reason(graph: Graph, edge: Edge, one: str, other: str) -> Why:
                 _, (before, source_place), (after, target_place) = min(pairs)
                 return Why(
                     f"{one} appended {told(order[before])} to key {told(key)} before {other} "
-                    f"appended {told(order[after])}: it was read as {_ending(order[: after + 1])}",
+                    f"appended {told(order[after])}: the key was read as "
+                    f"{_ending(order[: after + 1])}",
                     source_place,
                     target_place,
                 )
@@ -301,8 +302,8 @@ def reason(graph: Graph, edge: Edge, one: str, other: str) -> Why:
             if first and unread:
                 before, source_place = max(first)
                 return Why(
-                    f"{one} appended {told(order[before])} to key {told(key)}, which was read "
-                    f"before {other}'s {told(unread[0][1])} was there",
+                    f"{one} appended {told(order[before])} to key {told(key)}, and a read saw it "
+                    f"without {other}'s {told(unread[0][1])}",
                     source_place,
                     unread[0][0],
                 )
@@ -323,7 +324,7 @@ def reason(graph: Graph, edge: Edge, one: str, other: str) -> Why:
                 if missed:
                     place, element = missed[0]
                     return Why(
-                        f"{one} read {_ending(read)} of key {told(key)}, without "
+                        f"{one} read {_ending(read)} from key {told(key)}, without "
                         f"{told(element)}, which {other} appended",
                         source_place,
                         place,

@@ -90,10 +90,10 @@ def _assert_start_unread(txns: Txns, key: Any, known: _Key) -> None:
     if reader is not None:
         writer = txns.call[known.writers[known.start]]
         raise HistoryError(
-            f"op {writer}: {told(known.start)} is written to key {told(key)}, which also begins "
-            f"with that, so it is not known which of the two op {txns.call[reader]} read. If the "
-            "history sets its keys up itself, give --initial a value that is never written; "
-            "--model txn takes values that repeat",
+            f"op {writer}: {told(known.start)} is written to key {told(key)} but is also its "
+            f"initial value, so it is unknown which of the two op {txns.call[reader]} read. If "
+            "the history initializes its own keys, give --initial a value that is never written; "
+            "for repeated values, use --model txn",
             op_index=writer,
         )
 
@@ -112,8 +112,8 @@ def _connect_all(graph: Graph, keys: dict[Any, _Key], budget: Budget) -> None:
     graph.is_complete = not unordered
     if unordered:
         graph.notes.append(
-            "keys were written without being read first: the reads show the order of their "
-            "versions only in part"
+            "keys were written without being read first, so the order of their versions is only "
+            "partly known"
         )
 
 
@@ -158,8 +158,8 @@ def _collect_writes(txns: Txns, keys: dict[Any, _Key], initial: Any, budget: Bud
             if value in known.writers:
                 raise HistoryError(
                     f"op {txns.call[number]}: {told(value)} is written to key {told(key)} again "
-                    f"(op {txns.call[known.writers[value]]} did already): values must be unique "
-                    "for each key",
+                    f"(op {txns.call[known.writers[value]]} already wrote it): values must be "
+                    "unique for each key",
                     op_index=txns.call[number],
                 )
             known.writers[value] = number
@@ -192,13 +192,13 @@ def _collect_reads(graph: Graph, number: int, micros: Any, keys: dict[Any, _Key]
             graph.direct.append(
                 Direct(
                     "internal",
-                    f"op {graph.call[number]} contradicts itself: it read {told(value)} of key "
-                    f"{told(key)} where its own operations before that leave "
-                    f"{told(expected[key])}",
+                    f"op {graph.call[number]} contradicts itself: it read {told(value)} from key "
+                    f"{told(key)} although its own earlier operations imply {told(expected[key])}",
                     (
                         (
                             graph.call[number],
-                            f"read {told(value)} where it had left {told(expected[key])}",
+                            f"read {told(value)}, but its own earlier operations imply "
+                            f"{told(expected[key])}",
                         ),
                     ),
                 )
@@ -232,8 +232,8 @@ def _connect(
             graph.direct.append(
                 Direct(
                     "future-read",
-                    f"op {call[reader]} read {told(value)} of key {told(key)} before it wrote "
-                    "that itself",
+                    f"op {call[reader]} read {told(value)} from key {told(key)} before writing "
+                    "that value itself",
                     ((call[reader], f"read {told(value)}, and wrote it only then"),),
                 )
             )
@@ -244,8 +244,8 @@ def _connect(
                 graph.direct.append(
                     Direct(
                         "G1b",
-                        f"op {call[reader]} read {told(value)} of key {told(key)}, which op "
-                        f"{call[writer]} overwrote before it was done",
+                        f"op {call[reader]} read {told(value)} from key {told(key)}, which op "
+                        f"{call[writer]} overwrote before committing",
                         (
                             (call[writer], f"wrote {told(value)}, and another value after that"),
                             (call[reader], f"read {told(value)}"),
@@ -268,8 +268,8 @@ def _connect(
             graph.direct.append(
                 Direct(
                     "lost-update",
-                    f"op {one} and op {two} both read {told(value)} of key {told(key)} and both "
-                    "wrote it",
+                    f"op {one} and op {two} both read {told(value)} from key {told(key)} and both "
+                    "overwrote it",
                     tuple((op, f"read {told(value)} and replaced it") for op in (one, two)),
                 )
             )
@@ -288,11 +288,11 @@ def _unwritten(graph: Graph, key: Any, value: Any, reader: int, aborted: dict[An
         graph.direct.append(
             Direct(
                 "G1a",
-                f"op {call[reader]} read {told(value)} of key {told(key)}, which op "
-                f"{aborted[value]} wrote and that failed",
+                f"op {call[reader]} read {told(value)} from key {told(key)}, which was written by "
+                f"the failed op {aborted[value]}",
                 (
                     (aborted[value], f"wrote {told(value)} and failed"),
-                    (call[reader], f"read {told(value)} all the same"),
+                    (call[reader], f"read {told(value)} anyway"),
                 ),
             )
         )
@@ -301,7 +301,7 @@ def _unwritten(graph: Graph, key: Any, value: Any, reader: int, aborted: dict[An
         graph.direct.append(
             Direct(
                 "phantom-element",
-                f"op {call[reader]} read {told(value)} of key {told(key)}, {what}",
+                f"op {call[reader]} read {told(value)} from key {told(key)}, {what}",
                 ((call[reader], f"read {told(value)}, {what}"),),
             )
         )
@@ -339,7 +339,7 @@ def _see_order(graph: Graph, key: Any, known: _Key, budget: Budget) -> None:
                     Direct(
                         "cyclic-versions",
                         f"the versions {', '.join(told(v) for v in [*circle, value])} of key "
-                        f"{told(key)} each came before the next one",
+                        f"{told(key)} form a cycle: each must precede the next",
                         tuple(sorted(says.items())),
                     )
                 )
@@ -370,7 +370,7 @@ def reason(graph: Graph, edge: Edge, one: str, other: str) -> Why:
         missed.sort(key=lambda read: read[1] not in known)  # of several, the one that was replaced
         for place, (key, value) in missed:
             if replaced[key][1] != value:
-                text = f"{one} read {told(value)} of key {told(key)}, before {other} wrote "
+                text = f"{one} read {told(value)} from key {told(key)}, before {other} wrote "
                 return Why(text + told(replaced[key][1]), place, replaced[key][0])
     return Why(f"the version that {one} knew came first")
 

@@ -74,8 +74,8 @@ def _wrong(operation: Operation, value: Any, updates: Iterable[str]) -> HistoryE
     functions = "|".join(f'"{f}"' for f in ("r", *sorted(updates)))
     named = "" if operation.f == "txn" else f" (the value of a {operation.f!r})"
     return HistoryError(
-        f"op {operation.call}: a transaction is a list of [{functions}, key, value], "
-        f"not {json_text(value)[:80]}{named}",
+        f"op {operation.call}: a transaction must be a list of [{functions}, key, value], not "
+        f"{json_text(value)[:80]}{named}",
         op_index=operation.call,
     )
 

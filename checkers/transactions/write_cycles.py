@@ -38,7 +38,7 @@ class WriteCycles:
         edges = counted(sum(map(len, graph.successors)), "write")
         return CheckResult(
             Verdict.INVALID if cycles else Verdict.VALID,
-            f"{'G0' if cycles else 'no G0'} among {edges} over a value that was read",
+            f"{'G0' if cycles else 'no G0'} among {edges} that overwrote a previously read value",
             findings=tuple(_findings(graph, cycles, _reason, budget)),
         )
 

@@ -112,7 +112,7 @@ def test_phantom_is_told_with_both_bookings() -> None:
     (finding,) = judged(ops, "bookings").findings
     assert finding.message == (
         "Phantom: 0 to 5, confirmed to process 100 in op 0, overlaps with 4 to 6, confirmed to "
-        "process 107 in op 1, though each transaction booked only if nothing was in the way.\n"
+        "process 107 in op 1, though each transaction first checked that the room was free.\n"
         "see ops 0, 1"
     )
 

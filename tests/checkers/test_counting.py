@@ -78,7 +78,7 @@ def test_set_lost_element_is_told_with_its_ops() -> None:
     (finding,) = judged(ran(add(1), add(2), read(2, 1), read(2)), "set-full").findings
     assert finding.message == (
         "Lost: 1, acknowledged to process 0 at 0.001 s, was last returned to process 14 at 0.005 s "
-        "and is in no later read.\nsee ops 0, 4, 6"
+        "and is missing from all later reads.\nsee ops 0, 4, 6"
     )
     assert finding.data["core"] == [0, 4, 6]
 
@@ -129,25 +129,25 @@ def drain(*values: Any) -> tuple[Any, ...]:
 
 
 QUEUES = [
-    ([put(1), take(1)], None, VALID, "1 put in, 1 taken out"),
+    ([put(1), take(1)], None, VALID, "1 enqueued, 1 dequeued"),
     ([put(1), put(2), take(2), take()], None, INVALID, "1 lost"),
     ([put(1), put(2), take(2), drain()], None, INVALID, "1 lost"),
-    ([put(1), put(2), take(2), drain(1)], None, VALID, "2 put in, 2 taken out"),
-    ([put(1), put(2), take(2)], None, UNKNOWN, "1 not seen again"),
+    ([put(1), put(2), take(2), drain(1)], None, VALID, "2 enqueued, 2 dequeued"),
+    ([put(1), put(2), take(2)], None, UNKNOWN, "1 not dequeued but possibly"),
     ([put(1), take(None, "info"), put(2), take(2), drain()], None, VALID, "taken by crashed"),
     ([put(1), put(3), take(None, "info"), put(2), take(2), drain()], None, INVALID, "2 lost"),
-    ([put(1, "info"), put(2), take(2), drain()], None, VALID, "2 put in, 1 taken out"),
+    ([put(1, "info"), put(2), take(2), drain()], None, VALID, "2 enqueued, 1 dequeued"),
     ([put(1), put(2), take(2), take(), take(None, "info")], None, INVALID, "1 lost"),
     ([put(1), put(2), take(2), take(), ("drain", None, None, "info")], None, INVALID, "1 lost"),
     ([put(1), put(2), take(2), take(), take(None, "info"), take()], None, VALID, "by crashed"),
     ([put(1, "info"), take(1), put(1), take()], None, INVALID, "1 lost"),
     ([put(1, "fail"), put(2), take(2), take(1)], None, INVALID, "1 unexpected"),
     ([take(1), put(1)], None, INVALID, "1 unexpected"),
-    ([put(1), take(1), take(1)], None, VALID, "1 came out more than once"),
+    ([put(1), take(1), take(1)], None, VALID, "1 dequeued more than once"),
     ([put(1), take(1), take(1)], "exactly-once", INVALID, "1 duplicated"),
-    ([put(1), put(1), take(1), take(1)], "exactly-once", VALID, "2 put in"),
+    ([put(1), put(1), take(1), take(1)], "exactly-once", VALID, "2 enqueued"),
     ([put(1), take(1), take(1), put(1)], "exactly-once", INVALID, "1 duplicated"),
-    ([put(1), take(), put(2), take(1), take(2)], None, VALID, "2 taken out"),
+    ([put(1), take(), put(2), take(1), take(2)], None, VALID, "2 dequeued"),
 ]
 
 
@@ -270,7 +270,11 @@ FORKS = [
     ([wrote("x"), wrote("y"), view(x=1, y=None), view(z=None, y=1)], VALID, "2 reads agree"),
     ([wrote("x"), view(x=1, y=2)], INVALID, "1 unexpected"),
     ([view(x=1, y=None), wrote("x")], INVALID, "1 unexpected"),
-    ([wrote("x"), wrote("y"), view(x=1, y=1)], UNKNOWN, "some were written and some not yet"),
+    (
+        [wrote("x"), wrote("y"), view(x=1, y=1)],
+        UNKNOWN,
+        "a written key and a key that was not yet written",
+    ),
     (
         [*map(wrote, "xyz"), view(x=1, y=None, z=1), view(w=None, x=None, y=1)],
         INVALID,
@@ -381,7 +385,7 @@ def test_crashed_cas_count_only_where_somebody_found_what_they_left() -> None:
     nowhere = judged(ran(("cas", [9, 2], None, "info"), ("read", None, 2)), "sessions")
     assert nowhere.verdict is INVALID
     assert nowhere.findings[0].message == (
-        "Value that was never written: process 0 must have replaced 9, for 2 was read, and no "
+        "Value that was never written: process 0 must have replaced 9, because 2 was read, and no "
         "operation writes 9.\nsee op 0"
     )
     last = [("write", 5, 5, "info"), ("cas", [5, 6], None, "info"), ("read", None, 6)]
@@ -476,7 +480,7 @@ def test_keys_that_saw_too_little_are_counted_and_do_not_hide_the_others() -> No
     result = judged(ops, "set-full")
     assert (result.verdict, result.summary) == (
         VALID,
-        "1 key valid; 1 key saw too little (no read succeeded)",
+        "1 key valid; 1 key had too little evidence (no read succeeded)",
     )
 
 
@@ -518,9 +522,9 @@ def test_nothing_is_vacuous(model: str) -> None:
     ("model", "how", "message"),
     [
         ("set-full", {"level": "serializable"}, "choose from eventual, linearizable"),
-        ("unique-ids", {"level": "eventual"}, "unique-ids has one level"),
+        ("unique-ids", {"level": "eventual"}, "unique-ids has only one consistency level"),
         ("set-full", {"initial": [1]}, "set-full starts empty"),
-        ("bank", {"initial": "x"}, "a bank starts with a total"),
+        ("bank", {"initial": "x"}, "a bank must be a total"),
         ("bank", {"initial": {"a": "x"}}, "balances are integers"),
     ],
 )

@@ -42,7 +42,7 @@ def test_register_agrees_with_wing_gong_lowe(histories: range) -> None:
 @pytest.mark.parametrize(
     ("acts", "words"),
     [
-        ([("write", 1, 0, 1), ("write", 2, 2, 3), ("read", 1, 4, 5)], "1 was there"),
+        ([("write", 1, 0, 1), ("write", 2, 2, 3), ("read", 1, 4, 5)], "the register held 1"),
         ([("read", 5, 0, 1), ("write", 5, 2, 3)], "op 0 saw 5 and ended before op 2 began"),
         ([("write", 1, 0, 1), ("read", 7, 2, 3)], "op 2 found 7, which was never written"),
         (
@@ -90,7 +90,7 @@ def test_queue_out_of_order_lost_and_falsely_empty() -> None:
     assert swapped.ops == (0, 2, 4, 6)
     lost = queue(*both, ("dequeue", 2, 4, 5))
     assert isinstance(lost, Violation)
-    assert "never came out" in lost.message
+    assert "was never dequeued" in lost.message
     empty = queue(*both, ("dequeue", None, 4, 5))
     assert isinstance(empty, Violation)
     assert empty.message.startswith(
@@ -126,7 +126,7 @@ def test_stack_first_in_first_out_is_told_by_its_four_operations() -> None:
     swapped = stack(*both, ("pop", 1, 4, 5), ("pop", 2, 6, 7))
     assert isinstance(swapped, Violation)
     assert swapped.ops == (0, 2, 4, 6)
-    assert "none of 1 (op 0, popped by op 4), 2 (op 2, popped by op 6) can have been at" in (
+    assert "it held 1 (op 0, popped by op 4), 2 (op 2, popped by op 6), and none of these" in (
         swapped.message
     )
     buried = stack(*both, ("pop", 1, 4, 5))

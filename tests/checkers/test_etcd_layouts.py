@@ -32,7 +32,7 @@ def test_the_layout_does_not_change_the_verdict(tmp_path: Path, year: int) -> No
     result = check_report(report.write(tmp_path / "right", year=year), Limits())
     assert result.verdict is Verdict.VALID
     assert f"{sum(map(len, report.operations.values()))} operations of 7 clients" in result.summary
-    assert "by requests without an answer" in result.summary
+    assert "by requests without a response" in result.summary
 
     script = Scripted()
     script.events(3).pop()
@@ -105,7 +105,7 @@ def test_a_huge_revision_costs_no_memory(tmp_path: Path) -> None:
     script = Scripted()
     script.messages[-1]["Revision"] = 10**15
     result = check_report(script.report().write(tmp_path), Limits())
-    assert result.reason.startswith("Change from nowhere: no request can have made revision 9")
+    assert result.reason.startswith("Change from nowhere: no request could have created revision 9")
 
 
 @pytest.mark.parametrize(("value", "verdict"), [("1", Verdict.VALID), ("2", Verdict.INVALID)])
@@ -139,10 +139,14 @@ def test_a_watch_shows_that_the_store_was_new(tmp_path: Path, value: str, verdic
         (
             "client-1/operations.json",
             lambda text: text.replace('"Range":{"KVs"', '"Other":{"KVs"'),
-            "the range has no answer",
+            "the range has neither a response",
         ),
-        ("client-3/watch.json", lambda text: "{\n}\n", "these are no watches"),
-        ("client-3/watch.json", lambda text: '{"Events":null,"Revision":2}', "before 26 June 2023"),
+        ("client-3/watch.json", lambda text: "{\n}\n", "this is not a list of watches"),
+        (
+            "client-3/watch.json",
+            lambda text: '{"Events":null,"Revision":2}',
+            "older than 26 June 2023",
+        ),
     ],
 )
 def test_a_damaged_file_is_refused(
@@ -176,7 +180,7 @@ def test_no_client_is_left_out(tmp_path: Path, old: str, new: str) -> None:
 def test_the_first_layout_is_refused_by_name(tmp_path: Path) -> None:
     (tmp_path / "full-history.json").write_text("")
     assert is_report(tmp_path)
-    with pytest.raises(HistoryError, match="before 26 June 2023"):
+    with pytest.raises(HistoryError, match="older than 26 June 2023"):
         check_report(tmp_path, Limits())
 
 

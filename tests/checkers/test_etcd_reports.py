@@ -295,7 +295,7 @@ def test_what_cannot_be_judged_is_unknown(tmp_path: Path) -> None:
         del late.operations[name]
     result = check_report(late.report().write(tmp_path / "late"), Limits())
     assert result.verdict is Verdict.UNKNOWN
-    assert "what it held at first is not known" in result.summary
+    assert "its initial contents are unknown" in result.summary
 
     newer = Scripted()
     newer.operations["list"]["Input"]["Range"]["Serializable"] = True
@@ -325,7 +325,7 @@ def test_too_many_possible_stores_end_the_check(tmp_path: Path) -> None:
     folder = Report({1: [first, *unknown, last]}, {}).write(tmp_path)
     result = check_report(folder, Limits())
     assert result.verdict is Verdict.UNKNOWN
-    assert result.hint == "record a watch of all keys, which tells what took effect"
+    assert result.hint == "record a watch of all keys, which shows which requests took effect"
 
 
 def in_turn(*done: tuple[Json, Json]) -> Report:

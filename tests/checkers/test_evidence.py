@@ -34,7 +34,7 @@ def test_a_whole_run_with_all_keys_and_nodes_has_its_evidence():
 
 @pytest.mark.parametrize(
     ("recorded", "words"),
-    [({"has_ended": False}, "it has no results"), ({"operations": 9}, "it had 9 operations")],
+    [({"has_ended": False}, "no results were saved"), ({"operations": 9}, "it had 9 operations")],
 )
 def test_a_run_that_was_killed_or_cut_is_not_whole(recorded, words):
     result = evidence(written().heal().op("read", "n1", "a").op("read", "n2", "b"), **recorded)
@@ -44,7 +44,7 @@ def test_a_run_that_was_killed_or_cut_is_not_whole(recorded, words):
 
 def test_a_run_that_ended_before_its_final_reads_is_not_whole():
     assert evidence(written()).summary.endswith("it ended before the heal")
-    assert evidence(written().mark(HEAL)).summary.endswith("it ended before the final reads")
+    assert evidence(written().mark(HEAL)).summary.endswith("it ended before the final phase")
 
 
 @pytest.mark.parametrize("is_asked", [False, True])

@@ -83,7 +83,7 @@ def test_a_history_txt_is_read_as_a_log(tmp_path: Path) -> None:
 
 def test_a_log_without_events_is_refused(tmp_path: Path) -> None:
     path = saved(tmp_path / "n1.log", "INFO  n1 is up\n")
-    with pytest.raises(HistoryError, match=r"n1\.log:1: no event of Jepsen"):
+    with pytest.raises(HistoryError, match=r"n1\.log:1: this log contains no Jepsen events"):
         read_any(path)
 
 
@@ -207,7 +207,9 @@ def test_keys_that_would_be_taken_for_one_are_refused(tmp_path: Path) -> None:
         '{"type":"invoke","process":1,"f":"write","value":["1","b"]}',
     ]
     path = saved(tmp_path / "h.jsonl", "\n".join(lines) + "\n")
-    with pytest.raises(HistoryError, match=r'h\.jsonl:2: op 1: the keys "1" and 1 would be taken'):
+    with pytest.raises(
+        HistoryError, match=r'h\.jsonl:2: op 1: the keys "1" and 1 would be treated'
+    ):
         read_any(path, keyed=True)
 
 

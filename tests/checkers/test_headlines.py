@@ -69,7 +69,7 @@ REGISTER = {
     ),
     "lost write": (
         [write(2, 1, 2), write(3, 6, 6.45), read(2, 7, 7.54)],
-        "Lost write: 3 for k2, acknowledged by n2 at 6.450 s, is in no later read: "
+        "Lost write: 3 for k2, acknowledged by n2 at 6.450 s, is missing from all later reads: "
         "n3 answered 2 at 7.540 s.",
         6.45,
     ),
@@ -98,7 +98,8 @@ REGISTER = {
     ),
     "replaced twice": (
         [write(4, 1, 2), ("cas", [4, 5], [4, 5], 3, 5), ("cas", [4, 7], [4, 7], 4, 6)],
-        "Impossible cas: n3 replaced 4 by 7 for k2 at 6.000 s. 4 was there only once, and had been "
+        "Impossible cas: n3 replaced 4 by 7 for k2 at 6.000 s. 4 was stored only once, and had "
+        "already been "
         "replaced by 5, acknowledged by n2 at 5.000 s.",
         6,
     ),
@@ -152,14 +153,14 @@ COUNTED = {
     "lost": (
         "set-full",
         [("add", 362, None, 12, 12.47), ("add", 5, None, 13, 14), read([5], 20, 21)],
-        "Lost: 362, acknowledged by n1 at 12.470 s, is in no later read.",
+        "Lost: 362, acknowledged by n1 at 12.470 s, is missing from all later reads.",
         12.47,
     ),
     "lost after it was read": (
         "set-full",
         [("add", 362, None, 1, 2), read([362], 3, 4), read([], 20, 21)],
-        "Lost: 362, acknowledged by n1 at 2.000 s, was last returned by n2 at 4.000 s and is in no "
-        "later read.",
+        "Lost: 362, acknowledged by n1 at 2.000 s, was last returned by n2 at 4.000 s and is "
+        "missing from all later reads.",
         2,
     ),
     "unexpected element": (
@@ -178,7 +179,7 @@ COUNTED = {
     "value that came out before it went in, and again": (
         "fifo-queue",
         [("dequeue", None, 8, 1, 2.5), ("enqueue", 8, None, 3, 4), ("dequeue", None, 8, 5, 6)],
-        "Out too early: n1 answered 8 at 2.500 s, before a client of n2 began to put it in at "
+        "Out too early: n1 answered 8 at 2.500 s, before a client of n2 began to insert it at "
         "3.000 s.",
         2.5,
     ),
@@ -193,28 +194,30 @@ COUNTED = {
         "total-queue",
         [("enqueue", 1, None, 1, 2), ("enqueue", 2, None, 1.5, 3), ("dequeue", None, 2, 4, 5),
          ("dequeue", None, None, 6, 7)],
-        "Lost: 1, acknowledged by n1 at 2.000 s, never came out; a client of n4 found the queue "
+        "Lost: 1, acknowledged by n1 at 2.000 s, was never dequeued; a client of n4 found the "
+        "queue "
         "empty at 7.000 s.",
         2,
     ),
     "dequeued twice": (
         "total-queue",
         [("enqueue", 1, None, 1, 2), ("dequeue", None, 1, 3, 4), ("dequeue", None, 1, 5, 6)],
-        "Duplicate: 1 was put in once and handed out 2 times: by n2 at 4.000 s, by n3 at "
+        "Duplicate: 1 was enqueued once but dequeued 2 times: by n2 at 4.000 s, by n3 at "
         "6.000 s.",
         6,
     ),
     "counter": (
         "counter-bounds",
         [("add", 5, None, 1, 2), read(3, 3, 4)],
-        "Too low: n2 answered 3 at 4.000 s, but the counter was at least 5 all the while.",
+        "Too low: n2 answered 3 at 4.000 s, but the counter was at least 5 throughout the read.",
         4,
     ),
     "bank": (
         "bank",
         [read({"a": 5, "b": 5}, 1, 2), read({"a": 4, "b": 5}, 5, 6),
          ("transfer", {"from": "a", "to": "b", "amount": 1}, None, 3, 4)],
-        "Wrong total: n2 answered balances that come to 9 at 6.000 s, not to 10 as at the first "
+        "Wrong total: n2 answered balances that sum to 9 at 6.000 s, but the total was 10 at "
+        "the first "
         "read at 2.000 s (-1).",
         6,
     ),
@@ -228,16 +231,17 @@ COUNTED = {
         "watch",
         [write(1, 1, 2), write(2, 3, 4), write(3, 5, 6),
          ("watch", 0, [[1, 1], [2, 2], [3, 3]], 7, 8), ("watch", 0, [[1, 1], [3, 3]], 9, 10)],
-        "Not reliable: process 5, watching n5, asked for all changes and was told of what came "
-        "before and after revision 2, but not of 2 (revision 2), at 10.000 s.",
+        "Not reliable: process 5, watching n5, asked for all changes and received the "
+        "changes before and after revision 2, but not 2 (revision 2), at 10.000 s.",
         10,
     ),
     "queue out of order": (
         "fifo-queue",
         [("enqueue", 1, None, 1, 2), ("enqueue", 2, None, 3, 4), ("dequeue", None, 2, 5, 6),
          ("dequeue", None, 1, 7, 8)],
-        "Out of order: n3 answered 2 at 6.000 s, but 1, which was in before it (acknowledged by n1 "
-        "at 2.000 s), was handed out only later, by n4 at 8.000 s.",
+        "Out of order: n3 answered 2 at 6.000 s, but 1, which was enqueued earlier "
+        "(acknowledged by n1 "
+        "at 2.000 s), was dequeued only later, by n4 at 8.000 s.",
         6,
     ),
     "two holders": (
@@ -256,20 +260,23 @@ COUNTED = {
     "set that is linearizable": (
         "set",
         [("add", 1, None, 1, 2), ("add", 2, None, 3, 4), read([2], 5, 6)],
-        "Lost: 1, acknowledged by n1 at 2.000 s, is in no read; n3 answered 1 element at 6.000 s.",
+        "Lost: 1, acknowledged by n1 at 2.000 s, is missing from all reads; n3 answered 1 "
+        "element at 6.000 s.",
         2,
     ),
     "set that was read before and after": (
         "set",
         [read([], 1, 2), ("add", 1, None, 3, 4), read([], 5, 6)],
-        "Lost: 1, acknowledged by n2 at 4.000 s, is in no read; n3 answered 0 elements at 6.000 s.",
+        "Lost: 1, acknowledged by n2 at 4.000 s, is missing from all reads; n3 answered 0 "
+        "elements at 6.000 s.",
         4,
     ),
     "set with a later element only": (
         "set",
         [read([2], 1, 6), ("add", 1, None, 2, 3), ("add", 2, None, 4, 5)],
-        "Lost: 1, acknowledged by n2 at 3.000 s, is in no read; n1 answered 2 at 6.000 s, which "
-        "was put in after that.",
+        "Lost: 1, acknowledged by n2 at 3.000 s, is missing from all reads; n1 answered 2 at "
+        "6.000 s, which "
+        "was added later.",
         3,
     ),
     "stale read of a list": (
@@ -412,6 +419,7 @@ def test_a_number_that_comes_back_as_a_text_is_told_as_such() -> None:
     text = edn("0 invoke write 5", "0 ok write 5", "0 invoke read", '0 ok read "5"')
     (finding,) = judge_text(text, "register").findings
     assert finding.message.splitlines()[0] == (
-        'Value that was never written: process 0 read "5" in op 2. 5 was, which is another value: '
-        "does the client decode what it reads?"
+        'Value that was never written: process 0 read "5" in op 2. The similar value 5 was '
+        "written; "
+        "check that the client decodes what it reads."
     )

@@ -196,7 +196,7 @@ def test_whole_last_line_without_newline_counts(tmp_path: Path) -> None:
         (b'{"type":"done","process":1,"f":"read"}', "Invalid enum value 'done'"),
         (
             b'{"type":"invoke","process":1.5,"f":"read"}',
-            "'process' is 1.5: a process is a number or a name",
+            "'process' is 1.5: a process must be a number or a name",
         ),
         (b'{"type":"ok","process":1,"f":"read"}', "process 1 completes read without"),
         (b"[]", "not a history event"),

@@ -150,8 +150,8 @@ def test_what_is_not_judged_is_said() -> None:
     crossed += end(1, "[:send 1 [0 :a]] [:send 2 [1 :a]]")
     crossed += txn(3, "[:poll {1 [[0 :a] [1 :b]], 2 [[0 :b] [1 :a]]}]")
     for text, said in (
-        (crossed, "2 of 3 operations are transactions with sends, whose isolation (G0"),
-        (CASES["moved by its group"][0], "2 of 4 polls jumped back or ahead"),
+        (crossed, "2 of 3 operations are transactions with sends; their isolation (G0"),
+        (CASES["moved by its group"][0], "2 of 4 polls jumped to an earlier or later offset"),
         (LONG + send(30, 40), "1 of 31 messages were acknowledged and never polled"),
         (txn(2, f"{A} {C}", "info") + txn(3, SAW_A), "1 of 2 messages were never polled"),
     ):

@@ -63,7 +63,7 @@ def test_returns_find_their_calls_by_id() -> None:
 
     assert judge_text(text(2, 1), "kv").verdict is VALID
     assert judge_text(text(1, 2), "kv").verdict is INVALID
-    with pytest.raises(HistoryError, match="history:6: a return without a call"):
+    with pytest.raises(HistoryError, match="history:6: this return has no matching call"):
         read_text(text(1, 1))
 
 

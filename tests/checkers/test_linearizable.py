@@ -255,7 +255,7 @@ def test_unknown_model_is_refused_with_the_choices() -> None:
 
 @pytest.mark.parametrize("initial", ["locked", 0, True, ["free"]])
 def test_mutex_in_no_state_is_refused(initial: object) -> None:
-    with pytest.raises(ValueError, match='a mutex is "free" or "held" at first, not'):
+    with pytest.raises(ValueError, match='a mutex must be "free" or "held", not'):
         Linearizable("mutex", initial=initial)
 
 

@@ -28,7 +28,7 @@ def stalled(seconds=12, *, reads_work=False):
 
 def test_a_stall_beside_a_healthy_majority_is_named_and_breaks_a_promise():
     run = stalled().fault("kill", ["n3"], 1, 13)
-    says = "nothing succeeded for 11.9 s from 1.0 s on, while no fault touched n1, n2"
+    says = "nothing succeeded for 11.9 s starting at 1.0 s, while no fault affected n1, n2"
     assert (judged(run).verdict, judged(run).summary) == (Verdict.VALID, says)
     assert judged(run, progress_within_s=15).verdict is Verdict.VALID
     (finding,) = judged(run, progress_within_s=10).findings

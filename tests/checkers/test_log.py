@@ -89,13 +89,15 @@ def test_sends_that_overlap_may_have_either_order() -> None:
         ),
         (
             [send(1, 6), send(2, 5), read(0, [5, 2], [6, 1])],
-            "Reordered: 2 (offset 5) stands before 1 (offset 6), which was acknowledged to process "
+            "Reordered: 2 (offset 5) has a lower offset than 1 (offset 6), which was "
+            "acknowledged to process "
             "0 at 0.001 s before process 7 began to send 2 at 0.002 s.\nsee ops 0, 2, 4",
         ),
         (
             [A, B, BOTH, poll([6, 2]), poll()],
             "Skipped: group g never received 1 (offset 5), acknowledged to process 0 at 0.001 s, "
-            "though it received offset 6 and had nothing left at 0.009 s.\nsee ops 0, 4, 6, 8",
+            "though it received offset 6 and a poll found no more messages at 0.009 s.\nsee "
+            "ops 0, 4, 6, 8",
         ),
     ],
 )
@@ -113,10 +115,10 @@ def test_the_order_of_one_client_is_told_as_such() -> None:
 @pytest.mark.parametrize(
     ("steps", "words"),
     [
-        ([A, B, read(0, [5, 1])], "1 acknowledged messages were never looked for"),
-        ([A, B, BOTH, poll([5, 1]), poll()], "1 deliveries to groups are open"),
-        ([A, B, BOTH, poll()], "2 deliveries to groups are open"),
-        ([A, read(0)], "1 acknowledged messages were never looked for"),
+        ([A, B, read(0, [5, 1])], "1 acknowledged messages were never checked by a read"),
+        ([A, B, BOTH, poll([5, 1]), poll()], "1 deliveries to groups are outstanding"),
+        ([A, B, BOTH, poll()], "2 deliveries to groups are outstanding"),
+        ([A, read(0)], "1 acknowledged messages were never checked by a read"),
         ([send(1, 5, "info"), read(0, [5, 1])], "inconclusive: nothing was sent"),
         ([send(1, 5, "info"), read(0)], "inconclusive: nothing was sent"),
         ([A, send(1, 7), read(0, [5, 1])], "1 is sent twice (by op 0 and op 2)"),

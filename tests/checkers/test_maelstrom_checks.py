@@ -72,7 +72,10 @@ def test_without_a_write_and_a_final_read_nothing_has_converged(model: str, f: s
 def test_a_sum_between_the_possible_ones_is_explained() -> None:
     adds = [("n1", "add", 3, 3), ("n1", "add", 4, 4, "info")]
     result = judged(checker_for("counter", level="eventual"), *adds, ("n1", "read", None, 5))
-    assert "the counter is 3 plus some of the unknown ones, [4]" in result.reason
+    assert (
+        "the counter should be 3 plus some of the changes with an unknown outcome, [4]"
+        in result.reason
+    )
 
 
 @pytest.mark.parametrize(("f", "verdict"), [("broadcast", "valid"), ("add", "invalid")])
@@ -108,8 +111,8 @@ def test_a_stable_latency_ends_with_the_start_of_the_last_read_without_it(seed: 
     figures = {"0": least, "0.5": median, "0.95": most, "0.99": most, "1": most}
     assert result.data["stable_latencies_ms"] == figures
     for checker, what in (
-        (StableLatency(median_ms=median - 0.5), f"median of the stable latencies is {median}.0"),
-        (StableLatency(max_ms=most - 0.5), f"maximum of the stable latencies is {most}.0"),
+        (StableLatency(median_ms=median - 0.5), f"median stable latency is {median}.0"),
+        (StableLatency(max_ms=most - 0.5), f"maximum stable latency is {most}.0"),
     ):
         assert what in judged(checker, *done).reason
 

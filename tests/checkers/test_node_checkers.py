@@ -109,8 +109,9 @@ def test_node_that_comes_to_another_state_after_a_restart_contradicts_itself() -
     assert logged({"n1": again}).verdict is Verdict.VALID
     result = logged({"n1": [*again, state("b")]})
     assert result.verdict is Verdict.INVALID
-    assert f"after index 1000 n1 had state {'b' * 16} (log line 4) but n1 before" in (
-        result.findings[0].message
+    assert (
+        f"after index 1000, n1 had state {'b' * 16} (log line 4), but n1 had {'a' * 16} before"
+        in (result.findings[0].message)
     )
 
 
@@ -153,8 +154,8 @@ def test_torn_lines_say_nothing() -> None:
                 "n1": [role("leader", 1), state("a")],
                 "n2": [state("b")],
             },
-            f"States differ: after index 1000 n2 had state {'b' * 16} (log line 1) "
-            f"but n1 {'a' * 16}.",
+            f"States differ: after index 1000, n2 had state {'b' * 16} (log line 1), "
+            f"but n1 had {'a' * 16}.",
         ),
         (
             {"n1": [role("leader", 1), 'event=violation what="log matching: n1 has another 3"']},
@@ -254,7 +255,7 @@ def test_perf_leaves_out_what_did_not_return_and_other_phases() -> None:
         "read": {"fail": {"count": 1, "p50": 5.0, "p95": 5.0, "p99": 5.0, "max": 5.0}}
     }
     assert result.summary == "nothing succeeded"
-    assert Perf().check(EMPTY, Evidence()).summary == "nothing was timed in the main phase"
+    assert Perf().check(EMPTY, Evidence()).summary == "no latencies were measured in the main phase"
 
 
 def test_quantiles_are_values_that_were_measured() -> None:
@@ -301,7 +302,7 @@ def etcd_events(line: str) -> dict[str, str | int] | None:
             "one leader in each of 2 terms",
         ),
         ({"n1": [STARTED, "hello"]}, Verdict.UNKNOWN, "no log mentions a term"),
-        ({"n1": ["hello"]}, Verdict.VALID, "no term was mentioned since the run began"),
+        ({"n1": ["hello"]}, Verdict.VALID, "no log has mentioned a Raft term since the run began"),
     ],
 )
 def test_log_of_another_program_is_judged_by_what_its_system_reads_in_it(

@@ -81,7 +81,7 @@ LIBRARY = "The innermost line outside the standard library: "
         (GO.format("panic: no", "running", "index.Pad", "/app/a.go"), f"{OWN}/app/a.go:4"),
         (GO.format("panic: no", "running", "x.io/y.Pad", "x.io/y@v1.2.0/a.go"), f"{OWN}/app/main"),
         (RUST + RUST_STACK, f"{OWN}src/main.rs:7 in store::grow"),
-        (RUST, "Its log has no line of the program itself; RUST_BACKTRACE=1"),
+        (RUST, "The stack trace has no frame in the program's own code; RUST_BACKTRACE=1"),
         (JAVA, f"{OWN}Store.java:12 in db.Store.parse"),
         (JVM, f"{LIBRARY}[libstore.so+0x1f94] put+0x124"),
         (SANITIZER, f"{OWN}/app/store.cc:3 in Store::length"),

@@ -268,7 +268,7 @@ def test_action_need_not_cope_with_a_read_that_timed_out() -> None:
         ({"observers": {"balanse"}}, "did you mean 'balance'"),
         ({"pure": None}, "must be a set of names"),
         ({"functions": {"spend", "balance"}, "action": Model.action}, "must map each operation"),
-        ({"__init__": lambda self: 1 / 0}, "cannot be made: division by zero"),
+        ({"__init__": lambda self: 1 / 0}, "cannot be instantiated: division by zero"),
     ],
 )
 def test_wrong_definition_is_refused_at_once(members: dict[str, Any], words: str) -> None:

@@ -109,7 +109,7 @@ def test_transactions_need_no_invocations() -> None:
             assert judge_text(saved, "list-append", level="serializable").verdict is verdict
     found = judge_text(text, "list-append", level="strict-serializable")
     assert found.verdict is UNKNOWN
-    assert "there are no invocations, so nothing is known of real time" in found.summary
+    assert "the history has no invocations, so the real-time order is unknown" in found.summary
 
 
 @pytest.mark.parametrize(
@@ -136,5 +136,5 @@ def test_reads_of_null_are_one_thing_in_all_files_of_jepsen() -> None:
     for saved in (edn(*events), text):
         found = judge_text(saved, "register")
         assert found.verdict is VALID
-        assert "a lost value with --nil-read absent" in found.summary
+        assert "--nil-read absent to treat them as lost values" in found.summary
         assert judge_text(saved, "register", nil_read="absent").verdict is INVALID

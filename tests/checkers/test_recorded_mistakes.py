@@ -31,7 +31,7 @@ def test_a_field_that_looks_like_one_of_ours_is_refused_by_name(wrong: str, righ
         f"{{:type :invoke, :process 0, :f :write, :{wrong} 1}}",
     ):
         with pytest.raises(
-            HistoryError, match=f"'{wrong}': if it is the {right}, call it '{right}'"
+            HistoryError, match=f"'{wrong}': if it is the {right}, rename it to '{right}'"
         ):
             read_text(text)
 
@@ -57,7 +57,7 @@ def test_a_whole_last_line_with_a_mistake_is_not_torn() -> None:
 @pytest.mark.parametrize(
     ("event", "message"),
     [
-        ({"value": "\ud800"}, "half a character in a text"),
+        ({"value": "\ud800"}, "unpaired Unicode surrogate in a string"),
         ({"time": 1e300}, "not a time: 1e+300"),
         ({"time": "yesterday"}, "not a time: 'yesterday'"),
         ({"f": None}, "missing required field `f`"),
@@ -73,7 +73,9 @@ def test_what_has_no_meaning_is_refused(event: dict[str, object], message: str) 
     [("acquire", "nil", "mutex"), ("cas", "nil", "cas-register"), ("enqueue", "0", "fifo-queue")],
 )
 def test_false_is_no_success(f: str, value: str, model: str) -> None:
-    with pytest.raises(HistoryError, match=f"{f} ended ok with false: .*its type is fail"):
+    with pytest.raises(
+        HistoryError, match=f"{f} ended ok with false: .*record it with the type fail"
+    ):
         judge_text(edn(f"0 invoke {f} {value}", f"0 ok {f} false"), model)
     assert judge_text(
         edn("0 invoke add 1", "0 ok add false", "0 invoke read", "0 ok read [1]"), "set"
@@ -97,7 +99,10 @@ def test_a_change_that_answers_false_did_not_happen(model: str, change: str, rea
     text = edn(f"0 invoke {change}", f"0 ok {f} false", f"1 invoke {read}")
     found = judge_text(text, model)
     assert found.verdict is Verdict.ERROR
-    assert f"op 1: {f} ended ok with false: if it had no effect, its type is fail" in found.summary
+    assert (
+        f"op 1: {f} ended ok with false: if it had no effect, record it with the type fail"
+        in found.summary
+    )
 
 
 def test_false_is_an_answer_of_sets_and_a_value_of_others() -> None:
@@ -110,7 +115,7 @@ def test_false_is_an_answer_of_sets_and_a_value_of_others() -> None:
 
 def test_half_an_operation_is_no_crashed_one() -> None:
     whole = {"ClientId": 0, "Input": {"op": "read"}, "Call": 1, "back_at": 5}
-    with pytest.raises(HistoryError, match="'back_at': if it is the time of the return, call"):
+    with pytest.raises(HistoryError, match="'back_at': if it is the return time, rename"):
         read_text(lines(whole))
 
 
@@ -146,7 +151,9 @@ def test_an_answer_without_the_key_that_was_asked_for_is_refused(
     model: str, put: str, take: str, answer: str, needed: str
 ) -> None:
     asked = [f'0 invoke {put} ["x" 1]', f'0 ok {put} ["x" 1]', f'1 invoke {take} ["x" nil]']
-    message = f"op 3: with keyed values, {take} needs {needed}; if they have no keys, say --no-"
+    message = (
+        f"op 3: with keyed values, {take} needs {needed}; if the values have no keys, use --no-"
+    )
     with pytest.raises(HistoryError, match=re.escape(message)):
         judge_text(edn(*asked, f"1 ok {take} {answer}"), model)
 
@@ -163,7 +170,7 @@ def test_pairs_that_may_be_keyed_are_asked_about() -> None:
     found = judge_text(pairs, "register")
     assert found.verdict is UNKNOWN
     assert found.hint is not None
-    assert "--keyed says that they are, --no-keyed" in found.hint
+    assert "--keyed if the pairs are [key, value], or --no-keyed" in found.hint
     assert judge_text(pairs, "register", keyed=True).verdict is VALID
     assert judge_text(pairs, "register", keyed=False).verdict is INVALID
     stale = edn(
@@ -201,5 +208,7 @@ def test_keys_apart_that_would_be_taken_for_one_are_refused() -> None:
         lines(*operations),
         re.sub("}", lambda _: f" :key {next(keys)}}}", in_edn),
     ):
-        with pytest.raises(HistoryError, match='the keys "1" and 1 would be taken for one'):
+        with pytest.raises(
+            HistoryError, match='the keys "1" and 1 would be treated as the same key'
+        ):
             read_text(text)

@@ -125,7 +125,7 @@ def test_order_and_times_that_lead_to_two_verdicts_are_no_verdict() -> None:
     )  # fmt: skip
     found = judge_text(text, "register")
     assert found.verdict is UNKNOWN
-    assert "operations end in one order by their lines, and in another by their" in found.summary
+    assert "the line order and the timestamps disagree about the order in which" in found.summary
     assert (
         judge_text(text.replace(":read, :value 3", ":read, :value 5"), "register").verdict
         is INVALID

@@ -60,7 +60,7 @@ def test_values_with_versions_have_a_model_of_their_own() -> None:
     for text in (fresh, stale, older):
         refused = judge_text(text, "cas-register", keyed=False)
         assert refused.verdict is Verdict.ERROR
-        assert "by the model versioned-register" in refused.summary
+        assert "use the model versioned-register" in refused.summary
     assert judge_text(fresh, "versioned-register", keyed=False).verdict is VALID
     assert judge_text(stale, "versioned-register", keyed=False).verdict is INVALID
     assert judge_text(older, "versioned-register", keyed=False).verdict is INVALID
@@ -71,7 +71,7 @@ def test_a_value_that_comes_back_with_its_version_convicts_nobody(done: str) -> 
     text = edn("0 invoke write 4", done, "1 invoke read nil", "1 ok read [1 4]")
     refused = judge_text(text, "register")
     assert refused.verdict is Verdict.ERROR
-    assert "by the model versioned-register" in refused.summary
+    assert "use the model versioned-register" in refused.summary
     pairs = edn("0 invoke write [1 4]", "0 ok write [1 4]", "1 invoke read nil", "1 ok read [1 4]")
     assert judge_text(pairs, "register").verdict is VALID
 

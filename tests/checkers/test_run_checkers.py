@@ -151,8 +151,8 @@ def test_what_the_client_could_not_read_during_a_fault_is_told() -> None:
     result = UnhandledErrors().check(run.history(), Evidence([kill]))
     assert result.verdict is Verdict.VALID
     assert result.hint == (
-        "the client failed at op 3 with JSONDecodeError: Extra data (kv.py:7): what the database "
-        "answered there was not checked"
+        "the client failed at op 3 with JSONDecodeError: Extra data (kv.py:7): the database's "
+        "response to that operation was not checked"
     )
 
 
@@ -373,7 +373,9 @@ def test_power_failure_is_named_beside_what_it_may_explain():
     assert hint("power", lost_bytes=900, never_flushed=0) is None
     assert hint("kill", never_flushed=2) is None
     assert "2 files on n1 that the database never flushed" in hint("power", never_flushed=2)
-    assert "1 file name on n1 that ext4 and XFS keep" in hint("power", names_a_journal_keeps=1)
+    assert "1 file name on n1 that ext4 and XFS would keep" in hint(
+        "power", names_a_journal_keeps=1
+    )
 
 
 def test_damage_that_nobody_must_notice_is_named_beside_what_it_may_explain() -> None:
@@ -382,7 +384,7 @@ def test_damage_that_nobody_must_notice_is_named_beside_what_it_may_explain() ->
 
     assert hint(n1={"bits": 1, "is_noticeable": True}) is None
     assert hint(n1={"bits": 1}) is None, "raftkv is only damaged as far as it can repair it"
-    assert "files of n2 were truncated or old" in (hint(n2={"is_noticeable": False}) or "")
+    assert "files of n2 were truncated or replaced" in (hint(n2={"is_noticeable": False}) or "")
 
 
 def test_run_without_planned_faults_is_covered() -> None:

@@ -36,7 +36,9 @@ def test_wrong_answer_is_found_with_the_changes_that_it_needs() -> None:
     result = judged(*before, (ALL, [[2]]))
     assert result.verdict is Verdict.INVALID
     text = result.findings[0].message
-    assert text.startswith("Different answer: process 3 read [[2]] in op 6, but SQLite [[1],[2]].")
+    assert text.startswith(
+        "Different answer: process 3 read [[2]] in op 6, but SQLite returned [[1],[2]]."
+    )
     assert text.index(CREATE) < text.index(ONE) < text.index(TWO)
     missing = judged(*before, ("SELECT number FROM t WHERE id = 2", []))
     assert ONE not in missing.findings[0].message
@@ -163,7 +165,7 @@ def test_answers_that_were_not_compared_are_counted_over_all_tables(
     cut = written.under("b", [*written.ran(*sound), *both, *written.ran(*[query([[7]])] * later)])
     result = written.judged([*written.under("a", written.ran(*sound)), *cut], "sql")
     assert result.verdict is verdict
-    assert f"{later} of {later + 2} answers were not compared" in result.summary
+    assert f"{later} of {later + 2} query results were not compared" in result.summary
     assert result.data["unjudged"] == {"answers": [later, later + 2]}
 
 

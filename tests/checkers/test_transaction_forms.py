@@ -48,7 +48,7 @@ def test_short_read_is_a_read_of_null_whatever_the_transaction_is_called(
 def test_what_is_no_transaction_is_refused(event: str) -> None:
     result = judge_text(edn(f"0 invoke {event}", f"0 ok {event}"), "rw-register")
     assert result.verdict is Verdict.ERROR
-    assert "op 0: a transaction is a list of" in result.summary
+    assert "op 0: a transaction must be a list of" in result.summary
 
 
 def beginning(recorder: Recorder, initial: Any) -> CheckResult:

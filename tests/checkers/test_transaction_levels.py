@@ -215,7 +215,7 @@ def test_whenever_time_ends_the_check_does_and_what_was_found_stays(
         assert next(clock) < seconds + 8, "it looks at the clock a few more times at most"
         assert result.verdict is (Verdict.INVALID if result.data["forbidden"] else Verdict.UNKNOWN)
         assert result.data["forbidden"] or not any(found), "more time never finds less"
-        assert all("no more can be said: reached" in one.message for one in result.findings)
+        assert all("no explanation is available: reached" in one.message for one in result.findings)
         found.append(result.data["forbidden"])
     assert not found[0]
     assert [anomaly] in found
@@ -235,4 +235,4 @@ def test_contradiction_of_versions_stays_found_when_time_ends_in_its_proof(
     monkeypatch.setattr(version_order._Search, "_plainest", late)
     result = limited(skew, "rw-register", "repeatable-read", seconds=1, clock=lambda: now[0])
     assert result.data["forbidden"] == ["G2-item"]
-    assert "no more can be said: reached 1 s" in result.findings[0].message
+    assert "no explanation is available: reached 1 s" in result.findings[0].message

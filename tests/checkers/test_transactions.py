@@ -222,7 +222,7 @@ def test_lost_append_breaks_strict_serializability_only() -> None:
     assert recorder.check(level="serializable").verdict is Verdict.VALID
     message = result.findings[0].message
     assert "T1 --rw--> T2 --realtime--> T1" in message
-    assert 'T1 read [1] of key "x", without 2, which T2 appended' in message
+    assert 'T1 read [1] from key "x", without 2, which T2 appended' in message
     assert "had returned" in message
 
 
@@ -274,9 +274,9 @@ def test_nothing_read_is_unknown() -> None:
 @pytest.mark.parametrize(
     ("value", "reason"),
     [
-        ("x", "a transaction is a list of"),
-        ([["w", "x", 1]], "a transaction is a list of"),
-        ([[["r"], "x", 1]], "a transaction is a list of"),
+        ("x", "a transaction must be a list of"),
+        ([["w", "x", 1]], "a transaction must be a list of"),
+        ([[["r"], "x", 1]], "a transaction must be a list of"),
         ([["append", "x", 1], ["append", "x", 1]], "appended to key"),
     ],
 )
@@ -312,8 +312,8 @@ def test_inferred_order_of_versions_says_how_it_is_known() -> None:
         '  T1 = op 4 process 2 [["r","x",1]]',
         '  T2 = op 2 process 1 [["w","x",2]]',
         '  T3 = op 0 process 0 [["w","x",1]]',
-        '  T1 came before T2 (rw): T1 read 1 of key "x", before T2 wrote 2',
-        "  T2 came, too, before T1 (realtime): T2 had returned (op 3) before T1 was invoked (op 4)"
+        '  T1 came before T2 (rw): T1 read 1 from key "x", before T2 wrote 2',
+        "  T2 also came before T1 (realtime): T2 had returned (op 3) before T1 was invoked (op 4)"
         ": a contradiction",
         '  T3 wrote 1 to key "x" before T2 wrote 2; otherwise T2 --ww--> T3 --realtime--> T2:',
         "    T3 before T2: T3 had returned (op 1) before T2 was invoked (op 2)",
@@ -425,7 +425,7 @@ def test_register_read_twice_in_one_transaction_says_which_version_was_replaced(
     result = fuzzy.check("rw-register", "repeatable-read")
     assert result.data["forbidden"] == ["G-single"]
     assert [edge["why"] for edge in result.findings[0].data["cycle"]] == [
-        'T1 read 1 of key "x", before T2 wrote 2',
+        'T1 read 1 from key "x", before T2 wrote 2',
         'T2 wrote 2 to key "x", T1 read 2',
     ]
 
@@ -444,8 +444,8 @@ def test_transactions_that_append_by_turns_are_told_by_neighbours() -> None:
     )  # fmt: skip
     finding = next(f for f in recorder.check().findings if f.data["anomaly"] == "G0")
     assert {edge["why"] for edge in finding.data["cycle"]} == {
-        'T1 appended 1 to key "x" before T2 appended 3: it was read as [1,3]',
-        'T2 appended 3 to key "x" before T1 appended 2: it was read as [1,3,2]',
+        'T1 appended 1 to key "x" before T2 appended 3: the key was read as [1,3]',
+        'T2 appended 3 to key "x" before T1 appended 2: the key was read as [1,3,2]',
     }
 
 
@@ -485,7 +485,8 @@ def test_every_key_is_a_database_of_its_own(model: str, write: str, nothing: str
     result = judge_text(keyed(*one, *seen), model)
     assert result.verdict is Verdict.VALID
     assert result.summary == (
-        "all 2 keys valid; 1 key saw too little (no transaction that succeeded read anything): "
+        "all 2 keys valid; 1 key had too little evidence (no transaction that succeeded read "
+        "anything): "
         "strict-serializable; 3 transactions"
     )
     missed = (2, asked, f'[["r", "x", {nothing}]]')

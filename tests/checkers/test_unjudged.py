@@ -30,7 +30,9 @@ def test_bookings_after_the_last_read_are_counted(late: int, verdict: Verdict) -
     books = [("book", [n, n + 1, n], [n, n + 1, n]) for n in range(late + 1)]
     result = judged(ran(books[0], ("read", None, [[0, 1, 0]]), *books[1:]), "bookings")
     assert result.verdict is verdict
-    assert (f"{late} of {late + 1} bookings were never looked for" in result.summary) == bool(late)
+    assert (
+        f"{late} of {late + 1} bookings were never checked by a read" in result.summary
+    ) == bool(late)
 
 
 WRITE = ("write", ["x", 1], {"ok": None})

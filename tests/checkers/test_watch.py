@@ -84,28 +84,31 @@ def test_broken_promises_have_a_name(steps: Any, kind: str | None) -> None:
 def test_a_gap_is_told_with_who_knew_better() -> None:
     (finding,) = judged(ran(A, B, C, ALL, watch(5, [7, 3])), "watch").findings
     assert finding.message == (
-        "Not resumable: process 28 asked for what came after revision 5 and was told of revision 7 "
-        "next, but not of 2 (revision 6), at 0.009 s.\nsee ops 2, 6, 8"
+        "Not resumable: process 28 asked for changes after revision 5 and received revision 7 "
+        "next, but not 2 (revision 6), at 0.009 s.\nsee ops 2, 6, 8"
     )
     assert finding.ops == (2, 6, 8)
     assert [(fact["event"], fact["says"]) for fact in finding.data["proof"]] == [
         (2, "began to write 2"),
         (3, "the write was acknowledged"),
-        (7, "was told of 2 (revision 6)"),
-        (8, "asked for what came after revision 5"),
-        (9, "was told of revision 7 next, but not of 2 (revision 6)"),
+        (7, "received 2 (revision 6)"),
+        (8, "asked for changes after revision 5"),
+        (9, "received revision 7 next, but not 2 (revision 6)"),
     ]
 
 
 @pytest.mark.parametrize(
     ("steps", "words"),
     [
-        ([A, B], "2 acknowledged writes may stand where no watcher looked"),
-        ([A, watch(0)], "1 acknowledged writes may stand where no watcher looked"),
-        ([A, ("watch", 0, None, "fail")], "where no watcher looked"),
-        ([A, B, watch(5, [6, 2])], "1 acknowledged writes may stand"),  # as revision 5
-        ([A, watch(0, [5, 1]), B], "1 acknowledged writes may stand where no watcher looked"),
-        ([watch(0), watch(0, [7])], "inconclusive: no watcher was told of any change"),
+        ([A, B], "2 acknowledged writes may be in revisions that no watcher covered"),
+        ([A, watch(0)], "1 acknowledged writes may be in revisions that no watcher covered"),
+        ([A, ("watch", 0, None, "fail")], "that no watcher covered"),
+        ([A, B, watch(5, [6, 2])], "1 acknowledged writes may be in"),  # as revision 5
+        (
+            [A, watch(0, [5, 1]), B],
+            "1 acknowledged writes may be in revisions that no watcher covered",
+        ),
+        ([watch(0), watch(0, [7])], "inconclusive: no watcher received any change"),
         ([write(1, "info"), watch(0, [5, 1])], "inconclusive: no write succeeded"),
         ([A, write(1), watch(0, [5, 1])], "1 is written twice (by op 0 and op 2)"),
     ],
@@ -132,7 +135,7 @@ def test_a_watcher_that_does_not_catch_up_after_recovery_leaves_the_run_unknown(
     ]
     result = judged([*run(C, watch(0, [5, 1], [6, 2])), *other], "watch")
     assert result.verdict is UNKNOWN
-    assert "process 99 was not told of its own 3 (op 9)" in result.summary
+    assert "process 99 did not receive its own write of 3 (op 9)" in result.summary
 
 
 @pytest.mark.parametrize(

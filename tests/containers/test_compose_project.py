@@ -44,7 +44,7 @@ def test_power_failures_lose_what_a_database_in_an_image_never_flushed(
     run = run_of_image(store, tmp_path, "--time-limit", "8", "--fault-plan", json.dumps(plan))
     out = run.end()
     assert run.process.returncode == 1, out
-    assert "power failures took 1 file on n1 that the database never flushed" in out
+    assert "power failures discarded 1 file on n1 that the database never flushed" in out
     assert_nothing_left(run)
 
 

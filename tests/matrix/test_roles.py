@@ -113,7 +113,7 @@ def test_an_application_that_does_not_start_without_its_database_is_valid(place,
     fields = {"system": "./fast.py", "fault_plan": plan, "seed": 1, "time_limit": 3, "rate": 20}
     ended = starts.test(tmp_path, fields | request.getfixturevalue(f"in_{place}"))
     assert ended.outcome == "valid", ended.said
-    assert "app1 ended: it was started again when database may have been away" in ended.said
+    assert "app1 ended: it was restarted while database may have been unavailable" in ended.said
 
 
 @pytest.fixture

@@ -153,7 +153,7 @@ def test_mix_draws_by_weight() -> None:
 
 
 def test_mix_refuses_weights_that_do_not_fit() -> None:
-    with pytest.raises(ValueError, match="2 sources need the same number of positive weights"):
+    with pytest.raises(ValueError, match="2 sources need one positive weight each"):
         gen.mix(R, W, weights=(1,))
 
 
@@ -360,7 +360,9 @@ def test_reserve_may_use_up_all_threads() -> None:
 
 
 def test_reserve_says_when_there_are_too_few_threads() -> None:
-    with pytest.raises(ValueError, match=r"cannot reserve \[3\] threads: there are only 2 here"):
+    with pytest.raises(
+        ValueError, match=r"cannot reserve \[3\] threads: there are only 2 available"
+    ):
         begun(gen.clients(gen.reserve([(3, R)])), clients=2)
 
 

@@ -101,7 +101,7 @@ def test_the_default_group_size_always_fits(clients: int, size: int) -> None:
 
 def test_keys_without_ops_are_an_error_and_not_an_endless_loop() -> None:
     source = independent_keys(lambda key: None, threads_per_key=1, ops_per_key=5)
-    with pytest.raises(RuntimeError, match="keys in a row without an op"):
+    with pytest.raises(RuntimeError, match=r"produced no operation for \d+ keys in a row"):
         simulate(source, clients=1)
 
 

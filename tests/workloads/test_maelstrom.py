@@ -134,7 +134,11 @@ def test_what_the_protocol_allows_is_valid(name: str, spoil: Spoil) -> None:
         ),
         ("kafka", changed("offset", str), '"offset" must be a whole number, 0 or more'),
         ("kafka", in_polls(dict), '"msgs" must be a map from keys to lists of [offset, message]'),
-        ("kafka", changed("msgs", lambda _: {"a": [[0, 1]]}), "only for the keys that were sent"),
+        (
+            "kafka",
+            changed("msgs", lambda _: {"a": [[0, 1]]}),
+            "only for the keys that were requested",
+        ),
     ],
 )
 def test_an_answer_of_a_wrong_form_convicts(name: str, spoil: Spoil, problem: str) -> None:

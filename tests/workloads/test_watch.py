@@ -65,7 +65,7 @@ def test_at_the_end_every_worker_is_told_of_what_was_acknowledged() -> None:
 def test_without_an_end_it_is_unknown_whether_the_last_writes_are_lost() -> None:
     result = judge(whole_run(WATCH, has_end=False))
     assert result.verdict is Verdict.UNKNOWN
-    assert "may stand where no watcher looked" in result.summary
+    assert "may be in revisions that no watcher covered" in result.summary
 
 
 def forgets(told: Answer) -> Answer:

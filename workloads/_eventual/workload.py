@@ -30,7 +30,10 @@ def validate(options: KeyedOptions, concurrency: int) -> None:
     if limit_s is None:
         return
     if level(options) is None:
-        raise ValueError("converge_s has an effect only with level=eventual: add that, or drop it")
+        raise ValueError(
+            "converge_s has an effect only with level=eventual: set that level, or remove "
+            "converge_s"
+        )
     if not 0 <= limit_s * 1e9 < math.inf:
         raise ValueError(f"converge_s must be 0 or more seconds, not {limit_s:g}")
 

@@ -56,7 +56,7 @@ class AskedStore:
         answer = self._ask("txn", txn=ops)
         done = _field(answer, "txn", list[tuple[str, Any, Any]])
         if _without_reads(done) != _without_reads(ops):
-            raise _wrong(answer, "its steps differ from those in the request")
+            raise _wrong(answer, "its micro-operations differ from those in the request")
         return done
 
     def attempt(self, f: str, *arguments: Any) -> dict[str, Any]:

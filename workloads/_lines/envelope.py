@@ -52,7 +52,9 @@ def error_of(answer: Mapping[str, Any]) -> DefiniteError | IndefiniteError:
     """Return what an answer of the type `error` means."""
     code, text = answer.get("code"), str(answer.get("text") or "")
     if type(code) is not int:
-        return IndefiniteError("error", f"its code is {code!r:.50}, not a whole number: {text}")
+        return IndefiniteError(
+            "error", f"the error code is {code!r:.50}, not a whole number: {text}"
+        )
     if code == UNAVAILABLE:
         return UnavailableError("temporarily-unavailable", text, reconnects=True)
     if code in REFUSED:

@@ -40,7 +40,7 @@ def _final_ops(options: NoOptions, concurrency: int, recorded: Iterable[Op]) -> 
 
 ECHO = Workload(
     name="maelstrom-echo",
-    description="texts are sent to the nodes, which must send them back",
+    description="strings are sent to the nodes, which must send them back",
     model="echo",
     reads=frozenset(),
     writes=frozenset({"echo"}),

@@ -269,7 +269,7 @@ class _Consumer:
         found = answer.field("msgs", "a map from keys to lists of [offset, message]", _are_logs)
         polled = {key: pairs for key, pairs in (found or {}).items() if pairs}
         if not polled.keys() <= offsets.keys():
-            raise answer.wrong('"msgs" must have messages only for the keys that were sent')
+            raise answer.wrong('"msgs" must have messages only for the keys that were requested')
         self._next |= {key: pairs[-1][0] + 1 for key, pairs in polled.items()}
         return polled, offsets
 

@@ -23,7 +23,7 @@ def form_of_answers(options: Any) -> Sequence[Checker]:
 def assert_no_key(op: Op) -> None:
     """Raise ValueError for an op with a key: a program has only one set, counter or generator."""
     if op.key is not None:
-        raise ValueError(f"key {op.key!r}: this workload has no keys; leave it out")
+        raise ValueError(f"key {op.key!r}: this workload has no keys; omit the key")
 
 
 def assert_at_least_one(options: msgspec.Struct, *names: str) -> None:

@@ -100,7 +100,8 @@ def _marked(function: Any, kind: Kind, values: Mapping[str, Any]) -> Any:
     try:
         if _ATTRIBUTE in vars(function):
             raise PromiseError(
-                "has two labrys decorators; write a second method that calls this one"
+                "has two labrys decorators, but only one is allowed; put the other on a second "
+                "method that calls this one"
             )
         if inspect.isgeneratorfunction(original) or inspect.isasyncgenfunction(original):
             raise PromiseError("must return its result, and not yield it")

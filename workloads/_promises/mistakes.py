@@ -48,9 +48,7 @@ def check_client(client: type, marks: Mapping[str, Mark], *, has_model: bool) ->
     if all(mark.method.sources for mark in marks.values() if mark.method.kind in WRITES):
         problem = "needs an @operation or a @creates that can be called first, to change the data"
     elif kinds.isdisjoint(READS):
-        problem = (
-            "needs an @invariant, an @eventually or a @query, to look at the data after a fault"
-        )
+        problem = "needs an @invariant, an @eventually or a @query, to check the data after a fault"
     elif not has_model and not any(_may_assert(mark.function) for mark in marks.values()):
         problem = (
             "checks nothing: add an `assert`, for example in an @invariant, or a model with "
@@ -135,7 +133,7 @@ def _mistakes(
     if method.name in MARKS or method.name.startswith("_"):
         yield "labrys reserves this name; rename the method", None
     if method.name == "call" and any(base.__name__ == "JsonClient" for base in client.__mro__):
-        yield "it replaces the method that sends requests; rename it", None
+        yield "this method overrides JsonClient.call, which sends the requests; rename it", None
     if isinstance(
         inspect.getattr_static(client, method.name), staticmethod | classmethod | property
     ):
@@ -149,13 +147,20 @@ def _mistakes(
             yield f"{name}: `{taken._method}` is not a marked method{meant}", None
         elif source is mark or method.kind is Kind.CREATES:
             yield (
-                f"{name}: this method would be called before that result exists for its object",
+                f"{name}: this method would be called before its result_of() value exists for its "
+                "object",
                 None,
             )
         elif not returns_a_value(getattr(client, taken._method)):
             yield f"{name}: `{taken._method}` returns nothing", None
         elif (source.method.has_key or source.method.kind is Kind.CREATES) != method.has_key:
-            yield f"{name}: either both methods take `key`, or neither does", None
+            yield (
+                (
+                    f"{name}: this method and its result_of() source must both take `key` or both "
+                    "omit it"
+                ),
+                None,
+            )
     for node in _body(mark.function) or ():
         line = file_and_line(mark.function.__code__.co_filename, getattr(node, "lineno", 0))
         value = node.test if isinstance(node, ast.Assert) else getattr(node, "value", None)
@@ -201,7 +206,7 @@ def _check_parameters(model: type, name: str, given: tuple[str, ...]) -> None:
         raise PromiseError(f"{model.__name__} has no method `{name}`{meant}", place_in_model(model))
     where = place_in_model(model, name)
     if inspect.iscoroutinefunction(function):
-        raise PromiseError(f"{model.__name__}.{name} must not be async: it sends nothing", where)
+        raise PromiseError(f"{model.__name__}.{name} must not be async: a model does no I/O", where)
     for each in list(inspect.signature(function).parameters.values())[1:]:
         if each.name in given or is_optional(each):
             continue

@@ -59,7 +59,9 @@ def checked(name: str, values: Any) -> Values:
     if isinstance(values, unique | result_of):
         return values
     if hasattr(values, "example") and not callable(values):
-        raise PromiseError(f"{name}: strategies are not supported; give a list or a function")
+        raise PromiseError(
+            f"{name}: Hypothesis strategies are not supported; give a list or a function"
+        )
     if isinstance(values, Set):
         values = sorted(values, key=repr)
     is_list = isinstance(values, Sequence) and not isinstance(values, str | bytes) and values

@@ -172,9 +172,7 @@ def mix(*sources: Source, weights: Sequence[float] | None = None) -> Generator:
     """
     given = tuple(weights) if weights is not None else (1.0,) * len(sources)
     if len(given) != len(sources) or any(weight <= 0 for weight in given):
-        raise ValueError(
-            f"{len(sources)} sources need the same number of positive weights, not {given}"
-        )
+        raise ValueError(f"{len(sources)} sources need one positive weight each, not {given}")
     return _Mix(tuple(generator(source) for source in sources), given)
 
 

@@ -130,7 +130,9 @@ class _Keys(Generator, frozen=True):
                     op = msgspec.structs.replace(op, key=key)
                 return op, state._with(place, key, step[1])
             state = state._next_key(place, ctx)
-        raise RuntimeError(f"{self.make!r} returned {EMPTY_ROUNDS_MAX} keys in a row without an op")
+        raise RuntimeError(
+            f"{self.make!r} produced no operation for {EMPTY_ROUNDS_MAX} keys in a row"
+        )
 
 
 def independent_keys(

@@ -141,7 +141,9 @@ def reserve(parts: Sequence[tuple[int, Source]], rest: Source = None) -> Generat
     def divide(ctx: Context) -> _Parts:
         bits = bits_of(ctx.threads & CLIENTS_MASK)
         if sum(counts) > len(bits):
-            raise ValueError(f"cannot reserve {counts} threads: there are only {len(bits)} here")
+            raise ValueError(
+                f"cannot reserve {counts} threads: there are only {len(bits)} available"
+            )
         masks = []
         for count in counts:
             masks.append(functools.reduce(int.__or__, bits[:count]))

@@ -21,12 +21,13 @@ from labrys.checkers.verdict import CheckResult, Verdict, combine
 from labrys.checkers.wording import answered, shown
 
 REPAIRABLE: Final = frozenset({kinds.LOST, kinds.DIVERGENCE})
-GAPS: Final = {"unread_nodes": "copies of keys on nodes were not read at the end"}
+GAPS: Final = {"unread_nodes": "key replicas were not read at the end"}
 """See `ByKey._gaps`."""
 NOT_REPEATED: Final = (
-    "the final reads were not repeated: a store that only lags needs time before them"
+    "the final reads were not repeated; if the store is only lagging, give it time to converge "
+    "before the final reads"
 )
-_TO_THE_END: Final = "let the run come to its end: only the final reads show what is lost"
+_TO_THE_END: Final = "let the run finish: only the final reads show which writes are lost"
 _REPEAT: Final = "repeat the final reads until the nodes agree, as --option level=eventual does"
 
 
@@ -62,12 +63,16 @@ def judge_end(
     is_settled = end.asked is not None and _nodes(operations) <= _nodes(end.binding)
     certain = _look(data, owed, end.binding, budget, is_settled=is_settled)
     if certain.counts and since is not None and end.asked is None:
-        return _unknown("the nodes had not converged, but the final reads did not wait", _REPEAT)
+        return _unknown(
+            "the final reads did not wait for the nodes to converge, and the nodes had not "
+            "converged yet",
+            _REPEAT,
+        )
     if certain.counts:
         return _convicted(certain, end)
     silent = sorted(set(end.asked or ()) - _nodes(end.reads))
     if silent:
-        hint = "see the logs of these nodes, or let the run come to its end"
+        hint = "see the logs of these nodes, or let the run finish"
         return _unknown(f"{', '.join(silent)} answered no final read", hint)
     if _look(data, operations, end.reads, budget, is_settled=True).counts:
         return _in_doubt(operations, end)
@@ -184,7 +189,9 @@ def _unread(operations: Sequence[Operation], end: FinalReads, since: int | None)
     if since == FOREVER:
         return _unknown("the run ended before its final reads", _TO_THE_END)
     if since is None and end.asked is None:
-        return _unknown("nothing was read after the last write", "end with a read at every node")
+        return _unknown(
+            "nothing was read after the last write", "end the history with a read on every node"
+        )
     return _unknown("no final read succeeded", f"see the errors of the reads, or {_TO_THE_END}")
 
 
@@ -192,9 +199,15 @@ def _in_doubt(operations: Sequence[Operation], end: FinalReads) -> CheckResult:
     if len(end.binding) < len(end.reads):
         return _unknown("the final reads ended before the nodes converged", _TO_THE_END)
     if end.asked and (left_out := sorted(_nodes(operations) - set(end.asked))):
-        summary = f"what is missing may be on {', '.join(left_out)}, left out of the final reads"
-        return _unknown(summary, "see the logs for why it did not come back")
-    return _unknown("the final reads differ by writes that may have been on their way", _REPEAT)
+        summary = (
+            f"the missing writes may be on {', '.join(left_out)}, which the final reads skipped"
+        )
+        return _unknown(
+            summary, "see the logs of the skipped nodes to find out why they did not recover"
+        )
+    return _unknown(
+        "the final reads differ only in writes that may still have been replicating", _REPEAT
+    )
 
 
 def _nodes(operations: Sequence[Operation]) -> set[str]:

@@ -79,7 +79,10 @@ class EventualCounter(ByKey):
                 )
             elif not low <= read.value <= high:
                 kind, bound = ("Too low", low) if read.value < low else ("Too high", high)
-                says = f"the changes that had begun by then lead no further than to {bound}"
+                says = (
+                    "the changes that had begun by then could only have brought the counter to "
+                    f"{bound}"
+                )
                 tally.tell(
                     "out-of-bounds",
                     f"{kind}: {answered(read, str(read.value))}, but {says}.",
@@ -114,8 +117,11 @@ class EventualCounter(ByKey):
         if low < best.value < high:
             unknown = shown([by for one, by in self._changes(operations) if by and not one.is_ok])
             acknowledged = sum(by for one, by in self._changes(operations) if one.is_ok)
-            sums = f"{self._start + acknowledged} plus some of the unknown ones, {unknown}"
-        says = f"with all acknowledged changes the counter is {sums}"
+            sums = (
+                f"{self._start + acknowledged} plus some of the changes with an unknown outcome, "
+                f"{unknown}"
+            )
+        says = f"after all acknowledged changes the counter should be {sums}"
         tally.tell(
             kinds.LOST,
             f"Lost: in the final reads {answered(best, str(best.value))}, but {says}.",

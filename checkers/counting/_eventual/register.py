@@ -42,7 +42,8 @@ class EventualRegister(ByKey):
     repairable = convergence.REPAIRABLE
     _gaps: ClassVar[Mapping[str, str]] = {
         **convergence.GAPS,
-        "repeated": "keys end with a value that was written more than once, which can hide a loss",
+        "repeated": "keys end with a value that was written more than once, which can hide a lost "
+        "write",
     }
 
     def __init__(self, initial: Any = None, *, nil_says_nothing: bool = False) -> None:
@@ -83,7 +84,7 @@ class EventualRegister(ByKey):
         wrong = tally.counts["unexpected"]
         is_repeated = bool(reads) and self._sources(as_key(reads[-1].value), writes) > 1
         return tally.result(
-            f"{wrong} of {len(reads)} reads of values that were not written"
+            f"{wrong} of {len(reads)} reads returned values that had not been written"
             if wrong
             else f"{counted(len(reads), 'read')} of written values",
             data={"reads": len(reads), "wrong": wrong, UNJUDGED: {"repeated": [+is_repeated, 1]}},

@@ -40,7 +40,7 @@ class StableLatency(msgspec.Struct, frozen=True):
             return CheckResult(Verdict.UNKNOWN, f"reached {spent.limit}", hint=spent.hint)
         limits = {"median": (0.5, self.median_ms), "maximum": (1, self.max_ms)}
         if not elements:
-            none = "no element is in all later reads"
+            none = "no element became stable (present in all later reads)"
             is_asked = self != StableLatency()
             return vacuous(none) if is_asked else CheckResult(Verdict.VALID, none)
         ordered = sorted(elements.items(), key=lambda pair: pair[1].hidden_ns)
@@ -69,9 +69,9 @@ def _too_slow(what: str, limit_ms: float, value: object, element: _Element) -> F
     assert known_by is not None, "it had to be there"
     ops = sorted({element.adds[0].call, known_by.call, missed.call})
     message = (
-        f"Too slow: the {what} of the stable latencies is {element.hidden_ns / 1e6:.1f} ms, and "
-        f"the limit {limit_ms:g} ms; {_introduced(value, element)} was still missing in a read "
-        f"that began{on_node(missed)}{began_at(missed)}."
+        f"Too slow: the {what} stable latency is {element.hidden_ns / 1000000.0:.1f} ms, above "
+        f"the limit of {limit_ms:g} ms; {_introduced(value, element)} was still missing from a "
+        f"read that began{on_node(missed)}{began_at(missed)}."
     )
     data = {
         "anomaly": _TOO_SLOW,

@@ -37,7 +37,7 @@ def assert_nothing_more(event: dict[str, Any]) -> None:
     meant += [("outcome", path) for path in plan.texts if is_alarming(fields[path])]
     for role, path in meant:
         if path not in Op.__struct_fields__ and role != "id":
-            raise ValueError(f"unknown field {path!r}: if it is the {role}, call it {role!r}")
+            raise ValueError(f"unknown field {path!r}: if it is the {role}, rename it to {role!r}")
 
 
 class _Reader:
@@ -145,7 +145,7 @@ class _Reader:
         self._busy.add(call.process)
         calls = self._calls.setdefault(name, {})
         if self._by_id and client in calls:
-            raise ValueError(f"the id {name} is that of an operation that has not returned")
+            raise ValueError(f"the id {name} is already used by an operation that has not returned")
         calls[client] = call
         return call
 
@@ -161,7 +161,7 @@ class _Reader:
         if call is not None:
             self._busy.discard(call.process)
         elif record[1].is_return and record[1].f is None:
-            raise ValueError("a return without a call that has the same id and process")
+            raise ValueError("this return has no matching call with the same id and process")
         return call
 
     def _id(self, record: Record) -> str | None:
@@ -174,7 +174,9 @@ def _index(record: Record) -> int:
     index = fields[plan.paths["index"]]
     if type(index) is int or (type(index) is float and index.is_integer()):
         return int(index)
-    raise ValueError(f"not a history event: its index is {word_of(index)[:40]}, and no number")
+    raise ValueError(
+        f"not a history event: its index is {word_of(index)[:40]}, which is not an integer"
+    )
 
 
 def _without_type(record: Record) -> ValueError:

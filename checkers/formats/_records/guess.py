@@ -35,8 +35,8 @@ def about_function(record: "Record", records: Sequence["Record"]) -> Unclear:
     fields, plan, _ = record
     if plan.code is not None:
         return Unclear(
-            f"{plan.paths['f']!r} is {word_of(plan.code)[:40]}: say which function each code is, "
-            "as the program that wrote the file has them",
+            f"{plan.paths['f']!r} is {word_of(plan.code)[:40]}: use --op to specify which "
+            "function each code stands for in the program that wrote the file",
             Layout(ops=tuple(sorted(_functions(records[:_LOOKED_AT]).items()))),
         )
     known = [path for path in plan.texts if names.is_function(fields[path])]
@@ -64,8 +64,8 @@ def about_shape(record: "Record") -> Unclear:
         elif len(times) > 1:
             found = field_is("call", times[-2]) + field_is("return", times[-1])
     return Unclear(
-        "not a history event, which has a type, nor an operation with the times of its call and "
-        f"return: {_listed(record)}",
+        "not a history event (it has no type) or a complete operation (it has no call and return "
+        f"times): {_listed(record)}",
         found,
     )
 
@@ -103,7 +103,7 @@ def about_cas(record: "Record") -> Unclear:
     paths = [path for path in plan.others if not names.is_harmless(path)]
     missing = ["expected"] if {"new", "value", "input"} & {*plan.paths} else ["expected", "new"]
     return Unclear(
-        f"a cas needs [expected, new], or fields with these names: {_listed(record)}",
+        f"a cas needs [expected, new], or fields named expected and new: {_listed(record)}",
         Layout(fields=tuple(zip(missing, paths, strict=False))),
     )
 
@@ -117,8 +117,8 @@ def about_value(record: "Record", f: str) -> Unclear:
     if len(paths) > 1 and len(heads) == 1 and "" not in heads:  # all of the object
         paths = [*heads]
     return Unclear(
-        f"no {f} has a value: say whether {paths[-1]!r} is that, or else "
-        f"{field_is(IGNORE, paths[-1]).flags()}",
+        f"no {f} has a value: use --field if {paths[-1]!r} holds the value, or ignore that field "
+        f"with {field_is(IGNORE, paths[-1]).flags()}",
         field_is("output" if f in names.READS else "input", paths[-1]),
     )
 

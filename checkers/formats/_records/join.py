@@ -65,13 +65,14 @@ def _assert_timed(events: Events, first: Events) -> None:
             raise LineError("this event has no time, and --join orders files by their times", line)
         if op.time < latest.get(op.process, 0):
             raise LineError(
-                f"the times of process {op.process} go back: files can be joined only by one clock",
+                f"the timestamps of process {op.process} go backwards: joined files must all use "
+                "the same clock",
                 line,
             )
         latest[op.process] = op.time
     if ("seconds" in events.guesses) != ("seconds" in first.guesses):
         raise LineError(
-            "the times of one file are seconds with a fraction, and those of another are not: "
-            "end their names in a unit, as time_s or call_ns",
+            "one file has times in fractional seconds and another does not: add a unit suffix to "
+            "the names of the time fields, as in time_s or call_ns",
             events.lines[0],
         )

@@ -117,14 +117,14 @@ def layout_of(
     for ours, theirs in layout.fields:
         if ours not in FIELDS:
             raise ValueError(
-                f"--field {ours}={theirs}: the name in the file comes second, after one of "
+                f"--field {ours}={theirs}: expected FIELD=NAME_IN_FILE, where FIELD is one of "
                 f"{', '.join(FIELDS)}"
             )
     for word, meaning in layout.outcomes:
         if meaning not in OUTCOMES:
             raise ValueError(
-                f"--outcome {word}={meaning}: the word in the file comes first, then one of "
-                f"{', '.join(OUTCOMES)}"
+                f"--outcome {word}={meaning}: expected WORD_IN_FILE=OUTCOME, where OUTCOME is one "
+                f"of {', '.join(OUTCOMES)}"
             )
     _assert_one_meaning("--field", [(theirs, ours) for ours, theirs in layout.fields])
     _assert_one_meaning("--op", layout.ops)

@@ -41,8 +41,8 @@ class UnknownWord(ValueError):
 
     def __init__(self, signal: Signal) -> None:
         super().__init__(
-            f"{signal}, which is no known outcome: say whether that means ok, fail (it certainly "
-            "had no effect), info (it may have had one) or absent (a read found nothing)"
+            f"{signal}, which is not a known outcome: use --outcome to map it to ok, fail (it "
+            "certainly had no effect), info (it may have had one) or absent (a read found nothing)"
         )
         self.signal = signal
 
@@ -185,8 +185,8 @@ def _assert_agree(f: str, by: dict[_Says, Signal]) -> None:
     bad = next((by[says] for says in (_Says.INFO, _Says.ERROR, *fails) if says in by), None)
     if bad is not None and (good := by.get(_Says.OK)):
         raise Unclear(
-            f"{good}, but {bad}: say whether the first only means that the call returned, or leave "
-            f"the second out with {field_is(IGNORE, bad.path).flags()}",
+            f"{good}, but {bad}: use --outcome if the first field only means that the call "
+            f"returned, or ignore the second field with {field_is(IGNORE, bad.path).flags()}",
             word_is(good.word, "return"),
         )
     fail, info = by.get(_Says.FAIL), by.get(_Says.INFO)
@@ -195,7 +195,8 @@ def _assert_agree(f: str, by: dict[_Says, Signal]) -> None:
     if (fail.role, info.role) != ("type", "error"):  # Jepsen's tests know their timeouts
         is_flag = fail.role in _FLAGS
         raise Unclear(
-            f"{fail}, but {info}: say whether it certainly had no effect (fail) or may have (info)",
+            f"{fail}, but {info}: specify whether the operation certainly had no effect (fail) or "
+            "may have had one (info)",
             field_is(IGNORE, fail.path) if is_flag else word_is(fail.word, "info"),
         )
 
@@ -241,7 +242,7 @@ def _meant_by_no(f: str, by: dict[_Says, Signal], layout: Layout) -> str:
         choices = "found nothing (absent), got no answer (info), or does not use the field (ok)"
     else:
         choices = "had no effect (fail), may have had one (info), or does not use the field (ok)"
-    raise UnclearNo(f"{no}: say whether this {f} {choices}", no, word)
+    raise UnclearNo(f"{no}: specify whether this {f} {choices}", no, word)
 
 
 def _says(signal: Signal, f: str, layout: Layout) -> _Says | None:

@@ -41,8 +41,8 @@ Fields: TypeAlias = dict[str, Any]
 Record: TypeAlias = tuple[Fields, Plan, int]
 """The fields of a record by their paths, the plan for them, and its line."""
 
-MIXED_KEYS: Final = "keys that are texts beside others"
-_OTHER_KEYS: Final = "keys that are no texts"
+MIXED_KEYS: Final = "a mix of string and non-string keys"
+_OTHER_KEYS: Final = "keys that are not strings"
 _EMPTY: Final = (None, "", 0)
 """What Go has in a field that nothing was put in."""
 _WRITES: Final = frozenset({"write", "put", "set", "append", "enqueue", "push", "add"})
@@ -76,7 +76,7 @@ class Records:
                 self.all.append((*plan_of(value), line))
             except UnicodeEncodeError as error:  # JSON can name it, but no text can hold it
                 half = error.object[error.start : error.end]
-                raise LineError(f"half a character in a text: {half!r}", line) from None
+                raise LineError(f"unpaired Unicode surrogate in a string: {half!r}", line) from None
             except ValueError as error:
                 raise on_line(error, line) from None
         self.plans = list(dict.fromkeys([plan for _, plan, _ in self.all]))
@@ -104,7 +104,7 @@ class Records:
         fields, plan, _ = record
         for role, one, other in plan.rivals:
             if fields[one] != fields[other]:
-                message = f"both {one!r} and {other!r} can be the {role}: say which it is"
+                message = f"both {one!r} and {other!r} can be the {role}: choose one with --field"
                 raise Unclear(message, field_is(role, guess.likelier(role, one, other, self.all)))
         for role, path in plan.suspects:
             if role not in SIGNALS:
@@ -183,7 +183,10 @@ class Records:
             self._confirmed.setdefault(f, {}).setdefault(outcome.confirmed_by, record)
         if outcome.is_absent:
             if value not in (*_EMPTY, []):
-                raise ValueError(f"this {f} found nothing, but has the value {word_of(value)[:40]}")
+                raise ValueError(
+                    f"this {f} is recorded as having found nothing, but has the value "
+                    f"{word_of(value)[:40]}"
+                )
             value = None
         elif f == "contains" and (found := [word for role, _, word in words if role == "found"]):
             value = found[0] == "true"
@@ -269,8 +272,8 @@ class Records:
         if is_success(answer) and not is_result:
             return False
         raise Unclear(
-            f"{path!r} is {answer}: say what outcome that is, or --field output={path} if this "
-            f"{f} returned that value",
+            f"{path!r} is {answer}: use --outcome to map it to an outcome, or use --field "
+            f"output={path} if this {f} returned that value",
             word_is(answer, guess.meaning_of(answer, f, self.layout)),
         )
 
@@ -308,7 +311,8 @@ def process_of(record: Record) -> int | str | None:
     if type(process) is float and process.is_integer():  # tables have 0.0 in a column with gaps
         return int(process)
     raise ValueError(
-        f"{plan.paths['process']!r} is {word_of(process)[:40]}: a process is a number or a name"
+        f"{plan.paths['process']!r} is {word_of(process)[:40]}: a process must be a number or a "
+        "name"
     )
 
 
@@ -327,9 +331,9 @@ def _assert_no_other_outcome(record: Record) -> None:
 
 def _unknown_field(path: str, role: str, value: Any = None) -> Unclear:
     holds = "" if value is None else f" is {word_of(value)[:40]}"
-    what = "tells the outcome" if role in SIGNALS else f"is the {role}"
+    what = "holds the outcome" if role in SIGNALS else f"is the {role}"
     return Unclear(
-        f"unknown field {path!r}{holds}: if it {what}, call it {role!r}; if not, leave it out "
+        f"unknown field {path!r}{holds}: if it {what}, rename it to {role!r}; if not, ignore it "
         f"with {field_is(IGNORE, path).flags()}",
         field_is(role, path),
     )
@@ -340,7 +344,8 @@ def _left_out(f: str, path: str, records: Iterable[Record]) -> Unclear:
     is_flag = any(fields.get(path) in (True, "true") for fields, _, _ in records)
     role = "outcome" if not is_flag else "swapped" if f == "cas" else "ok"
     return Unclear(
-        f"this {f} has no {path!r}, which tells the outcome of others: name the field if it is "
-        f"left out where it is false or empty, or else say {field_is(IGNORE, path).flags()}",
+        f"this {f} has no {path!r}, the field that holds the outcome in other records: declare "
+        "the field with --field if a missing value means false or empty, or ignore it with "
+        f"{field_is(IGNORE, path).flags()}",
         field_is(role, path),
     )

@@ -91,7 +91,9 @@ def table_values(
     if header is None:
         if not text.strip():
             return [], False, frozenset()
-        raise LineError(f"no header of a {form} file, such as client,op,key,value,call,return", 1)
+        raise LineError(
+            f"the {form} file needs a header row, such as client,op,key,value,call,return", 1
+        )
     columns = _Columns(header, layout)
     rows = list(_rows(text, header))
     width = max(columns.places, default=0) + 1
@@ -152,7 +154,9 @@ class _Columns:
         is_blank = bool(self._values) and not any(row[place] for place in self._values)
         if is_blank and (f := self._function(row)) in _WRITES and self._asks(row):
             names = " or ".join(repr(self._names[place]) for place in self._values)
-            raise LineError(f'this {f} has no value in {names}: write it, or null or ""', line)
+            raise LineError(
+                f'this {f} has no value in {names}: fill in the value, null or ""', line
+            )
         return fields
 
     def keyed(self, rows: Sequence[tuple[list[str], int]]) -> frozenset[str]:
@@ -235,8 +239,8 @@ def _time(cell: str, name: str, line: int, delimiter: str) -> Any:
     # Where cells are a semicolon apart, a point may stand between thousands.
     if (grouped := _GROUPED.fullmatch(cell)) and (grouped[1] == "," or delimiter == ";"):
         raise LineError(
-            f"{name!r} is {cell}, in which {grouped[1]!r} may stand before a fraction or between "
-            "thousands: save the times as whole numbers without it",
+            f"{name!r} is {cell}, where {grouped[1]!r} could be a decimal or a thousands "
+            "separator: save the times as integers without separators",
             line,
         )
     if _DECIMAL.fullmatch(cell) and not _INTEGER.fullmatch(cell):

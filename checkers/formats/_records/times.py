@@ -32,7 +32,7 @@ def nanoseconds(time: Any, unit_ns: int) -> int:
         moment = datetime.fromisoformat(_SLASHED.sub(r"\1-\2-", text) if "/" in text else text)
     except ValueError:
         raise ValueError(
-            f"not a time: {time[:40]!r}; write a number, or as in 2026-01-31T12:00:00.5Z"
+            f"not a time: {time[:40]!r}; use a number or a timestamp such as 2026-01-31T12:00:00.5Z"
         ) from None
     seconds = (moment.replace(tzinfo=moment.tzinfo or UTC) - _EPOCH) // timedelta(seconds=1)
     return seconds * 10**9 + (int(fraction[1][:9].ljust(9, "0")) if fraction else 0)

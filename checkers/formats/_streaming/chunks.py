@@ -58,7 +58,7 @@ def read_in_pieces(file: EventFile, store: Store) -> Read:
 
 def _together(before: Events, now: Events) -> Events:
     if before.torn:
-        raise Unfit("its records are not one a line")
+        raise Unfit("the file does not have one record per line")
     if differing := before.guesses ^ now.guesses:
         raise Unfit(f"only a part of it has: {min(differing)[:60]}")
     return now._replace(
@@ -95,7 +95,7 @@ def _header(lines: bytes, file: EventFile) -> bytes:
         return b""
     header = header_of(lines.decode(), _DELIMITERS[file.form], file.layout)
     if header is None:
-        raise Unfit("it does not begin with its header")
+        raise Unfit("the file does not begin with a header row")
     return b"".join(lines.splitlines(keepends=True)[: header.line])
 
 

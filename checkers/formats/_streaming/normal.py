@@ -110,7 +110,9 @@ def _rewritten(events: EventFile, store: Store, file: IO[bytes]) -> Normal:
         if not doubt.only_invalid:
             doubts[Verdict.VALID] = doubt.reason
     if conduct.is_overruled:
-        doubts[Verdict.INVALID] = "some operations ended ok with another value than they began with"
+        doubts[Verdict.INVALID] = (
+            "some operations ended ok with a value that differs from their invocation"
+        )
     encode = msgspec.json.Encoder().encode_lines
     for batch in in_batches(_as_happened(order.entries, conduct.happened), _BATCH):
         append(file, encode(batch))

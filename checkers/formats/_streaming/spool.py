@@ -32,7 +32,7 @@ def scratch_file(folder: Path | None = None) -> Iterator[IO[bytes]]:
         with suppress(OSError):
             file = file or tempfile.TemporaryFile(dir=place, buffering=0)  # noqa: SIM115 - below
     if file is None:
-        raise Unfit("no temporary file can be made: set TMPDIR")
+        raise Unfit("cannot create a temporary file: set TMPDIR to a writable directory")
     with file:
         yield file
 
@@ -45,7 +45,10 @@ def append(file: IO[bytes], data: bytes) -> Place:
         while rest:
             rest = rest[os.write(file.fileno(), rest) :]
     except OSError as error:
-        raise Unfit(f"a temporary file cannot be written ({error.strerror}): set TMPDIR") from None
+        raise Unfit(
+            f"a temporary file cannot be written ({error.strerror}): set TMPDIR to another "
+            "directory"
+        ) from None
     return start, len(data)
 
 

@@ -51,14 +51,14 @@ class Conduct:
                     raise Unfit("its clients have names")
             elif op.type is invoke:
                 if process in running or process in crashed:
-                    raise Unfit(f"process {process} does two things at a time")
+                    raise Unfit(f"process {process} has two operations in flight at once")
                 if running:
                     self.has_overlap = True
                 running[process] = op
             else:
                 begun = running.pop(process, None)
                 if begun is None or op.f != begun.f or (op.key != begun.key and op.key is not None):
-                    raise Unfit(f"process {process} ends what it did not begin")
+                    raise Unfit(f"process {process} completes an operation that it did not invoke")
                 if op.type is info:
                     crashed.add(process)
                 elif op.error is not None and op.type is OpType.OK:
@@ -72,9 +72,9 @@ class Conduct:
     def assert_normal(self) -> None:
         """Raise Unfit if the events so far are a history, but not one in normal form."""
         if self.happened:
-            raise Unfit("what was done differs from what was asked for")
+            raise Unfit("an operation completed with a value that differs from its invocation")
         if self._has_ok_with_error:
-            raise Unfit("an operation is ok and has an error")
+            raise Unfit("an operation has the type ok but also an error")
 
     def _compare(self, begun: Op, end: Op) -> None:
         happened = as_happened(begun, end)

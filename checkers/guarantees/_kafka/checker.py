@@ -41,10 +41,11 @@ from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.wording import answered
 
 GAPS: Final = {
-    "transactions": "operations are transactions with sends, whose isolation (G0, G1c by offsets) "
-    "is not judged",
-    "polls": "polls jumped back or ahead, which a rebalance allows",
-    "crashed": "messages were never polled, though others of their crashed transaction were",
+    "transactions": "operations are transactions with sends; their isolation (G0 and G1c by "
+    "offset order) is not checked",
+    "polls": "polls jumped to an earlier or later offset, which is allowed after a rebalance",
+    "crashed": "messages were never polled, though other messages from the same crashed "
+    "transaction were",
     "unread": "messages were acknowledged and never polled",
 }
 """See `ByKey._gaps`."""
@@ -107,7 +108,7 @@ def judge(
                 Verdict.UNKNOWN,
                 f"{send.name} is sent twice (by op {other.by.call} and op {send.by.call}): it "
                 "is unknown which of them was polled",
-                hint="let the workload send distinct values to each key",
+                hint="make the workload send distinct values to each key",
             )
     logs = Logs(done, sends, tally, level)
     has_notes = has_notes or any(steps.rebalanced for steps in done)
@@ -164,7 +165,7 @@ def _tell_of_jump(jump: Jump, logs: Logs, lost: set[tuple[str, Any]], tally: Tal
     had = "went back to the beginning" if is_first else f"polled offset {start.offset}"
     first = ended(start.by, had)
     if start.is_asked:
-        polled = answered(to.by, f"a poll from offset {start.offset + 1} on with {to.name}")
+        polled = answered(to.by, f"a poll from offset {start.offset + 1} with {to.name}")
         first = began(start.by, f"asked for offset {start.offset + 1} and what follows")
     facts = [first, ended(to.by, f"polled {to.name} next")]
     ops = [start.by.call, to.by.call]
@@ -178,7 +179,10 @@ def _tell_of_jump(jump: Jump, logs: Logs, lost: set[tuple[str, Any]], tally: Tal
         tally.tell("missed", says, ops, facts, moment=to.end)
     elif over.message not in lost:
         lost.add(over.message)
-        says = f"Lost: {over.name}, {logs.source(over)}, is in no successful poll; {polled}."
+        says = (
+            f"Lost: {over.name}, {logs.source(over)}, was never returned by a successful poll; "
+            f"{polled}."
+        )
         tally.tell("lost", says, ops, facts, moment=over.end)
 
 
@@ -209,8 +213,8 @@ def _look_for_losses(
 def _tell_of_loss(record: Record, later: Record, logs: Logs, tally: Tally) -> None:
     tally.tell(
         "lost",
-        f"Lost: {record.name}, {logs.source(record)}, is in no successful poll, though "
-        f"{answered(later.by, later.name)}.",
+        f"Lost: {record.name}, {logs.source(record)}, was never returned by a successful poll, "
+        f"though {answered(later.by, later.name)}.",
         [record.by.call, later.by.call],
         [*logs.facts(record), ended(later.by, f"polled {later.name}")],
         moment=record.end,
@@ -236,8 +240,8 @@ def _look_at_last_polls(
         if is_asked and send.message not in logs.delivered:
             tally.tell(
                 "lost",
-                f"Lost: {send.name}, {logs.source(send)}, is in no successful poll; "
-                f"{answered(poll, f'the last poll from offset {start} on with nothing')}.",
+                f"Lost: {send.name}, {logs.source(send)}, was never returned by a successful "
+                f"poll; {answered(poll, f'the last poll from offset {start} with no messages')}.",
                 [send.by.call, poll.call],
                 [*logs.facts(send), ended(poll, f"polled nothing from offset {start} on")],
                 moment=send.end,
@@ -259,12 +263,15 @@ def _result(tally: Tally, done: Sequence[Steps], logs: Logs, shown: _Polls) -> C
         verdict = Verdict.INVALID
         parts.insert(0, ", ".join(f"{count} {kind}" for kind, count in counts.items()))
     elif shown.doubtful:
-        verdict, hint = Verdict.UNKNOWN, "check the history.edn of the run, which notes them"
-        jumped = f"the poll of op {min(shown.doubtful)} jumped back or ahead"
-        parts.insert(0, f"{jumped}, and this file does not note rebalances and rewinds")
+        verdict, hint = (
+            Verdict.UNKNOWN,
+            "check the run's history.edn instead, which records rebalances and rewinds",
+        )
+        jumped = f"the poll of op {min(shown.doubtful)} jumped to an earlier or later offset"
+        parts.insert(0, f"{jumped}, and this file does not record rebalances and rewinds")
     elif is_overdue or len(unread) > _UNREAD_MAX * len(sent):
-        verdict, hint = Verdict.UNKNOWN, "let the workload poll every log to its end"
-        parts.insert(0, "what was never polled may be lost, or only late")
+        verdict, hint = Verdict.UNKNOWN, "make the workload poll every log to its end"
+        parts.insert(0, "messages that were never polled may be lost or only delayed")
     several = sum(
         bool(steps.sent) and len(steps.sent) + len(steps.polled) > 1 for steps in logs.committed
     )

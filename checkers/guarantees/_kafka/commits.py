@@ -99,7 +99,8 @@ def _tell_of_following(listing: Operation, key: str, exact: Operation, tally: Ta
     tally.tell(
         SKIPPED,
         f"Skipped: {answered(listing, f'the committed {offset}')}; no client had committed that "
-        f"far, and op {exact.call} shows that the store lists the last offset that was processed.",
+        f"far, and op {exact.call} shows that the store reports the last processed offset rather "
+        "than the next one.",
         [exact.call, listing.call],
         [ended(exact, "listed a committed offset itself"), ended(listing, f"listed {offset}")],
         moment=listing.ret,

@@ -30,13 +30,13 @@ def look_for_cycles(done: Sequence[Steps], logs: Logs, tally: Tally) -> None:
         for record in paced(steps.polled, tally.budget):
             send = logs.sends.get(record.message)
             if send is not None and send.by is record.by:
-                _tell([record], "which it had sent itself and not yet committed", tally)
+                _tell([record], "which the same transaction had sent and not yet committed", tally)
             elif send is not None and not send.by.is_fail and send.by.call < record.end:
                 readers.setdefault(send.by.call, {}).setdefault(record.by.call, record)
     order, cycle = sort_graph(readers, tally.budget)
     if cycle:
         records = [readers[sender][reader] for sender, reader in pairwise(cycle)]
-        says = f"{len(records)} transactions that each polled a message of the one before"
+        says = f"{len(records)} transactions that each polled a message sent by the previous one"
         _tell(records, f"in a cycle of {says} (G1c)", tally)
     latest: dict[int, tuple[int, Record]] = {}
     """By call: when the last of those began that a transaction depends on, and through what."""

@@ -138,7 +138,8 @@ class Logs:
         for record in paced(log, self._tally.budget):
             if before is not None and before.offset == record.offset:
                 says = (
-                    f"Disagreed: {self._told(before)}, and {self._told(record)}, have one offset."
+                    f"Disagreed: {self._told(before)}, and {self._told(record)}, have the same "
+                    "offset."
                 )
                 self._tell_of_two("disagreed", says, before, record)
             before = record
@@ -156,7 +157,8 @@ class Logs:
                 and self._known(record) < last.call
             ):
                 says = (
-                    f"Reordered: {latest.name} stands before {record.name}, which was in the log "
+                    f"Reordered: {latest.name} has a lower offset than {record.name}, which was "
+                    "in the log "
                 )
                 says += f"before {client(last)} began to send the former{began_at(last)}."
                 self._tell_of_two("reordered", says, record, latest)
@@ -172,7 +174,7 @@ class Logs:
                 continue
             before = last.get(send.key, record)
             if _OFFSET(record) < _OFFSET(before):
-                says = f"Reordered: {record.name} stands before {before.name}, though "
+                says = f"Reordered: {record.name} has a lower offset than {before.name}, though "
                 says += f"{client(send.by)} sent them in the other order{began_at(send.by)}."
                 self._tell_of_two("reordered", says, before, record)
             last[send.key] = record

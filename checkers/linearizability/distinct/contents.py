@@ -182,8 +182,8 @@ def _taken_too_often(
                 times = "once" if len(before) == 1 else f"{len(before)} times"
                 out = ", ".join(by(invoked_at(contents.operations, op)) for op in ops)
                 return Violation(
-                    f"Duplicate: {shortened(told(value))} had been put in {times} when it was "
-                    f"handed out {len(ops)} times: {out}.",
+                    f"Duplicate: {shortened(told(value))} had been inserted {times} but was "
+                    f"removed {len(ops)} times: {out}.",
                     tuple(sorted([*before, *ops])),
                     moment=ret,
                     kind=kinds.DUPLICATED,
@@ -234,7 +234,7 @@ def _out_of_nowhere(contents: Contents) -> Violation | None:
             failed = failed_before(failed_writes(contents.operations), value, take)
             found = answered(take, contents.name(slot))
             return Violation(
-                unwritten("put in", found, failed),
+                unwritten("inserted", found, failed),
                 (take.call,),
                 moment=(failed or take).ret,
                 kind=unwritten_kind(failed),
@@ -246,7 +246,7 @@ def _out_of_nowhere(contents: Contents) -> Violation | None:
 
 def _out_too_early(take: Operation, put: Operation, name: str) -> Violation:
     return Violation(
-        before_it_began(f"Out too early: {answered(take, name)}", put, "put it in"),
+        before_it_began(f"Out too early: {answered(take, name)}", put, "insert it"),
         (take.call, put.call),
         moment=take.ret,
         kind=kinds.TOO_EARLY,
@@ -284,8 +284,8 @@ def falsely_empty(contents: Contents) -> Violation | None:
             found = invoked_at(contents.operations, call)
             ops = (call, *(put_call[slot] for slot in slots))
             return Violation(
-                f"Falsely empty: {answered(found, 'nothing')}, though {inside} was inside all the "
-                "while.",
+                f"Falsely empty: {answered(found, 'nothing')}, though {inside} was present during "
+                "the entire operation.",
                 tuple(sorted(ops)),
                 moment=ended(found).index,
                 kind="falsely-empty",
@@ -326,7 +326,7 @@ def judged(contents: Contents, out_of_order: Callable[[Contents], Violation | No
         outcome = judged(guess, out_of_order)
         if isinstance(outcome, Linearizable) and _is_sound(contents):
             return outcome
-        return NotApplicable("values are put in more than once")
+        return NotApplicable("the same value is inserted more than once")
 
     def violation(assumed: Contents) -> Violation | None:
         return out_of_order(assumed) or falsely_empty(assumed)
@@ -341,4 +341,6 @@ def judged(contents: Contents, out_of_order: Callable[[Contents], Violation | No
     for eaten in (lost, lost[::-1], []):
         if violation(contents.taken_also(eaten, crashed)) is None:
             return Linearizable()
-    return NotApplicable("it is unknown which of the missing values crashed operations took")
+    return NotApplicable(
+        "it is unknown which of the missing values were removed by crashed operations"
+    )

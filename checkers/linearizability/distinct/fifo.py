@@ -62,13 +62,13 @@ def _told(contents: Contents, first: int, second: int) -> Violation:
     name, put_call, take_call = contents.name, contents.put_call, contents.take_call
     take = contents.take(second)
     ops = [put_call[first], put_call[second], take_call[second]]
-    rest = "never came out"
+    rest = "was never dequeued"
     if contents.take_ret[first] != FOREVER:
-        rest = f"was handed out only later, {by(contents.take(first))}"
+        rest = f"was dequeued only later, {by(contents.take(first))}"
         ops.append(take_call[first])
     return Violation(
-        f"Out of order: {answered(take, name(second))}, but {name(first)}, which was in before it "
-        f"(acknowledged {by(contents.put(first))}), {rest}.",
+        f"Out of order: {answered(take, name(second))}, but {name(first)}, which was enqueued "
+        f"earlier (acknowledged {by(contents.put(first))}), {rest}.",
         tuple(sorted(ops)),
         moment=take.ret,
         kind="out-of-order",
@@ -97,9 +97,10 @@ def _eaten(contents: Contents) -> Violation | None:
         if place >= len(crashed_takes) or crashed_takes[place] > deadline:
             put = contents.put(slot)
             return Violation(
-                f"Lost: {contents.name(slot)}, acknowledged {by(put)}, never came out, but "
-                f"{contents.name(waiting)}, put in later, was handed out "
-                f"{by(contents.take(waiting))}; the crashed dequeues are too few to have taken it.",
+                f"Lost: {contents.name(slot)}, acknowledged {by(put)}, was never dequeued, but "
+                f"{contents.name(waiting)}, enqueued later, was dequeued "
+                f"{by(contents.take(waiting))}; too few dequeues have an unknown outcome to "
+                "explain the loss.",
                 (put_call[slot], put_call[waiting], take_call[waiting]),
                 moment=put.ret,
                 kind=kinds.LOST,

@@ -66,8 +66,8 @@ def check(operations: Sequence[Operation]) -> Outcome:
                 later = invoked_at(operations, latest)
                 return Violation(
                     f"Against real time: {one.f} of process {one.process} was acknowledged "
-                    f"{by(one)}, before {later.f} of process {later.process} began"
-                    f"{began_at(later)}, which had to come first.",
+                    f"{by(one)}, before {later.f} of process {later.process} "
+                    f"began{began_at(later)}, but the lock requires the opposite order.",
                     tuple(sorted((one.call, latest))),
                     kind="against-real-time",
                 )

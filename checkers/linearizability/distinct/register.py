@@ -149,9 +149,9 @@ def _collect(
         value = invoke.value
         if f == "cas":
             if type(value) is not list or len(value) != 2:
-                return NotApplicable(f"op {invoke.index} is no cas")
+                return NotApplicable(f"op {invoke.index} is not a valid cas")
         elif f is None or f not in _KNOWN:
-            return NotApplicable(f"{invoke.f} is more than a register can do")
+            return NotApplicable(f"{invoke.f} is not a register operation")
         returned = FOREVER
         if completion is not None:
             outcome = completion.type
@@ -222,7 +222,7 @@ def _or_not_applicable(
         value = operation.invoke.value
         match functions.get(operation.f):
             case "cas" if type(value) is not list or len(value) != 2:
-                return NotApplicable(f"op {operation.call} is no cas")
+                return NotApplicable(f"op {operation.call} is not a valid cas")
             case "cas" if as_key(value[0]) == as_key(value[1]):
                 continue
             case "cas":
@@ -234,7 +234,7 @@ def _or_not_applicable(
             case "write":
                 pass
             case _:
-                return NotApplicable(f"{operation.f} is more than a register can do")
+                return NotApplicable(f"{operation.f} is not a register operation")
         if operation.is_fail:
             continue
         if as_key(value) in written:
@@ -281,8 +281,8 @@ def _against_time(
     one = _op_returning(operations, returned)
     value = _value(clusters, slot)
     return Violation(
-        f"op {one} saw {value} and ended before op {latest} began, but {latest} has to come before "
-        f"the write of {value}",
+        f"op {one} saw {value} and ended before op {latest} began, but op {latest} has to come "
+        f"before the write of {value}",
         tuple(sorted({one, latest})),
     )
 
@@ -306,7 +306,9 @@ def _unreached(clusters: _Clusters, consumer: dict[int, int]) -> Violation:
         ops = tuple(sorted(clusters.call[one] for one in path[path.index(slot) :]))
         named = ", ".join(f"op {op}" for op in ops[:4])
         return Violation(
-            f"{named}: each replaced what another of them left", ops, kind="impossible-cas"
+            f"{named}: these operations replaced each other's values in a cycle",
+            ops,
+            kind="impossible-cas",
         )
     return Violation(
         f"op {clusters.call[path[-1]]} replaced {_value(clusters, slot)}, which was never written",
@@ -335,9 +337,9 @@ def _overlap(
             slot = consumer.get(slot)
         done = _op_returning(operations, first)
         ops += [done, last]
-        name = names[0] if len(names) == 1 else f"{names[0]} (or what a cas made of it)"
+        name = names[0] if len(names) == 1 else f"{names[0]} (or a value that replaced it by cas)"
         since = "at the start" if done < 0 else f"when op {done} ended"
-        words.append(f"{name} was there {since} and still when op {last} began")
+        words.append(f"the register held {name} {since} and still held it when op {last} began")
     return Violation(f"{' but '.join(words)}", tuple(sorted({op for op in ops if op >= 0})))
 
 

@@ -126,9 +126,9 @@ def _told(contents: Contents, stuck: Sequence[int]) -> Violation:
     popped = [slot for slot in stuck if contents.take_ret[slot] != FOREVER]
     last = contents.take(max(popped, key=contents.take_ret.__getitem__))
     return Violation(
-        f"Not last in, first out: {answered(last, shortened(json_text(last.value)))}, but none of "
-        f"{', '.join(words)} can have been at the bottom of the others, though the stack was never "
-        "empty in between.",
+        f"Not last in, first out: {answered(last, shortened(json_text(last.value)))}, but the "
+        f"stack was never empty while it held {', '.join(words)}, and none of these "
+        "values can have been both pushed first and popped last.",
         tuple(sorted(set(ops))),
         kind="out-of-order",
     )

@@ -68,7 +68,7 @@ class _Growth:
         """Return the violation of an element that was in before something that op `last` saw."""
         for element, ret in self.returns.items():
             if ret <= latest and element not in read:
-                lost = f"Lost: {self.put_in(element)}, is in no read"
+                lost = f"Lost: {self.put_in(element)}, is missing from all reads"
                 call = self.calls[element]
                 last_begun = max(begun for _, begun, _, _ in self.reads)
                 if last_begun > ret:
@@ -77,7 +77,7 @@ class _Growth:
                         message, tuple(sorted((call, last_begun))), moment=ret, kind=kinds.LOST
                     )
                 newer = self._put_by(latest)
-                message = f"{lost}; {self.answer(last, _name(newer))}, which was put in after that."
+                message = f"{lost}; {self.answer(last, _name(newer))}, which was added later."
                 return Violation(
                     message, tuple(sorted((call, latest, last))), moment=ret, kind=kinds.LOST
                 )
@@ -174,7 +174,7 @@ def _list(growth: _Growth, initial: Sequence[Any]) -> Outcome:
         return NotApplicable(f"{told(growth.repeated)} is appended twice")
     start = [as_key(element) for element in initial]
     if any(element in growth.calls for element in start) or len(set(start)) < len(start):
-        return NotApplicable("an element is there at the start and appended as well")
+        return NotApplicable("an appended element is already in the initial list")
     if not growth.reads:
         return Linearizable()
     longest = growth.reads[-1]
@@ -185,21 +185,22 @@ def _list(growth: _Growth, initial: Sequence[Any]) -> Outcome:
         if size and (text[:-1] != whole[: len(text) - 1] or whole[len(text) - 1] not in b",]"):
             return Violation(
                 f"Reads disagree about the order: {growth.answer(call)} and "
-                f"{growth.answer(longest[1])}, but the one list is not how the other begins.",
+                f"{growth.answer(longest[1])}, but neither list is a prefix of the other.",
                 tuple(sorted((call, longest[1]))),
                 kind="reads-disagree",
             )
     elements = [as_key(element) for element in longest[3]]
     if elements[: len(start)] != start and len(elements) >= len(start):
         return Violation(
-            f"Lost: {growth.answer(longest[1])}, but not those that were there at the start.",
+            f"Lost: {growth.answer(longest[1])}, but the list does not begin with its initial "
+            "elements.",
             (longest[1],),
             kind=kinds.LOST,
         )
     latest, size = -1, len(start)
     if growth.reads[0][0] < size:
         return Violation(
-            f"Lost: {growth.answer(growth.reads[0][1])}, fewer than there were at the start.",
+            f"Lost: {growth.answer(growth.reads[0][1])}, fewer than the list had initially.",
             (growth.reads[0][1],),
             kind=kinds.LOST,
         )
@@ -221,9 +222,9 @@ def _list(growth: _Growth, initial: Sequence[Any]) -> Outcome:
             known.add(element)
             if growth.returns[element] <= latest:
                 return growth.stale(latest, element, longest[1]) or Violation(
-                    f"Against real time: {growth.put_in(element)}, was there before "
-                    f"{growth.begun(latest)} began, but {growth.answer(longest[1])} in which that "
-                    "comes first.",
+                    f"Against real time: {growth.put_in(element)}, was present before "
+                    f"{growth.begun(latest)} began, but {growth.answer(longest[1])} in the "
+                    "opposite order.",
                     tuple(sorted({called, latest, longest[1]})),
                     kind="against-real-time",
                 )
@@ -250,7 +251,7 @@ def _set(growth: _Growth, initial: Sequence[Any]) -> Outcome:
         return NotApplicable(f"{told(growth.repeated)} is added twice")
     before = {as_key(element) for element in initial}
     if before & growth.calls.keys():
-        return NotApplicable("an element is there at the start and added as well")
+        return NotApplicable("an added element is already in the initial set")
     latest, before_call = -1, -1
     calls, returns = growth.calls, growth.returns
     begins = latest
@@ -268,14 +269,15 @@ def _set(growth: _Growth, initial: Sequence[Any]) -> Outcome:
                 missing = shortened(told(min(before - now, key=str)))
                 if before_call < 0:
                     return Violation(
-                        f"Lost: {growth.answer(call)} without {missing}, which was there at the "
-                        "start.",
+                        f"Lost: {growth.answer(call)} without {missing}, which was in the initial "
+                        "set.",
                         (call,),
                         kind=kinds.LOST,
                     )
                 return Violation(
                     f"Reads disagree about the order: {growth.answer(before_call, missing)}, but "
-                    f"{growth.answer(call)} without it, and with one that the first read lacks.",
+                    f"{growth.answer(call)} without it, and with another element that the first "
+                    "read lacks.",
                     tuple(sorted((before_call, call))),
                     kind="reads-disagree",
                 )
@@ -286,8 +288,8 @@ def _set(growth: _Growth, initial: Sequence[Any]) -> Outcome:
                     return growth.unwritten("added", call, element)
                 if returns[element] <= begins:
                     return growth.stale(begins, element, call) or Violation(
-                        f"Against real time: {growth.put_in(element)}, was there before "
-                        f"{growth.begun(begins)} began, but the reads put it after that.",
+                        f"Against real time: {growth.put_in(element)}, was present before "
+                        f"{growth.begun(begins)} began, but the reads show the opposite order.",
                         tuple(sorted({called, begins, call, before_call} - {-1})),
                         kind="against-real-time",
                     )

@@ -54,7 +54,7 @@ class FileLoss(msgspec.Struct, frozen=True, omit_defaults=True):
                 return f"{self.file} ({size}) is gone{renamed or '; its name was not flushed'}"
             case "older":
                 why = renamed or "; its replacement was not flushed"
-                return f"{self.file} is the earlier file of that name again ({left}){why}"
+                return f"{self.file} reverted to the earlier file with that name ({left}){why}"
             case "back":
                 return f"{self.file} ({left}) is back; its removal was not flushed"
 

@@ -67,7 +67,7 @@ class LogsByRole(LogPatterns):
             begin_ns, latest_ns = outages.start_of(node, life.number)
             for role in self._needs.get(self._role_of(node), ()):
                 if outages.was_away(role, begin_ns, latest_ns + age_ms * 10**6):
-                    return f"it was started again when {role} may have been away"
+                    return f"it was restarted while {role} may have been unavailable"
             return None
 
         return excuse

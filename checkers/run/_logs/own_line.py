@@ -25,7 +25,7 @@ _GO_STACK: Final = re.compile(r"^goroutine [1-9]|^(Read|Write) at ")
 _JVM_FRAME: Final = "# Problematic frame:"
 
 NO_STACK: Final = Note(
-    "Its log has no stack. For the line of such a crash, build C or C++ with -g "
+    "The log has no stack trace. To locate such a crash, build C or C++ with -g "
     "-fsanitize=address, or start Python with -X faulthandler"
 )
 
@@ -47,7 +47,10 @@ def own_line(report: Sequence[str]) -> Note | None:
     if frame.owner is Owner.LIBRARY:
         return Note(f"The innermost line outside the standard library: {where}")
     hint = "; RUST_BACKTRACE=1 and debug symbols add them" if ".rs:" in frame.place else ""
-    return Note(f"Its log has no line of the program itself{hint}. The innermost: {where}")
+    return Note(
+        f"The stack trace has no frame in the program's own code{hint}. The innermost frame: "
+        f"{where}"
+    )
 
 
 def _frame(report: Sequence[str]) -> Frame | None:

@@ -110,9 +110,9 @@ def test_what_cannot_be_judged_one_by_one_is_no_verdict() -> None:
     ):
         with pytest.raises(Unfit):
             seen(*events)
-    with pytest.raises(HistoryError, match="busy"):
+    with pytest.raises(HistoryError, match="is in flight"):
         seen((INVOKE, 0, "read", None), (INVOKE, 0, "read", None))
-    with pytest.raises(HistoryError, match="did not begin"):
+    with pytest.raises(HistoryError, match="did not invoke"):
         seen((OK, 0, "read", 1))
 
 

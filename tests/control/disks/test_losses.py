@@ -125,7 +125,8 @@ def test_each_disk_names_the_files_that_lost_their_end_or_their_name(kind, tmp_p
         "new (2 bytes) is gone; its name was not flushed",
         "removed (4 bytes) is back; its removal was not flushed",
         "renamed (4 bytes) is gone; the rename from was was not flushed",
-        "state is the earlier file of that name again (4 bytes); its replacement was not flushed",
+        "state reverted to the earlier file with that name (4 bytes); its replacement was not "
+        "flushed",
     ]
 
 

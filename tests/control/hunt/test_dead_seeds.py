@@ -45,7 +45,7 @@ def test_a_cluster_that_takes_no_write_is_given_up_and_is_not_valid_if_it_recove
     outcome = run(tmp_path, "slower", **KILLS | {"fault_rounds": 50})
     checkers = outcome.results["checkers"]
     assert outcome.results["verdict"] == Verdict.UNKNOWN
-    assert "it was given up" in checkers["evidence"]["summary"]
+    assert "labrys aborted the run" in checkers["evidence"]["summary"]
     assert "healthy_within_s" in checkers["evidence"]["hint"]
     assert "evidence" in suspect_checks(outcome.results), "a hunt with this seed is not valid"
     assert checkers["coverage"]["data"]["kinds"]["kill"]["applied"] == 1

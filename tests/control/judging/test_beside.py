@@ -38,7 +38,7 @@ def test_it_follows_the_history_until_something_is_wrong_for_good(tmp_path: Path
     assert is_found.wait(60)
     beside.close()
     recorder.close()
-    assert found[0].startswith("Duplicate in k1: 1 was put in once and handed out 2 times")
+    assert found[0].startswith("Duplicate in k1: 1 was enqueued once but dequeued 2 times")
     assert (len(found), said) == (1, [])
 
 

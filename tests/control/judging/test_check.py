@@ -66,7 +66,10 @@ def test_a_workload_implies_level_and_start_unless_told(
 
 
 def test_mutex_in_no_state_is_a_usage_error_that_names_the_flag() -> None:
-    with pytest.raises(UsageError, match='--initial "locked": a mutex is "free" or "held"'):
+    with pytest.raises(
+        UsageError,
+        match='--initial "locked": the initial value of a mutex must be "free" or "held"',
+    ):
         reading(model="mutex", initial='"locked"')
 
 

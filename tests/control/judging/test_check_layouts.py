@@ -92,7 +92,7 @@ def test_files_of_several_clients_get_no_hint(tmp_path: Path) -> None:
         ([{"type": "invoke", "process": 0, "f": "get"}], "other:1: this event has no time"),
         ([done("get", 1, 3), done("twist", 1, 5)], "other:2: op 4: 'twist' is not one of"),
         ([done("get", 1, 3), {**done("get", 1, 5), "return": 4}], "other:2: the operation ret"),
-        ([done("get", 1, 3.5)], "other:1: the times of one file are seconds"),
+        ([done("get", 1, 3.5)], "other:1: one file has times in fractional seconds"),
     ],
 )
 def test_an_error_in_joined_files_names_file_and_line(
@@ -141,7 +141,7 @@ def test_initial_null_is_heeded_in_files_that_begin_with_empty_texts(tmp_path: P
 @pytest.mark.parametrize(
     ("flags", "message"),
     [
-        ({"fields": ["t0=call"]}, "--field t0=call: the name in the file comes second"),
+        ({"fields": ["t0=call"]}, "--field t0=call: expected FIELD=NAME_IN_FILE"),
         ({"fields": ["call=t", "return=t"]}, "'t' cannot be both call and return"),
         ({"ops": ["get"]}, "--op get: needs two sides"),
         ({"outcomes": ["lost=gone"]}, "--outcome lost=gone: "),

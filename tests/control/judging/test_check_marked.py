@@ -79,7 +79,7 @@ def test_id_that_was_given_twice_in_a_file_is_invalid(tmp_path, capsys):
 def test_flags_that_do_not_fit_say_what_to_do():
     with pytest.raises(UsageError, match=r"file as --workload FILE\.py"):
         reading(nil_read=None, model=f"{CARDS}:Cards")
-    with pytest.raises(UsageError, match="Card sets its first state itself"):
+    with pytest.raises(UsageError, match="Card defines its own initial state"):
         reading(nil_read=None, workload=MODEL, initial="3")
 
 

@@ -199,7 +199,9 @@ def test_a_line_that_is_no_message_is_invalid_and_the_next_one_passes(line, why)
     bench.rest()
     result = bench.judged()
     assert result.verdict == "invalid"
-    assert result.reason.startswith(f"Line 2 of the standard output of n1 is no message, as {why}")
+    assert result.reason.startswith(
+        f"Line 2 of the standard output of n1 is not a valid message, because {why}"
+    )
     assert bench.received("n1", "n2") == 1
 
 

@@ -87,7 +87,10 @@ def test_simulated_nodes_show_doubled_requests_and_do_so_again(tmp_path):
 def test_a_line_that_is_no_message_is_invalid_also_when_checked_again(tmp_path, env):
     program = script(tmp_path, f"echo hello; exec {NODE}")
     run = run_of(tmp_path, program, "--env", env, "--time-limit", "1", "--no-invariants")
-    said = "Line 1 of the standard output of n0 is no message, as it is not JSON: `hello`"
+    said = (
+        "Line 1 of the standard output of n0 is not a valid message, because "
+        "it is not JSON: `hello`"
+    )
     assert said in run.end()
     assert said in labrys("check", str(run.directory)).stdout
 

@@ -93,7 +93,7 @@ def test_redis_loses_what_the_old_master_acknowledged(tmp_path: Path, system: st
     run = find_flaw(
         tmp_path, "set-full", *words, "--env", "netns", "--time-limit", "9", "--to-the-end"
     )
-    assert "is in no later read" in labrys("check", str(run.directory)).stdout
+    assert "is missing from all later reads" in labrys("check", str(run.directory)).stdout
 
 
 def test_postgres_shows_what_read_committed_allows_and_nothing_above_it(tmp_path: Path) -> None:

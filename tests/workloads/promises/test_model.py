@@ -133,7 +133,9 @@ def test_ids_that_the_server_generates(calls, verdict):
 
 
 def test_id_that_is_given_out_twice_is_named():
-    assert "the id 4 was given out before" in check(PRODUCTS, ADD, place(1, 4), place(1, 4)).reason
+    assert (
+        "the id 4 had already been issued" in check(PRODUCTS, ADD, place(1, 4), place(1, 4)).reason
+    )
 
 
 @pytest.mark.parametrize(
@@ -290,7 +292,7 @@ class _Returns:
     [
         (None, 3, "returns nothing, but the client's add returns values such as 3"),
         ("3", 3, "return the same type in both"),
-        ({"n": 3}, {"n": 3, "at": 1.5}, "does not know the field 'at'"),
+        ({"n": 3}, {"n": 3, "at": 1.5}, "does not return the field 'at'"),
     ],
 )
 def test_model_that_misreads_every_response_is_not_blamed_on_the_service(expected, response, words):
@@ -331,7 +333,7 @@ def test_model_that_is_unpredictable_only_in_the_history_is_a_mistake():
 
     result = check(Workload.of(Cards, model=Drifting), spend(7, 93))
     assert result.verdict is Verdict.ERROR
-    assert "did two different things" in result.summary
+    assert "behaved differently in two identical calls" in result.summary
 
 
 @pytest.mark.parametrize("f", ["transfer", "add", "put", "acquire"])

@@ -173,7 +173,7 @@ def test_json_names_operations_by_their_index(tmp_path: Path) -> None:
             "lost",
             [
                 (0, "add 1", "began to add 1"),
-                (1, "add 1", "the add was acknowledged: from now on it has to be there"),
+                (1, "add 1", "the add was acknowledged, so later reads must include the element"),
                 (3, "r→[1]", "read 1, the last one that did"),
                 (6, "r→[2]", "began to read"),
                 (7, "r→[2]", "read 1 elements, and 1 was not among them"),
@@ -184,10 +184,10 @@ def test_json_names_operations_by_their_index(tmp_path: Path) -> None:
             lost_from_a_queue(),
             "lost",
             [
-                (0, "enqueue 1", "began to put 1 in"),
-                (1, "enqueue 1", "acknowledged: it has to come out"),
-                (6, "drain→[]", "began to look"),
-                (7, "drain→[]", "found the queue empty, and 1 never came out"),
+                (0, "enqueue 1", "began to enqueue 1"),
+                (1, "enqueue 1", "the enqueue was acknowledged, so the value must be dequeued"),
+                (6, "drain→[]", "began to dequeue"),
+                (7, "drain→[]", "found the queue empty, and 1 was never dequeued"),
             ],
         ),
         (
@@ -195,15 +195,15 @@ def test_json_names_operations_by_their_index(tmp_path: Path) -> None:
             wrong_sum(),
             "out-of-bounds",
             [
-                (1, "add 2", "the last change before the read was acknowledged: +2"),
-                (2, "add 3", "a change by +3 that may be in it, or not"),
+                (1, "add 2", "acknowledged a change of +2, the last one before the read"),
+                (2, "add 3", "a change of +3 that the read may or may not include"),
                 (
                     3,
                     "r→9",
-                    "began to read: 1 changes that come to +2 had been acknowledged, and 1 others "
-                    "were under way",
+                    "began to read: 1 changes that sum to +2 had been acknowledged, and 1 others "
+                    "were in flight",
                 ),
-                (4, "r→9", "read 9: it was at least 2 and at most 5"),
+                (4, "r→9", "read 9, but the counter was at least 2 and at most 5"),
             ],
         ),
         (
@@ -211,14 +211,18 @@ def test_json_names_operations_by_their_index(tmp_path: Path) -> None:
             money_gone(),
             "wrong-total",
             [
-                (1, 'r→{"a":5,"b":5}', "the last read before it, with a total of 10"),
+                (
+                    1,
+                    'r→{"a":5,"b":5}',
+                    "the last correct read before the wrong one, with a total of 10",
+                ),
                 (
                     2,
                     'transfer {"from":"a","to":"b","amount":2}',
-                    "a transfer that was under way",
+                    "a transfer that was in flight",
                 ),
                 (4, 'r→{"a":3,"b":5}', 'read a total of 8, -2 off: {"a":3,"b":5}'),
-                (7, 'r→{"a":3,"b":7}', "the first read after it with 10 again"),
+                (7, 'r→{"a":3,"b":7}', "the next read with the correct total of 10"),
             ],
         ),
         (
@@ -254,12 +258,12 @@ def test_json_names_operations_by_their_index(tmp_path: Path) -> None:
             [
                 (2, "w 2", "began to write 2"),
                 (3, "w 2", "the write was acknowledged"),
-                (7, "watch 0→[[5,1],[6,2],[7,3]]", "was told of 2 (revision 6)"),
-                (8, "watch 5→[[7,3]]", "asked for what came after revision 5"),
+                (7, "watch 0→[[5,1],[6,2],[7,3]]", "received 2 (revision 6)"),
+                (8, "watch 5→[[7,3]]", "asked for changes after revision 5"),
                 (
                     9,
                     "watch 5→[[7,3]]",
-                    "was told of revision 7 next, but not of 2 (revision 6)",
+                    "received revision 7 next, but not 2 (revision 6)",
                 ),
             ],
         ),
@@ -374,7 +378,7 @@ def test_cycle_has_its_records_a_reason_for_every_edge_and_what_it_rules_out(
         key = read.split()[1]
         assert appended == f"append 1 to {key}"
         assert edge.why == (
-            f'{one.name} read [] of key "{key}", without 1, which {other.name} appended'
+            f'{one.name} read [] from key "{key}", without 1, which {other.name} appended'
         )
     assert anomaly.levels is not None
     assert anomaly.levels.rules_out == ["repeatable-read"]
@@ -417,7 +421,7 @@ def test_anomaly_of_one_transaction_says_what_it_did(tmp_path: Path) -> None:
     assert anomaly.kind == "G1a"
     assert [fact.says for fact in anomaly.facts] == [
         "appended 1 and failed",
-        "read 1 all the same",
+        "read 1 anyway",
     ]
 
 

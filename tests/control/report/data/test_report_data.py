@@ -179,7 +179,7 @@ def test_a_fault_is_one_row_from_plan_to_undo(tmp_path: Path) -> None:
     ("at", "words"),
     [
         ({"node": "n1", "place": "before write log"}, "leader, with n1 before write log"),
-        ({}, "leader, after waiting in vain for the event file"),
+        ({}, "leader, after the wait for the event file timed out"),
     ],
 )
 def test_a_fault_names_the_event_at_which_it_fell_and_not_how_it_waited(

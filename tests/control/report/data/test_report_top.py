@@ -50,7 +50,7 @@ def test_the_words_of_a_witness_of_reads_name_the_writes_too(tmp_path: Path) -> 
     history.event("ok", 0, "write", 2)
     data = report_data(read_run(write_run(tmp_path / "run", history.ops, "register")))
     _, writes = data.anomalies[0].message.split("The values that were read had been written by:\n")
-    assert writes.startswith("  op 0, client 0: write(2)")
+    assert writes.startswith("  op 0, process 0: write(2)")
 
 
 @pytest.mark.parametrize(

@@ -139,7 +139,7 @@ def test_an_event_that_never_came_was_not_tested(
     outcome = played(spec_of("right", [], fault_plan=plan), tmp_path)
     assert outcome.results["verdict"] == verdict
     assert events_of(outcome) == [{"event": "unflushed", "waited_s": 0.1}]
-    assert "lost power after waiting in vain" in outcome.run.history.read_text()
+    assert "lost power after the wait for the event" in outcome.run.history.read_text()
 
 
 def test_the_hint_needs_no_fault_and_is_no_verdict(tmp_path: Path) -> None:
