@@ -372,7 +372,7 @@ def test_workload_is_found_by_name_in_the_systems_file_or_in_its_own(db: Write) 
                 "reads={'reads'}, writes={'write'},",
             ),
             "its generators produce 'read', which is not listed .*, "
-            "and never produce 'reads', which is",
+            "and never produce the listed 'reads'",
         ),
         (('name="mine"', 'name="register"'), "a built-in workload already has this name"),
     ],
