@@ -176,7 +176,8 @@ static long set_low_water(File *file, u32 least_bytes) {
 
 /* These can only be off. Erlang copies them from a listener to each connection. */
 static bool tells_header(int level, int name) {
-    return level == IPPROTO_IP && (name == IP_RECVTTL || name == IP_RECVTOS);
+    return (level == IPPROTO_IP && (name == IP_RECVTTL || name == IP_RECVTOS)) ||
+           (level == IPPROTO_IPV6 && name == IPV6_RECVTCLASS);
 }
 
 static long set_number(File *file, int level, int name, int value) {

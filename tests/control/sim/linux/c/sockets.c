@@ -125,6 +125,15 @@ CASE(headers_of_packets_are_not_told) {
     TRY(setsockopt, end, IPPROTO_IP, IP_RECVTTL, &is_on, sizeof is_on);
 }
 
+CASE(ipv6_traffic_class_is_not_reported) {
+    int end = socket(AF_INET6, SOCK_STREAM, 0), is_on = end >= 0;
+    if (end >= 0) { /* the host may lack IPv6 */
+        getsockopt(end, IPPROTO_IPV6, IPV6_RECVTCLASS, &is_on, &(socklen_t){sizeof is_on});
+    }
+    SEE(is_on);
+    SEE(end < 0 ? 0 : CALL(setsockopt, end, IPPROTO_IPV6, IPV6_RECVTCLASS, &is_on, sizeof is_on));
+}
+
 CASE(several_datagrams_at_once) {
     int end = bound_socket(SOCK_DGRAM);
     char text[2] = "a";
