@@ -32,10 +32,10 @@ def seen_in(env, folder):
     with labrys.cluster(runs_dir=folder, system=str(folder / "looker.py"), **fields) as cluster:
         cluster.client("n1").put("x", 1)
     return sorted(
-        f"{log.parent.name}: {line.partition('seen: ')[2]}"
+        f"{log.parent.name}: {line.split('seen: ', 1)[-1]}"
         for log in cluster.run.path.glob("*/*/log")
         for line in log.read_text().splitlines()
-        if "seen: " in line
+        if "seen: " in line or "unknown system call" in line
     )
 
 

@@ -108,6 +108,7 @@ def as_root():
     see("secret", lambda: (read("/run/secrets/word"), write("/run/secrets/word")))
     see("config", lambda: (read("/etc/settings"), facts("/etc/settings")))
     see("mounted read-only", lambda: write("/code/new"))
+    see("io_uring_setup without entries", lambda: ctypes.CDLL(None).syscall(425, 0, None))
     see("year", lambda: time.time() > os.stat("/etc/debian_version").st_mtime)
 
 

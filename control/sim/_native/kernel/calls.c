@@ -1,5 +1,6 @@
 /* Serving a system call. No call of the program reaches the host as it is. */
 #include "calls.h"
+#include "container.h"
 #include "files.h"
 #include "installation.h"
 #include "signals.h"
@@ -182,11 +183,19 @@ static long prepare_argument(Argument argument, long *value) {
 
 /* ---- a call ---- */
 
+/* Docker has forbidden io_uring since version 25, so a simulated container lacks nothing there. */
+static long refuse_unknown_call(u32 number) {
+    if (container.is_one && number == SYS_io_uring_setup) {
+        return -EPERM;
+    }
+    report_missing();
+    return -ENOSYS;
+}
+
 static long carry_out(const Registers *registers) {
     const Call *call = current_call();
     if (!call) {
-        report_missing();
-        return -ENOSYS;
+        return refuse_unknown_call(registers->rax);
     }
     long values[ARGUMENT_COUNT] = {registers->rdi, registers->rsi, registers->rdx,
                                    registers->r10, registers->r8,  registers->r9};
