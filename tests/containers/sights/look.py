@@ -95,6 +95,7 @@ def as_root():
     see("name of a job that has ended", lambda: socket.gethostbyname("prepare"))
     see("file of the image", lambda: facts("/etc/shadow"))
     see("volume from the image", lambda: (facts("/var/mail"), os.listdir("/var/mail")))
+    see("volume in memory", lambda: os.stat("/var/mail").st_dev == os.stat("/dev/shm").st_dev)
     see("volume from a job", lambda: (facts("/common/made"), read("/common/made")))
     see("lock of fcntl", lambda: lock(fcntl.lockf))
     see("lock of flock", lambda: lock(fcntl.flock))

@@ -110,6 +110,16 @@ const char *without_own_root(const char *path) {
     return starts_with(path, own_root()) && path[length] == '/' ? path + length : path;
 }
 
+bool is_shm_folder(const struct stat *status) {
+    if (!S_ISDIR(status->st_mode)) {
+        return false;
+    }
+    char path[2 * OWN_ROOT_BYTES];
+    struct stat shm;
+    format(path, sizeof path, "%s/dev/shm", container.is_one ? "" : own_root());
+    return !HOST(stat, path, &shm) && shm.st_dev == status->st_dev && shm.st_ino == status->st_ino;
+}
+
 /* Whether the first name below a public folder is the host's. A change hides a file of the host. */
 static bool shows_through(Place *place, const char *folder, Intent intent) {
     char *name = place->whole + text_length(folder);

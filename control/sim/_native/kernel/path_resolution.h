@@ -28,6 +28,8 @@ void locate_to_look(Place *place, int at, const char *path, int flags);
 const char *move_to_own_root(Place *place, const char *path);
 /* The program's name for a path of the host. */
 const char *without_own_root(const char *path);
+/* Whether the host's `status` describes the folder that the program knows as /dev/shm. */
+bool is_shm_folder(const struct stat *status);
 
 /* ---- open_rename.c and inodes.c ---- */
 

@@ -14,7 +14,7 @@
 #define NAME_BYTES_MAX 255
 #define STATFS_FLAGS_ARE_VALID 0x20
 
-enum { DISK_DEVICE = 1, SIMULATED_DEVICE };
+enum { DISK_DEVICE = 1, SIMULATED_DEVICE, MEMORY_DEVICE };
 
 long host_status(const Place *place, int flags, struct stat *status) {
     long invented = open_invented(place->whole);
@@ -54,7 +54,8 @@ static long disguise(long error, int folder, const char *path, struct stat *stat
     }
     status->st_atim = status->st_mtim;
     status->st_ctim = status->st_mtim;
-    status->st_dev = DISK_DEVICE;
+    /* MariaDB does not flush its log if the log is on the same device as /dev/shm. */
+    status->st_dev = is_shm_folder(status) ? MEMORY_DEVICE : DISK_DEVICE;
     status->st_ino = inode->number;
     status->st_uid = owner.user;
     status->st_gid = owner.group;

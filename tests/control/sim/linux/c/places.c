@@ -30,6 +30,15 @@ CASE(public_folders_can_be_written) {
     use_folder("/dev/shm");
 }
 
+CASE(shm_is_not_on_the_disk) {
+    struct stat named, opened, disk;
+    TRY(stat, "/dev/shm", &named);
+    TRY(fstat, open("/dev/shm", O_RDONLY), &opened);
+    TRY(stat, "/usr", &disk);
+    SEE(named.st_dev == opened.st_dev);
+    SEE(named.st_dev == disk.st_dev);
+}
+
 CASE(descriptors_have_names) {
     Pipe ends = new_pipe();
     char name[PAGE], text[PAGE] = "";
