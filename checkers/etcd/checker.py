@@ -38,10 +38,11 @@ def check_report(folder: Path, limits: Limits) -> CheckResult:
             revisions.take(call)
         revisions.end()
     except Wrong as wrong:
+        position = watches._position if revisions is None else revisions._position()
         return CheckResult(
             Verdict.INVALID,
             f"not linearizable: {_summary(revisions, watches, len(found))}",
-            findings=(Finding(f"{wrong}.", kind=kinds.NO_ORDER),),
+            findings=(Finding(f"{wrong}.", data=position, kind=kinds.NO_ORDER),),
         )
     except Undecided as undecided:
         return CheckResult(Verdict.UNKNOWN, str(undecided), hint=undecided.hint)

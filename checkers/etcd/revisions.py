@@ -100,6 +100,9 @@ class Revisions:
         self.revision = 0
         """The last one that was replayed."""
         self.operations = 0
+        self._current: Call | None = None
+        """The request that is being judged, if a single request is."""
+        self._is_replaying = False
         self.has_read = False
         """Whether an answer says what was in the store."""
         self.late = 0
@@ -111,6 +114,7 @@ class Revisions:
         self._budget.spend()
         operation = call.operation
         self._look_back_from(operation.call)
+        self._current = call
         details, answer = operation.input.details, operation.output
         if isinstance(details, Compact) or answer.client_error:
             self._compactions.take(_who(call), operation, self._newest)
@@ -126,7 +130,14 @@ class Revisions:
         """Judge what is left."""
         self._look_back_from(FOREVER)
         self._replay(self._newest)
+        self._current, self._is_replaying = None, False
         self._compactions.assert_explained()
+
+    def _position(self) -> dict[str, int]:
+        """Identify what was being judged when Wrong was raised: a request, or else a revision."""
+        if self._current is None:
+            return {"revision": self.revision} if self._is_replaying else {}
+        return {"client": self._current.client, "called_ns": self._current.operation.call}
 
     def _look_back_from(self, now: int) -> None:
         """Replay all revisions that no call from `now` on can add to."""
@@ -176,6 +187,7 @@ class Revisions:
         while self.revision < until:
             self.revision += 1
             level = self._levels.pop(self.revision, None) or _Level()
+            self._current, self._is_replaying = level.writer, True
             try:
                 if self.revision == 1:
                     self._is_new = bool(level.others)
@@ -184,6 +196,7 @@ class Revisions:
                 for store in self._stores:
                     store.leases.update(level.leases)
                 for call in level.others:
+                    self._current = call
                     self._observe(call)
             except Wrong:
                 if self._is_new:

@@ -246,6 +246,8 @@ class _Tally:
             data[_AFTER_UNKNOWN_CALLS] = [*self._after_unknown_calls]
         if self._services:
             data["failed_services"] = self._services
+        if self._mentions:
+            data["mentions"] = self._mentions
         otherwise = Verdict.UNKNOWN if self._after_unknown_calls else Verdict.VALID
         return CheckResult(
             Verdict.INVALID if any(self._counts.values()) else otherwise,
