@@ -4,8 +4,9 @@ from collections.abc import Sequence
 
 import msgspec
 
+from labrys.checkers._promises.promise import Promise
 from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
-from labrys.checkers.history import FINAL, Operation
+from labrys.checkers.history import FINAL, History, Operation
 from labrys.checkers.text import counted
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.shrinking import smaller
@@ -37,15 +38,8 @@ class Size(msgspec.Struct, frozen=True):
 
 
 def size_of_run(run: RunDirectory, sighting: Sighting) -> Size:
-    """Return the size of a run that has failed, without final writes and repeated reads."""
-    history = run.read_history()
-    phase_of = phases_of(promise_of(run), history)
-    operations = [
-        each
-        for each in history.operations
-        if (phase := phase_of(each.call)) not in (FINAL_WRITES, REREADS)
-        and (phase != FINAL or each.is_ok)
-    ]
+    """Return the size of a failed run. It counts the operations that its story accounts for."""
+    operations = _counted_operations(run.read_history(), sighting, promise_of(run))
     spec = run.spec()
     if spec.fault_rounds is not None or spec.moves is not None:  # its time limit is far away
         spec = msgspec.structs.replace(spec, time_limit=time_limit_of(run))
@@ -60,6 +54,25 @@ def size_of_spec(spec: Spec, key: str | None = None) -> Size:
 def tries_text(count: int) -> str:
     """Return `1 try`, `2 tries`."""
     return "1 try" if count == 1 else f"{count} tries"
+
+
+def _counted_operations(
+    history: History, sighting: Sighting, promise: Promise | None
+) -> list[Operation]:
+    """Return the operations of a run, without the final checks that do not show its failure.
+
+    Successful final reads count. Later phases count only if the failure appears in one of them.
+    """
+    phase_of = phases_of(promise, history)
+    fails_late = any(phase_of(call) in (FINAL_WRITES, REREADS) for call in sighting.ops)
+
+    def counts(operation: Operation) -> bool:
+        phase = phase_of(operation.call)
+        if phase in (FINAL_WRITES, REREADS):
+            return fails_late
+        return phase != FINAL or operation.is_ok or operation.call in sighting.ops
+
+    return [*filter(counts, history.operations)]
 
 
 def _size(

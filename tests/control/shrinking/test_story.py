@@ -1,11 +1,28 @@
-"""What the story of a shrunk run takes from the logs of the nodes."""
+"""What the story of a shrunk run takes from its history and the logs of its nodes."""
 
 from datetime import UTC, datetime
 
-from labrys.control.shrinking.story import Line, _roles
+from labrys.checkers._support.final_phases import REREADS
+from labrys.checkers.history import FINAL, PHASE, History
+from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.control.shrinking.failure import Sighting
+from labrys.control.shrinking.size import _counted_operations
+from labrys.control.shrinking.story import Line, _of_interest, _roles
 
 
 def test_an_election_has_the_time_of_the_simulation_if_the_node_has_its_own():
     line = "2026-01-01T00:00:02.000Z 2000-01-01T00:00:00.348Z mono_ms=5 db1 role=leader term=1"
     told = _roles({"db1": [line]}, datetime(2026, 1, 1, tzinfo=UTC))
     assert told == [Line(2.0, "db1 becomes leader in term 1")]
+
+
+def test_the_size_counts_the_listed_operations_including_a_failed_final_check():
+    ops = []
+    for phase, end in (("main", OpType.OK), (FINAL, OpType.FAIL), (REREADS, OpType.FAIL)):
+        ops.append(Op(OpType.INFO, NEMESIS, PHASE, value=phase))
+        ops += [Op(OpType.INVOKE, 0, "read"), Op(end, 0, "read")]
+    history, sighting = History(ops), Sighting("an assertion failed", None, 0.0, ops=(4,))
+    listed, others = _of_interest(history, sighting, None)
+    assert [each.call for each in listed] == [1, 4]
+    assert _counted_operations(history, sighting, None) == listed
+    assert others == {("unsuccessful final check", ", not counted in the size of the test"): 1}
