@@ -244,3 +244,12 @@ def test_run_goes_on_for_as_long_as_it_is_recorded(tmp_path: Path) -> None:
     assert run.goes_on()
     recorder.close()
     assert not run.goes_on()
+
+
+def test_git_ignores_a_runs_directory_only_if_labrys_created_it(tmp_path: Path) -> None:
+    spec = resolve({"env": "sim"})
+    create_run(tmp_path, spec)
+    create_run(runs := tmp_path / "out/runs", spec)
+    assert [*tmp_path.rglob(".gitignore")] == [runs / ".gitignore"]
+    assert (runs / ".gitignore").read_text().splitlines()[-1] == "*"
+    assert len(all_runs(runs)) == 1
