@@ -49,6 +49,7 @@ def test_invalid_run_is_told_confirmed_kept_and_decides(tmp_path: Path) -> None:
     assert done.stdout.endswith("labrys: suite short  seed 7  INVALID  exit 1\n")
     assert "  confirmed 2 of 2 times with the same seed\n" in done.stdout
     assert suite.kept() == ["wrong"] * 3
+    assert (suite.runs_dir / ".gitignore").exists()
     good, wrong = suite.summary()["runs"]
     assert (good["verdict"], good["path"]) == ("valid", None)
     assert (wrong["verdict"], wrong["confirmed"]["invalid"]) == ("invalid", 2)
