@@ -43,6 +43,7 @@ class Payloads:
         """The first error from `describe_message`."""
         self._ssl_requests: set[tuple[str, str]] = set()
         """The senders and targets of PostgreSQL's requests for encryption."""
+        self._resp_handshakes = resp.Handshakes()
 
     def line(self, message: Message) -> Line:
         """Describe a message. Messages must be passed in the order in which they were sent."""
@@ -58,8 +59,10 @@ class Payloads:
             if text in postgres.SSL_REQUESTS:
                 self._ssl_requests.add((message.sender, message.target))
             return Line(text, postgres.is_handshake(text))
+        if text := resp.describe(data):
+            return Line(text, self._resp_handshakes.see(message.sender, message.target, text))
         size_bytes = message.size_bytes
-        return Line(_http(data, size_bytes) or resp.describe(data) or _summary(data, size_bytes))
+        return Line(_http(data, size_bytes) or _summary(data, size_bytes))
 
     def _described(self, data: bytes) -> str | None:
         try:

@@ -17,6 +17,34 @@ _COMMAND: Final = re.compile(
 """Clients send a command as an array of strings, which a response can also be."""
 _BARE_WORD: Final = re.compile(r'"([^\s"\\]+)"')
 _PREFIXES: Final = {"-": "(error) ", "!": "(error) ", ":": "(integer) "}
+_SEPARATOR: Final = " · "
+_HANDSHAKE: Final = re.compile(
+    r"(HELLO|AUTH|SELECT|QUIT|CLIENT (SETINFO|SETNAME|MAINT_NOTIFICATIONS))( |$)", re.IGNORECASE
+)
+_ACCEPTED: Final = re.compile(r'OK$|[\[{]"server"[:,] ')
+
+
+class Handshakes:
+    """Recognizes the commands that open or close a connection, and their successful responses.
+
+    A trace does not identify connections. After any other command between the same two machines,
+    an `OK` may be the response to that command, so it no longer counts as part of a handshake.
+    """
+
+    def __init__(self) -> None:
+        self._awaited: dict[tuple[str, str], int] = {}
+        """The number of outstanding handshake responses, by client and server."""
+
+    def see(self, sender: str, target: str, description: str) -> bool:
+        """Take the next message, and return whether it is only part of a handshake."""
+        values = description.split(_SEPARATOR)
+        outstanding = self._awaited.pop((sender, target), 0)
+        if all(map(_HANDSHAKE.match, values)):
+            self._awaited[sender, target] = outstanding + len(values)
+            return True
+        awaited = self._awaited.get((target, sender), 0)
+        self._awaited[target, sender] = max(0, awaited - len(values))
+        return len(values) <= awaited and all(map(_ACCEPTED.match, values))
 
 
 class _NotResp(Exception):
@@ -34,7 +62,7 @@ def describe(data: bytes) -> str | None:
             values.append(reader.value(0))
     except _NotResp:
         return None
-    return " · ".join(values)
+    return _SEPARATOR.join(values)
 
 
 class _Reader:

@@ -187,6 +187,30 @@ def test_requests_and_responses_are_matched_with_their_operations_unless_that_is
     assert [row.text for row in sent if row.has_other_key] == ["GET /b", "value of b"]
 
 
+@pytest.mark.parametrize(
+    ("commands", "response", "folded"),
+    [
+        (["HELLO 3"], b"%1\r\n$6\r\nserver\r\n$5\r\nredis\r\n", [True, True]),
+        (["hello 2"], b"*2\r\n$6\r\nserver\r\n$5\r\nredis\r\n", [True, True]),
+        (["CLIENT SETINFO LIB-NAME x", "SELECT 1"], b"+OK\r\n+OK\r\n", [True, True]),
+        (["AUTH secret"], b"-WRONGPASS invalid password\r\n", [True, False]),
+        (["SELECT 1", "SET k 1"], b"+OK\r\n+OK\r\n", [False, False]),
+        (["CLIENT KILL ID 1"], b"+OK\r\n", [False, False]),
+    ],
+)
+def test_a_resp_handshake_is_folded_with_its_successful_response(commands, response, folded):
+    def encoded(command):
+        words = command.encode().split()
+        return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
+
+    nodes = Nodes()
+    nodes.send(b"".join(map(encoded, commands)))
+    nodes.send(response, "n2", "n1")
+    nodes.send(encoded("SET k 2"))
+    nodes.send(b"+OK\r\n", "n2", "n1")
+    assert [row.is_handshake for row in nodes.diagram().rows] == [*folded, False, False]
+
+
 def test_a_handshake_is_folded_unless_it_fails():
     nodes = Nodes()
     ssl_request = b"\0\0\0\x08\x04\xd2\x16\x2f"
