@@ -41,6 +41,10 @@ _ERROR_CHARS_MAX: Final = 1_000
 # Modules for runs are imported only when needed, which halves the time for a single file.
 
 
+class _CheckedRun(Checked, frozen=True):
+    """The result for a run, which has too many checkers to print them all."""
+
+
 def check_paths(
     paths: Sequence[str],
     runs_dir: Path,
@@ -220,7 +224,7 @@ def _check_as(run: "RunDirectory", spec: "Spec", reading: Reading) -> Checked:
         raise UsageError(str(error)) from error
     verdict = judge.conclude_verdict(checkers, failed=bool(results.errors))
     how = {"workload": spec.workload} if results.model is None else {"model": results.model}
-    return Checked(str(run.path), verdict, how, checkers, results.errors)
+    return _CheckedRun(str(run.path), verdict, how, checkers, results.errors)
 
 
 def _assert_read_as_recorded(run: "RunDirectory", reading: Reading) -> None:
@@ -299,8 +303,14 @@ def _lines(checked: Checked) -> list[str]:
         f"{name}={_cut(_reading_text(name, value), _READING_CHARS_MAX)}"
         for name, value in checked.readings.items()
     )
+    head = f"{checked.path}: {checked.verdict.upper()}" + (f"  ({how})" if how else "")
+    if isinstance(checked, _CheckedRun):
+        from labrys.control.run._diagnostics.conclusion import rechecked
+
+        results = Results(checked.verdict, checkers=checked.checkers, errors=checked.errors)
+        return [head, *rechecked(results)]
     return [
-        f"{checked.path}: {checked.verdict.upper()}" + (f"  ({how})" if how else ""),
+        head,
         *text.rig_error_lines(checked.errors),
         *text.checker_lines(
             worth_showing(checked.checkers, checked.errors), rest="--json prints them all"

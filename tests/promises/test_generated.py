@@ -34,7 +34,8 @@ def test_a_stored_run_is_checked_again_with_the_same_sentence(failed):
     done = labrys("check", str(failed.path))
     assert done.returncode == 1
     assert sentence in failed.output
-    assert sentence in done.stdout
+    assert sentence in done.stdout.splitlines()[1]
+    assert "perf" not in done.stdout
 
 
 def test_shrinking_keeps_only_the_calls_that_the_bug_needs(failed, tmp_path):

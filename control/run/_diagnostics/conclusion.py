@@ -33,7 +33,7 @@ _ROUTINE: Final = frozenset(
 _LABELS: Final = {"coverage": "faults", "exercise": "limits"}
 _OTHER_FAILURES_MAX: Final = 3
 _EVIDENCE_LINES_MAX: Final = 10
-_REST: Final = "see labrys show"
+_LOG_CAVEATS: Final = ("crashed_on_bad_disks", "failed_services", "mentions")
 _TO_THE_END: Final = " --to-the-end"
 
 
@@ -45,17 +45,9 @@ def conclusion(
     The re-run command is left out if it was printed at the start, as `rerun_said`.
     """
     ended = msgspec.convert(dict(results), Results)
-    checkers = worth_showing(ended.checkers, ended.errors)
     verdict = Verdict.ERROR if ended.verdict is None else ended.verdict
     word = text._styled(verdict, color)
-    errors = text.rig_error_lines(ended.errors)
-    if verdict is Verdict.VALID:
-        body = _what_was_checked(checkers)
-    elif verdict is Verdict.INVALID:
-        body = [*_violation(checkers, results), *errors]
-    else:
-        body = [*errors, *_why_undecided(checkers, verdict)]
-    body += [f"  {line}" for line in survived_lines(checkers.values())]
+    body = answer(ended)
     lines = [f"verdict {word}{'  (interrupted)' * ended.interrupted}", *body]
     where = from_current_folder(run.path)
     rerun = ended.rerun or rerun_said
@@ -70,6 +62,34 @@ def conclusion(
     return "\n".join(lines)
 
 
+def answer(ended: Results, details: str = "labrys show") -> list[str]:
+    """Return the reason for a run's verdict. `details` is the command or flag for the rest."""
+    checkers = worth_showing(ended.checkers, ended.errors)
+    errors, rest = text.rig_error_lines(ended.errors), f"see {details}"
+    if ended.verdict is Verdict.VALID:
+        lines = _what_was_checked(checkers, details)
+    elif ended.verdict is Verdict.INVALID:
+        lines = [*_violation(checkers, msgspec.to_builtins(ended), rest), *errors]
+    else:
+        verdict = Verdict.ERROR if ended.verdict is None else ended.verdict
+        lines = [*errors, *_why_undecided(checkers, verdict, rest)]
+    return [*lines, *(f"  {line}" for line in survived_lines(checkers.values()))]
+
+
+def rechecked(ended: Results) -> list[str]:
+    """Return the answer of `labrys check`. Even for an unfinished run, it says what passed."""
+    lines = answer(ended, "--json")
+    if ended.verdict is Verdict.VALID:
+        return lines
+    if ended.verdict is not Verdict.INVALID:
+        lines += [
+            f"  {name} (valid): {one_line(check.summary)}"
+            for name, check in worth_showing(ended.checkers, ended.errors).items()
+            if check.verdict is Verdict.VALID and name not in _ROUTINE
+        ]
+    return [*lines, "  --json prints the result of every checker"]
+
+
 def from_current_folder(path: Path | str) -> str:
     """Return a path relative to the current folder if it is below it, and otherwise unchanged."""
     try:
@@ -78,14 +98,14 @@ def from_current_folder(path: Path | str) -> str:
         return str(path)
 
 
-def _what_was_checked(checkers: Mapping[str, CheckResult]) -> list[str]:
+def _what_was_checked(checkers: Mapping[str, CheckResult], details: str) -> list[str]:
     shown = {
         _LABELS.get(name, name): check.summary
         for name, check in checkers.items()
         if name not in _ROUTINE or _limits_trust(name, check)
     }
     if more := len(checkers) - len(shown):
-        shown["other checks"] = f"{more} passed; labrys show lists them"
+        shown["other checks"] = f"{more} passed; {details} lists them"
     width = max(map(len, shown), default=0)
     lines = [f"  {label:<{width}}  {one_line(summary)}" for label, summary in shown.items()]
     return [*lines, *_hints(*checkers.values())]
@@ -93,7 +113,8 @@ def _what_was_checked(checkers: Mapping[str, CheckResult]) -> list[str]:
 
 def _limits_trust(name: str, check: CheckResult) -> bool:
     if name == "logs":
-        return ";" in check.summary  # the exits that were excused follow the count of logs
+        has_excused_exit = any(end["explained"] for end in check.data.get("ends", ()))
+        return has_excused_exit or any(map(check.data.get, _LOG_CAVEATS))
     if name == "evidence":
         nodes = check.data.get("nodes", {})
         return bool(nodes.get("silent") or nodes.get("refusing"))
@@ -101,12 +122,14 @@ def _limits_trust(name: str, check: CheckResult) -> bool:
     return name == "exercise" and bool({*check.data.get("not_exercised", ())} - {"faults"})
 
 
-def _violation(checkers: Mapping[str, CheckResult], results: Mapping[str, Any]) -> Iterator[str]:
+def _violation(
+    checkers: Mapping[str, CheckResult], results: Mapping[str, Any], rest: str
+) -> Iterator[str]:
     """Yield the first finding in full, and one line for each other way in which the run failed."""
     (failure, first), *others = failures_of(results).items()
     check, headline = checkers[failure.checker], _headline(first)
-    yield from (f"  {line}" for line in text.finding_lines(first, _REST))
-    notes = text._note_lines(notes_of(first), _REST, _EVIDENCE_LINES_MAX)
+    yield from (f"  {line}" for line in text.finding_lines(first, rest))
+    notes = text._note_lines(notes_of(first), rest, _EVIDENCE_LINES_MAX)
     yield from (f"    {line}" for line in notes)
     yield from _hints(check, *(checkers[other.checker] for other, _ in others))
     summary = one_line(check.summary)
@@ -123,7 +146,9 @@ def _violation(checkers: Mapping[str, CheckResult], results: Mapping[str, Any]) 
         yield f"  ... and {counted(more, 'more finding')}"
 
 
-def _why_undecided(checkers: Mapping[str, CheckResult], verdict: Verdict) -> Iterator[str]:
+def _why_undecided(
+    checkers: Mapping[str, CheckResult], verdict: Verdict, rest: str
+) -> Iterator[str]:
     """Yield the reason and its hint, then one line for each other checker without a verdict.
 
     A mistake of the client comes first, because it often causes all the rest.
@@ -138,7 +163,7 @@ def _why_undecided(checkers: Mapping[str, CheckResult], verdict: Verdict) -> Ite
         lines = [f"  {name}: {one_line(check.summary)}"]
         for finding in () if place else check.findings[: text.FINDINGS_PRINTED_MAX]:
             if finding.message not in check.summary:
-                lines += [f"    {line}" for line in text.finding_lines(finding, _REST)]
+                lines += [f"    {line}" for line in text.finding_lines(finding, rest)]
         yield from (line for line in [*lines, *_hints(check)] if line not in said)
         said.update(_hints(check))
     errors = checkers.get("errors")

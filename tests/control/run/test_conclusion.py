@@ -7,9 +7,11 @@ import pytest
 from tests.whole_runs import LABRYS
 
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.verdict import Verdict
+from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging._failures.names import named_reason
 from labrys.control.report._wording.progress import HEARTBEAT_S, Heartbeat
+from labrys.control.run._diagnostics.conclusion import answer
+from labrys.control.store.results import Results
 
 SMALL = "test --env sim --nodes 3 --seed 3 --time-limit 2"
 
@@ -39,6 +41,9 @@ def test_a_valid_run_takes_at_most_ten_lines(tmp_path: Path) -> None:
     shown = "\n".join(printed(tmp_path, "show latest"))
     assert "the run completed" in shown
     assert "latency p50/p99" in shown
+    checked = printed(tmp_path, "check latest")
+    assert checked[1:4] == lines[3:6]
+    assert checked[-1].endswith("passed; --json lists them")
 
 
 @pytest.mark.parametrize("more", ["--no-invariants", "--no-invariants --to-the-end", ""])
@@ -76,3 +81,22 @@ def test_a_long_run_shows_that_it_is_alive() -> None:
 def test_failure_names_keep_their_released_words() -> None:
     names = named_reason(Verdict.UNKNOWN, "stats: inconclusive: no cas succeeded")
     assert [*names] == ["unknown:stats-vacuous-no-cas-succeeded"]
+
+
+@pytest.mark.parametrize(
+    ("data", "is_shown"),
+    [
+        ({"ends": []}, False),
+        ({"ends": [{"explained": "a fault stopped it"}]}, True),
+        ({"crashed_on_bad_disks": ["n1"]}, True),
+        ({"failed_services": {"cache": "exit code 1"}}, True),
+        ({"mentions": {"n1": "panic"}}, True),
+    ],
+)
+@pytest.mark.parametrize("summary", ["no crash", "no crash; more"])
+def test_the_logs_line_depends_on_data(
+    data: dict[str, object], is_shown: bool, summary: str
+) -> None:
+    logs = CheckResult(Verdict.VALID, summary, data=data)
+    (line,) = answer(Results(Verdict.VALID, checkers={"logs": logs}))
+    assert (summary in line) is is_shown
