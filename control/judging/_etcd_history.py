@@ -3,7 +3,7 @@
 The verdict comes from `labrys.checkers.etcd`, which reads the report itself.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from operator import attrgetter
 from pathlib import Path
 from typing import Any
@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from labrys.checkers.etcd import report
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.verdict import CheckResult
 
 
 def history_of(folder: Path) -> History:
@@ -25,6 +26,35 @@ def history_of(folder: Path) -> History:
         ops += _requests(report.read_operations(client), number, count)
         ops += _watch_events(client, number)
     return History(sorted(ops, key=attrgetter("time")), readings={"format": "etcd-report"})
+
+
+def with_events(result: CheckResult, history: History, folder: Path) -> CheckResult:
+    """Point the findings of a report at their events in its history, so that they can be drawn."""
+    count = max(report.clients(folder), default=0) + 1
+    findings = []
+    for finding in result.findings:
+        event = next((op for op in history.ops if _is_at(op, finding.data, count)), None)
+        if event is None:
+            findings.append(finding)
+        elif isinstance(event.process, int):
+            findings.append(replace(finding, ops=(event.index,), key=event.key))
+        else:  # watch events have no bar on the timeline
+            proof = [{"event": event.index, "says": f"{event.process} received this message"}]
+            data = {**finding.data, "proof": proof}
+            findings.append(replace(finding, ops=(event.index,), moment=event.index, data=data))
+    return replace(result, findings=tuple(findings))
+
+
+def _is_at(op: Op, position: Mapping[str, Any], count: int) -> bool:
+    match position:
+        case {"client": int(client), "called_ns": int(time)} if isinstance(op.process, int):
+            return op.type is OpType.INVOKE and (op.process % count, op.time) == (client, time)
+        case {"client": int(client), "received_ns": int(time)}:
+            return (op.process, op.time) == (f"watch-{client}", time)
+        case {"revision": int(revision)} if isinstance(op.value, dict):
+            is_response = op.type is OpType.OK or isinstance(op.process, str)
+            return is_response and op.value["Revision"] >= revision
+    return False
 
 
 def _requests(operations: Iterable[report.Operation], client: int, count: int) -> Iterator[Op]:

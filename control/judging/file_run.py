@@ -14,6 +14,7 @@ from labrys.checkers.wording import at
 from labrys.control.errors import UsageError
 from labrys.control.given_file import given_file
 from labrys.control.judging import _inputs
+from labrys.control.judging._etcd_history import with_events
 from labrys.control.judging._flags import parse_reading
 from labrys.control.judging.check_file import Checked, Reading
 from labrys.control.store.results import Results
@@ -78,7 +79,12 @@ class HistoryFile(msgspec.Struct, frozen=True):
                 history = _inputs.read_etcd_report(self.name, self.reading)
             except Undecided:
                 history = History(())  # the check gives the reason, with the verdict `unknown`
-            return history, _inputs.check_etcd_report(self.name, self.reading)
+            checked = _inputs.check_etcd_report(self.name, self.reading)
+            checkers = {
+                name: with_events(result, history, Path(self.name))
+                for name, result in checked.checkers.items()
+            }
+            return history, msgspec.structs.replace(checked, checkers=checkers)
         if self.reading.model is None:
             return self.history(), None
         return _inputs.read_and_check_files(self.names, self.reading)

@@ -1,31 +1,52 @@
 """Anomalies told in words for the terminal: the same facts as on the page, from the same data."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import groupby
 from typing import Any, Final
 
 import msgspec
 
 from labrys.checkers.text import counted
+from labrys.checkers.verdict import Finding
 from labrys.control.report.anomaly import Anomaly, Candidate, Cycle, Fact, Way
 from labrys.control.report.labels import one_line
 from labrys.control.report.lanes import lanes
 from labrys.control.report.schema import INFO, OPEN, ReportData
+from labrys.control.report.text import finding_lines
 
 STEPS_PRINTED_MAX: Final = 12
 """Last steps of a linearizable prefix that are listed."""
 OTHERS_PRINTED_MAX: Final = 9
 """Anomalies of a kind beside the first one that are named."""
+_WIDTH: Final = 100
 _ROWS: Final = ("core", "alone", "ops")
 """What names operations by their rows in the schema."""
 
 
 def stories(data: ReportData) -> list[str]:
     """Return all anomalies as lines: the first of each kind at length, the others in one line."""
+    return _by_kind(data, lambda first: [first.title, headline(first), *story(data, first)])
+
+
+def _explanations(data: ReportData) -> list[str]:
+    """Return the anomalies like `stories`, but with the checker's own proof where it has one."""
+    return _by_kind(data, lambda first: _explanation(data, first))
+
+
+def _explanation(data: ReportData, anomaly: Anomaly) -> list[str]:
+    title, *proof = finding_lines(Finding(anomaly.message), "--json prints them all")
+    if anomaly.ways and proof:
+        legend = "numbers show the longest valid order; X marks an operation that cannot come next"
+        return [title, *proof, headline(anomaly), *_lanes(data, anomaly, _WIDTH), legend]
+    details = proof if anomaly.cycle is None else []  # the story spells out the cycle
+    return [title, *details, headline(anomaly), *story(data, anomaly)]
+
+
+def _by_kind(data: ReportData, explain: Callable[[Anomaly], list[str]]) -> list[str]:
     lines: list[str] = []
     for _, kind in groupby(data.anomalies, key=lambda one: (one.checker, one.kind)):
         first, *others = kind
-        lines += [one_line(first.title), headline(first), *map(one_line, story(data, first))]
+        lines += map(one_line, explain(first))
         lines += [f"also: {one_line(anomaly.title)}" for anomaly in others[:OTHERS_PRINTED_MAX]]
         if (more := len(others) - OTHERS_PRINTED_MAX) > 0:
             lines.append(f"... and {more} more of this kind, --json has them")
@@ -39,23 +60,13 @@ def headline(anomaly: Anomaly) -> str:
     return f"anomaly of {of}, {start:.3f} s to {end:.3f} s, {_kind(anomaly)}"
 
 
-def story(data: ReportData, anomaly: Anomaly, *, width: int = 100) -> list[str]:
+def story(data: ReportData, anomaly: Anomaly, *, width: int = _WIDTH) -> list[str]:
     """Return an anomaly as lines: its operations as lanes, then why they cannot be.
 
     The number in front of a label is the operation's place in the linearizable prefix; an X marks
     one that has to come next and cannot, a T one of the transactions of a cycle.
     """
-    marks: dict[int, str] = {}
-    rows = {*anomaly.ops, *(one.op for one in anomaly.witness if one.op is not None)}
-    if anomaly.ways:
-        way = anomaly.ways[0]
-        marks = {step.op: str(way.steps_cut + i) for i, step in enumerate(way.steps, 1)}
-        marks |= {entry.op: "X" for entry in way.rejected}
-        rows |= {entry.op for entry in way.rejected}
-    if anomaly.cycle is not None:
-        marks = {txn.op: txn.name for txn in anomaly.cycle.txns if txn.op is not None}
-    brief = anomaly.cycle is not None  # their records stand below
-    lines = lanes(data, sorted(rows), marks, anomaly.end, width, brief=brief)
+    lines = _lanes(data, anomaly, width)
     if anomaly.origin is not None:
         lines.append(_origin(data, anomaly))
     for number, way in enumerate(anomaly.ways):
@@ -64,10 +75,7 @@ def story(data: ReportData, anomaly: Anomaly, *, width: int = 100) -> list[str]:
         lines.append(f"other valid orders of this length: {anomaly.ways_cut}")
     if anomaly.cycle is not None:
         lines += _cycle(data, anomaly.cycle)
-    if anomaly.levels is not None:
-        out, rest = anomaly.levels.rules_out, anomaly.levels.survives
-        allow = ", ".join(rest) or "none of those decided"
-        lines.append(f"rules out: {', '.join(out)}; the strongest that allow it: {allow}")
+    lines += _levels(anomaly)
     lines += [_fact(data, fact) for fact in anomaly.facts]
     if anomaly.alone:
         ops = ", ".join(_op(data, row) for row in anomaly.alone)
@@ -102,6 +110,28 @@ def as_json(data: ReportData, anomaly: Anomaly) -> dict[str, Any]:
 
     result: dict[str, Any] = renamed(msgspec.to_builtins(anomaly))
     return result
+
+
+def _lanes(data: ReportData, anomaly: Anomaly, width: int) -> list[str]:
+    marks: dict[int, str] = {}
+    rows = {*anomaly.ops, *(one.op for one in anomaly.witness if one.op is not None)}
+    if anomaly.ways:
+        way = anomaly.ways[0]
+        marks = {step.op: str(way.steps_cut + i) for i, step in enumerate(way.steps, 1)}
+        marks |= {entry.op: "X" for entry in way.rejected}
+        rows |= {entry.op for entry in way.rejected}
+    if anomaly.cycle is not None:
+        marks = {txn.op: txn.name for txn in anomaly.cycle.txns if txn.op is not None}
+    brief = anomaly.cycle is not None  # their records stand below
+    return lanes(data, sorted(rows), marks, anomaly.end, width, brief=brief)
+
+
+def _levels(anomaly: Anomaly) -> list[str]:
+    if anomaly.levels is None:
+        return []
+    violated = ", ".join(anomaly.levels.rules_out)
+    allowed = ", ".join(anomaly.levels.survives) or "none that was checked"
+    return [f"rules out: {violated}; the strongest levels that allow this anomaly: {allowed}"]
 
 
 def _kind(anomaly: Anomaly) -> str:

@@ -107,7 +107,7 @@ def run_json(run_dir: Path) -> dict[str, Any]:
 
 def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> str:
     """Return the page of a run in words: notices, the windows of its anomalies, the verdict."""
-    from labrys.control.report.anomaly_text import stories
+    from labrys.control.report.anomaly_text import _explanations, stories
 
     results: dict[str, Any] = msgspec.to_builtins(run.results)
     if run.read_as is not None:
@@ -115,7 +115,11 @@ def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> st
         lines += [f"notice: {one_line(notice)}" for notice in data.notices]
         if run.results.verdict is None:
             return "\n".join([*lines, data.cause])
-        lines += [*stories(data), *verdict_tree(results, color=color)]
+        explained = {anomaly.message for anomaly in data.anomalies}
+        for check in results["checkers"].values():
+            findings = check.get("findings", ())
+            check["findings"] = [one for one in findings if one["message"] not in explained]
+        lines += [*verdict_tree(results, color=color), *_explanations(data)]
         return "\n".join([*lines, f"re-check   {one_line(run.results.recheck or '')}"])
     lines = [first_line({**results, **run.spec})]
     lines += [f"tested     {one_line(each)}" for each in run.what_was_tested]

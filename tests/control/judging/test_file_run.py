@@ -6,6 +6,7 @@ import shlex
 import signal
 import subprocess
 import sys
+from copy import deepcopy
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
@@ -62,6 +63,13 @@ def test_file_is_explained_and_nothing_is_written(tmp_path: Path, text: str, mod
     assert "invoke" in output(history, file)
     assert "invalid: recorded" in output(export, file, "--format", "html", "--model", model)
     assert list(tmp_path.iterdir()) == [file]
+
+
+def test_finding_is_explained_once_after_the_verdict(tmp_path: Path) -> None:
+    (file := tmp_path / "history.edn").write_text(UNTIMED)
+    shown = output(show, file, "--model", "cas-register")
+    assert shown.count("process 1 read 2") == shown.count("the register holds 1") == 1
+    assert shown.index("verdict INVALID") < shown.index("process 1 read 2") < shown.index("[X:")
 
 
 def test_dates_are_printed_as_dates(tmp_path: Path) -> None:
@@ -143,8 +151,40 @@ def test_invalid_etcd_report_is_explained(tmp_path: Path) -> None:
     reads = [one for one in report.operations[2] if one["Output"].get("Range")]
     reads[-1]["Output"]["Revision"] = 1
     folder = report.write(tmp_path / "report")
-    assert_verdict_is_that_of_check("invalid", folder)
-    assert "Stale" in output(show, folder)
+    assert output(show, folder).count("Stale") == 1
+    assert marked_event(folder)["time"] == reads[-1]["Call"]
+
+
+def marked_event(folder: Path) -> dict[str, Any]:
+    """Return the event that `show` marks for the finding that `check` reports."""
+    shown, checked = (json.loads(output(each, folder, "--json")) for each in (show, check))
+    (finding,) = shown["checkers"]["revisions"]["findings"]
+    (anomaly,) = shown["anomalies"]
+    assert anomaly["message"] == checked["checkers"]["revisions"]["findings"][0]["message"]
+    assert anomaly["witness"]
+    event: dict[str, Any] = json.loads(
+        output(history, folder, "--json").splitlines()[finding["ops"][0]]
+    )
+    return event
+
+
+def test_etcd_revision_that_no_request_made_is_marked(tmp_path: Path) -> None:
+    report = etcd_report()
+    reads = [
+        one for some in report.operations.values() for one in some if one["Output"].get("Range")
+    ]
+    late = deepcopy(reads[-1]) | {"Call": 10**12, "Return": 10**12 + 1}
+    late["Output"]["Revision"] = 1000
+    report.operations[2].append(late)
+    assert marked_event(report.write(tmp_path / "report"))["time"] == late["Return"]
+
+
+def test_repeated_etcd_watch_event_is_marked(tmp_path: Path) -> None:
+    report = etcd_report()
+    watches = (watch for some in report.watches.values() for watch in some)
+    response = next(one for watch in watches for one in watch["Responses"] if one.get("Events"))
+    response["Events"].append(response["Events"][-1])
+    assert marked_event(report.write(tmp_path / "report"))["time"] == response["Time"]
 
 
 def test_etcd_report_with_an_unknown_field_has_no_verdict(tmp_path: Path) -> None:
