@@ -173,9 +173,9 @@ def _simulated(
     if not backend_of(spec.env).is_simulated:
         again = shlex.join(["labrys", "replay", str(run.path), "--env", "sim"])
         raise UsageError(
-            f"{flag}: {run.path} ran in {spec.env}, and only a simulated run comes again exactly. "
-            f"Try its faults and operations there ({again}), or look for the failure with labrys "
-            f"hunt; then use {flag} on that run"
+            f"{flag}: {run.path} ran in {spec.env}, but only simulated runs can be reproduced "
+            f"exactly. Replay it in the simulator ({again}), or find the failure with labrys "
+            f"hunt. Then use {flag} on the simulated run"
         )
     return spec, _results(run)
 
@@ -209,7 +209,7 @@ def _page_of_replay(
     assert again.tracer is not None, "it was traced"
     if again.difference is None:
         return _page(run, spec, again.run, again.tracer.trace(), violation, ())
-    note = f"This is not the stored run: the replay {again.difference}"
+    note = f"This diagram does not show the stored run, because the replay {again.difference}"
     return _page(run, spec, again.run, again.tracer.trace(), None, [note])
 
 
@@ -295,19 +295,23 @@ class _Halt:
         if self.awaited is not None and machine.process is not None:
             self.awaited = None
             self._say(
-                f"debugger   before the first line of start {machine._lives} of {machine.name}, "
-                f"which began at {seconds(machine._born_ns)} s"
+                f"debugger   stopped before the first line of {machine.name}'s program (start "
+                f"number {machine._lives}, at {seconds(machine._born_ns)} s)"
             )
             machine.process._debug_start(session)
 
     def no_start(self) -> str:
         """Return the error for a start that was awaited in vain."""
         problem = (
-            f"--debug {self._debug}: it {self.awaited}, and no program of it begins after that"
+            f"--debug {self._debug}: the node {self.awaited} and does not start again, so there "
+            "is nothing to debug"
         )
         if self._begun_ns is None:
             return f"{problem}; choose another node"
-        return f"{problem}; for its last start give --until {seconds(self._begun_ns + _PRINTED_NS)}"
+        return (
+            f"{problem}; to debug its last start, use --until "
+            f"{seconds(self._begun_ns + _PRINTED_NS)}"
+        )
 
     def _keep(self, env: BaseEnvironment[Any], folder: Path) -> None:
         """Write the files and the log of each node, and the stacks; all or nothing."""
@@ -325,7 +329,7 @@ class _Halt:
             fresh.rename(folder)
         except OSError as error:
             shutil.rmtree(fresh, ignore_errors=True)
-            raise MachineError(f"{folder}: cannot keep the files of the nodes: {error}") from error
+            raise MachineError(f"{folder}: cannot save the nodes' files: {error}") from error
 
 
 def _text(nodes: list[Inspection], *, is_brief: bool = False) -> str:

@@ -52,8 +52,8 @@ class Moments:
         if text == VIOLATION:
             if self.violation is None:
                 raise UsageError(
-                    f"{flag} {text}: the run is {self._results['verdict']} and has none; "
-                    f"give a time up to {seconds(self.end_ns)}"
+                    f"{flag} {text}: the run is {self._results['verdict']} and has no violation; "
+                    f"give a time in seconds instead, up to {seconds(self.end_ns)}"
                 )
             return self.violation.at_ns
         if (found := _TIME.fullmatch(text)) is None:

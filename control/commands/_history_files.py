@@ -14,8 +14,8 @@ if TYPE_CHECKING:
 _NOT_SHARED: Final = ("paths", "follow", "no_run_code", "runs_dir", "as_json")
 _SHARED: Final = {one.name: one for one in check.params if one.name not in _NOT_SHARED}
 FILE_HELP: Final = (
-    "It can also be a history file, a folder from Jepsen's store or an etcd report, with the same "
-    "options as for 'labrys check'. With --join, further files follow it."
+    "RUN can also be a history file, a folder from Jepsen's store or an etcd report, with the "
+    "same options as for 'labrys check'. With --join, you can name several files."
 )
 
 
@@ -51,7 +51,9 @@ def history_file(reference: str | None, options: dict[str, Any]) -> "HistoryFile
                 flags += [option.opts[0], str(each)]
     if reference is None:
         if flags:
-            raise click.UsageError(f"{flags[0]} applies only to a history file; name the file")
+            raise click.UsageError(
+                f"{flags[0]} applies only to a history file; pass the file as an argument"
+            )
         return None
     join = how.pop("join")
     return find_file([reference, *options.pop("joined")], how, flags, join=join)

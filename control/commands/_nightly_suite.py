@@ -13,7 +13,7 @@ from labrys.control.systems.registry import workloads_for
 from labrys.workloads.registry import WORKLOADS
 
 _HEAD: Final = (
-    "# The tests of every night. `labrys docs suites` says what else this file can hold.\n"
+    "# The nightly tests. See `labrys docs suites` for the other settings of this file.\n"
 )
 _TIME_LIMIT_S: Final = 30
 _FAULTS: Final = ("partition", "kill", "pause")

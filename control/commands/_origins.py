@@ -62,7 +62,7 @@ def _remote(url: str, inside: str, vcs: dict[str, str] | None) -> Origin:
     bare = f"{parts.scheme}://{user}{parts.netloc.rpartition('@')[2]}{parts.path}"
     requirement = bare if vcs is None else f"{vcs['vcs']}+{bare}@{vcs['commit_id']}"
     is_private = is_ssh or "@" in parts.netloc or bool(parts.query)
-    doubt = f"the job has no credentials for {bare}; give them to it as a secret of your CI"
+    doubt = f"the CI job has no credentials for {bare}; add them as a CI secret"
     return Origin(
         f"{requirement}#subdirectory={inside}" if inside else requirement,
         doubt if is_private else None,

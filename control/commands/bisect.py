@@ -47,8 +47,8 @@ from labrys.control.errors import UsageError
     default=_CONFIRM,
     show_default=True,
     metavar="N",
-    help="Number of valid runs required on the revision before the first bad one. A lower "
-    "number may miss a bug that was rare at first.",
+    help="Number of runs that must pass to confirm the last good revision. With fewer runs, a "
+    "revision that rarely fails may be mistaken for a good one.",
 )
 @spec_options
 @RUNS_DIR

@@ -28,7 +28,8 @@ from labrys.control.commands.options import JSON, RUN, RUN_HELP, RUNS_DIR, RunCo
     "--around",
     type=int,
     metavar="INDEX",
-    help="Only operations within half a second of the one with this index, which is marked >.",
+    help="Show the operation with this index, marked with >, and all operations within half a "
+    "second of it.",
 )
 @RUNS_DIR
 @JSON

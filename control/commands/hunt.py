@@ -13,8 +13,8 @@ from labrys.control.environments._backends.table import AUTO, SIM, backend_of
 from labrys.control.errors import UsageError
 
 _NOT_ATTACHED: Final = (
-    "attach: a hunt starts its own nodes; give it --compose, or for many runs on containers that "
-    "are running, use labrys suite with --count"
+    "attach: a hunt starts its own nodes and cannot attach to running containers. Use --compose "
+    "instead, or test the running containers repeatedly with labrys suite --count"
 )
 
 
@@ -102,7 +102,9 @@ def hunt(
     from labrys.control.spec.spec import resolve
 
     if cluster is not None and jobs is not None:
-        raise UsageError("--jobs: not with --cluster, whose workers run the seeds")
+        raise UsageError(
+            "--jobs: cannot be used with --cluster, because the cluster's workers run the seeds"
+        )
     fields = _with_defaults(spec_fields(runs_dir, **given), to_stderr=as_json)
     if fields.get("attach"):
         raise UsageError(f"{given['spec_file']}: {_NOT_ATTACHED}")

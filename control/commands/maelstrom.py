@@ -90,7 +90,7 @@ _FLAGS: Final = (
         "--node-count",
         type=click.IntRange(1, 253),
         metavar="N",
-        help="Number of nodes, which are n0, n1, ...  [default: five, n1 to n5]",
+        help="Number of nodes, named n0, n1, and so on.  [default: 5 nodes, named n1 to n5]",
     ),
     click.option(
         "--nodes",
@@ -101,7 +101,7 @@ _FLAGS: Final = (
     click.option(
         "--concurrency",
         metavar="N",
-        help="Number of clients; 2n is two for each node.  [default: 1n]",
+        help="Number of clients; 2n means two per node.  [default: 1n]",
     ),
     click.option(
         "--nemesis",
@@ -112,7 +112,8 @@ _FLAGS: Final = (
         "--nemesis-interval",
         type=float,
         metavar="S",
-        help="The same as --fault-interval.  [default: 10, or half of a shorter time limit]",
+        help="The same as --fault-interval.  [default: 10 seconds, but at most half of the time "
+        "limit]",
     ),
     click.option(
         "--latency", type=float, metavar="MS", help="Mean latency of messages.  [default: 0]"
@@ -173,9 +174,11 @@ _FLAGS: Final = (
 )
 _HELP: Final = {
     "env": "local (plain processes) or sim (simulated).  [default: local, or sim for a hunt]",
-    "rate": "Operations per second, of all clients together.  [default: 5]",
-    "op_timeout": "Time limit for one operation, in seconds.  [default: 5; for lin-kv 1, or ten "
-    "latencies]",
+    "rate": "Total operations per second across all clients.  [default: 5]",
+    "op_timeout": (
+        "Time limit for one operation, in seconds.  [default: 5; for lin-kv, 1 or ten times "
+        "--latency, whichever is longer]"
+    ),
     "fault_interval": "Mean duration of a fault, in seconds.",
 }
 """For the flags of labrys that have other defaults here."""
@@ -216,7 +219,7 @@ def maelstrom() -> None:
     default=1,
     show_default=True,
     metavar="N",
-    help="Repeat the test up to N times, until it is not valid.",
+    help="Repeat the test up to N times. Stops at the first run that is not valid.",
 )
 @_flags_of(test)
 @click.pass_context
@@ -360,7 +363,7 @@ def _with_partitions(nemesis: str, nodes: int, flags: Mapping[str, Any]) -> str:
     if "partition" not in kinds:
         return nemesis
     if nodes == 1:
-        _note("--nemesis partition: left out, since one node cannot be cut off from others", flags)
+        _note("--nemesis partition: ignored, because a single node cannot be partitioned", flags)
         return ",".join(kind for kind in kinds if kind != "partition") or "none"
     has_ring = nodes > 3 and flags["time_limit"] >= 4 * (flags["fault_interval"] or 0)
     shapes = f"partition:random-halves+isolate-one{'+majorities-ring' * has_ring}"
@@ -373,7 +376,10 @@ def _counted(text: str) -> tuple[int, int]:
     for first in (0, 1):
         if names == [f"n{first + place}" for place in range(len(names))]:
             return len(names), first
-    raise UsageError(f"--nodes {text}: the names are n1,n2,... or n0,n1,...; or use --node-count N")
+    raise UsageError(
+        f"--nodes {text}: nodes must be named n1,n2,... or n0,n1,...; you can also use "
+        "--node-count N"
+    )
 
 
 def _clients(text: str, nodes: int | None) -> tuple[int | None, int]:

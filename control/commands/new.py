@@ -78,7 +78,8 @@ def new(
         raise UsageError("--compose, --image: use only one of them")
     if name is None and (ci is None or compose or image is not None or is_app is not None):
         raise UsageError(
-            "choose a name for what you test: labrys new mydb, or labrys new shop --app"
+            "a name for the system under test is required, e.g. labrys new mydb, or labrys new "
+            "shop --app"
         )
     if ci is not None:
         return write_job(ci, name, into, compose=compose, image=image, is_app=is_app)
@@ -128,7 +129,10 @@ def write_for_compose(
     )
     if is_guessed:
         other, flag = ("a key-value database", "database") if is_app else ("an application", "app")
-        click.echo(f"note       to test {other} instead, delete {path} and add --{flag}")
+        click.echo(
+            f"note       to test {other} instead, delete {path} and run this command again with "
+            f"--{flag}"
+        )
     return 0
 
 
@@ -147,7 +151,9 @@ def _write_one(path: Path, text: str, command: str, is_app: bool) -> None:
     _write({path: text})
     click.echo(f"wrote      {path}")
     if is_app:
-        click.echo(f"fill in    the TODOs in {path}: your requests, and what you promise")
+        click.echo(
+            f"fill in    the TODOs in {path}: the requests to send, and the invariants to check"
+        )
     click.echo(f"test it    {command}")
 
 
@@ -173,7 +179,9 @@ def write_job(
 
     job = folder / new_ci.FILES[service][0]
     if job.exists():
-        raise UsageError(f"{job} already exists; move it away, and merge the two afterwards")
+        raise UsageError(
+            f"{job} already exists; rename it, run this command again, and then merge the two files"
+        )
     if name is not None and not (folder / f"{name}.py").exists():
         _write_system(name, folder, compose, image, is_app)
     elif image is not None:
@@ -221,7 +229,7 @@ def _write_job_here(
     specs = [cell.spec for cell in read_suite(suite).cells]
     if is_kept and compose and not any(spec.compose for spec in specs):
         raise UsageError(
-            f"--compose: the existing {suite} does not test a compose file; move it away so that "
+            f"--compose: the existing {suite} does not test a compose file; rename it so that "
             "labrys can write a new one"
         )
     needs = new_ci._needs_of(specs)
@@ -255,8 +263,8 @@ def _assert_usable(name: str) -> None:
     _assert_well_formed(name)
     if name in sys.stdlib_module_names or name in packages_distributions():
         raise UsageError(
-            f"{name!r} is a Python module, which {name}.py would hide from every program in its "
-            "folder; choose another name"
+            f"{name!r} is the name of an existing Python module, which {name}.py would shadow; "
+            "choose another name"
         )
 
 

@@ -121,14 +121,15 @@ _RUNNER_FOR_SIMULATION: Final = """\
 """
 _RUNNER_FOR_DOCKER: Final = """\
 # Clients connect to the containers, so Docker has to be on the machine of the job: choose a runner
-# with the shell executor, by `tags`. The service docker:dind does not do.
+# with the shell executor, using `tags`. The docker:dind service does not work.
 """
 _EFFORT: Final = "--count 3 --time-budget 45m --shrink 10m"
 _REQUIREMENTS: Final = Path("requirements.txt")
 _UNKNOWN: Final = Origin(
     "${LABRYS_SOURCE:?set it to the git URL or a wheel of labrys}",
-    "it is not recorded where this labrys came from, or that is gone. In the job, set "
-    "LABRYS_SOURCE to its git URL or a wheel; the name `labrys` on PyPI is not ours",
+    "cannot find the source that labrys was installed from. In the CI job, set LABRYS_SOURCE to "
+    "the git URL of labrys or to a wheel; the name `labrys` on PyPI does not belong to this "
+    "project",
 )
 
 
@@ -188,10 +189,25 @@ def _needs_of(specs: Sequence[Spec]) -> _Needs:
         images=built,
         doubts=[
             *(package.doubt for package in packages if package.doubt),
-            *(f"{name} is imported, but not installed here; add it to the job" for name in absent),
-            *(f"{path} is outside of the project, so no clone has it" for path in outside),
-            *(f"the job has to pull or build {image}" for image in images if image not in built),
-            *(f"the job has to build {each}, or install what runs it" for each in programs),
+            *(
+                f"{name} is imported, but not installed here; add its package to the CI job's "
+                "`pip install` line"
+                for name in absent
+            ),
+            *(
+                f"{path} is outside the project, so it will be missing in CI; move it into the "
+                "project"
+                for path in outside
+            ),
+            *(
+                f"add a step to the CI job that pulls or builds {image}"
+                for image in images
+                if image not in built
+            ),
+            *(
+                f"add a step to the CI job that builds {each} or installs its runtime"
+                for each in programs
+            ),
             *(doubt for file in composed for doubt in _doubts_about(file)),
             *dict.fromkeys(doubt for spec in started for doubt in _doubts_about_images(spec)),
         ],
@@ -211,7 +227,10 @@ def _doubts_about_images(spec: Spec) -> Iterator[str]:
     built = {each.get("image") for each in services if "build" in each}
     for image in sorted({each["image"] for each in services if "image" in each} - built):
         if _is_built_here(image):
-            yield f"{image} is only on this machine; give its service a `build`, or push it"
+            yield (
+                f"{image} is only on this machine; add a `build` section to its compose service, "
+                "or push the image to a registry"
+            )
 
 
 def _labrys() -> Origin:

@@ -27,15 +27,17 @@ _HEAD: Final = '''\
 '''
 _ADVICE: Final = """\
 As an example, {name}Client speaks HTTP with JSON. Replace its requests with those of your database.
-`labrys docs containers` says what happens to the containers, and `labrys docs system-class` what
-else this file can define."""
+`labrys docs containers` says what happens to the containers, and `labrys docs system-class`
+lists what else this file can define."""
 _APP_ADVICE: Final = """\
 As an example, {name}Client tests gift cards. Until you have replaced its requests with yours, none
-of them succeeds, and the verdict is unknown. `labrys docs promises` explains the marks, and
-`labrys docs containers` what happens to the containers."""
+of them succeeds, and the verdict is unknown. `labrys docs promises` explains the decorators, and
+`labrys docs containers` explains what happens to the containers."""
 _TODOS: Final = {
-    "creates": "create an object named `key`; or remove `key`, and return the server's id",
-    "operation": "change the object. The mark lists the values that labrys draws from",
+    "creates": (
+        "create an object named `key`. If the server picks ids, drop `key` and return the id"
+    ),
+    "operation": "change the object. The decorator lists the argument values to try",
     "invariant": "read the object with one request, and assert what must always be true",
 }
 _OFFERS: Final = """\

@@ -42,7 +42,9 @@ def put_recorder(folder: Path, *, as_json: bool) -> None:
     path = folder / NAME
     source = Path(recorder.__file__).read_text()
     if path.exists() and _EXAMPLE not in path.read_text(errors="replace"):
-        raise UsageError(f"{path} already exists and is another module; name another folder")
+        raise UsageError(
+            f"{path} already exists and is not the labrys recorder; choose another folder"
+        )
     try:
         path.write_text(source)
     except OSError as error:

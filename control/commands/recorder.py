@@ -89,7 +89,8 @@ class Recorder:
         is written."""
         if os.getpid() != self._owner:  # Two processes would use the same numbers.
             raise RuntimeError(
-                f"this history belongs to process {self._owner}: only its threads can record in it"
+                f"this history belongs to process {self._owner}; other processes cannot record in "
+                "it"
             )
         with self._lock:
             if not self._is_open:
@@ -203,7 +204,9 @@ class Operation:
         if self.type != "ok":
             return {"value": self._invoked, "error": self._error}
         if not self._is_told:
-            raise ValueError(f"the result of {self._f} is missing: set `value` of the operation")
+            raise ValueError(
+                f"the result of {self._f} is missing: set the operation's `value` attribute"
+            )
         return {"value": self._value}
 
 

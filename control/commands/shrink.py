@@ -20,20 +20,21 @@ from labrys.control.commands.options import (
 @click.option(
     "--tries",
     type=click.IntRange(min=1),
-    help="Number of seeds to try before a smaller test is considered to pass.  "
-    "[default: 20, for a simulated program 3]",
+    help="Number of seeds to try before a smaller test is considered to pass.  [default: 20, or "
+    "3 when simulating your own program]",
 )
 @click.option(
     "--time",
     "seconds",
     type=click.FloatRange(min=0, min_open=True),
     metavar="S",
-    help="Start no run after this time, in seconds.  [default: 50, on real nodes 600]",
+    help="Stop starting new runs after this many seconds.  [default: 50, or 600 on real nodes]",
 )
 @click.option(
     "--failure",
     metavar="NAME",
-    help="Which failure of the run to keep, as labrys hunt names it.  [default: the first]",
+    help="The failure to preserve, if the run has several. Use the name that labrys hunt "
+    "prints.  [default: the first]",
 )
 @JOBS
 @RUNS_DIR

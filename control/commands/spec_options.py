@@ -91,10 +91,10 @@ _OPTIONS: Final = (
     click.option(
         "--fault-timing",
         metavar="application|cluster",
-        help="How faults are scheduled. application injects one short fault at a time during "
-        "requests, and leaves time to recover. cluster injects overlapping faults, at fixed "
-        "times or in rounds.  [default: application for a system with roles or marked "
-        "methods, unless you set the times]",
+        help="How faults are scheduled. 'application' injects one short fault at a time during "
+        "requests, and leaves time to recover. 'cluster' injects overlapping faults, at "
+        "fixed times or in rounds.  [default: application for a system with roles or "
+        "decorated client methods, unless you set fault times]",
     ),
     click.option(
         "--fault-interval",
@@ -134,9 +134,10 @@ _OPTIONS: Final = (
         "--moves",
         type=int,
         metavar="N",
-        help="With --env sim: run N moves, as most seeds of a hunt do. Each move isolates a "
-        "different minority, and can end at a protocol step or with a crash during a file "
-        "operation. Clients send requests only when the response may have changed.",
+        help="With --env sim: run the test as N short steps, called moves, as most seeds of a "
+        "hunt do. Each move isolates a different minority of the nodes. A move can end at a "
+        "protocol event, or with a crash during a file operation. Clients send requests "
+        "only when the response may have changed.",
     ),
     click.option(
         "--fault-plan",
@@ -217,9 +218,9 @@ _OPTIONS: Final = (
         "--regression",
         is_flag=True,
         default=None,
-        help="Treat the operations or moves of a failed run as a regression test. However short "
-        "it is, the test can be valid once all operations were sent and all faults applied. "
-        "labrys shrink sets this flag.",
+        help="Run a fixed list of operations or moves as a regression test. Even a very short "
+        "run can then pass, provided that all its operations were sent and all its faults "
+        "were injected. labrys shrink sets this flag.",
     ),
     click.option(
         "--native",
@@ -239,16 +240,16 @@ _OPTIONS: Final = (
         "--preempt-every",
         type=int,
         metavar="N",
-        help="In system-call simulation: allow a thread switch before one in N system calls. With"
-        " 0, threads switch only when they block or their time slice ends.  [default: chosen"
-        " by the seed]",
+        help="In system-call simulation: allow a thread switch at one in every N system calls. "
+        "With 0, threads switch only when they block or their time slice ends.  [default: "
+        "chosen by the seed]",
     ),
     click.option(
         "--stall-every",
         type=int,
         metavar="N",
-        help="In system-call simulation: stall a thread for up to 200 ms before one in N system "
-        "calls. 0 disables stalls.  [default: chosen by the seed]",
+        help="In system-call simulation: stall a thread for up to 200 ms at one in every N "
+        "system calls. 0 disables stalls.  [default: chosen by the seed]",
     ),
     click.option(
         "--date",

@@ -22,8 +22,8 @@ _WITH_MERGE: Final = ("suite_file", "merge", "seed", "shrink", "jobs", "runs_dir
 @click.option(
     "--time-budget",
     metavar="TIME",
-    help="Start no new run after this time, e.g. 45m. The next night continues with the "
-    "remaining tests.",
+    help="Start no new run after this time, e.g. 45m. The next run of the suite continues with "
+    "the remaining tests.",
 )
 @click.option(
     "--shard", metavar="I/N", default="1/1", show_default=True, help="Run only part I of N."
@@ -50,7 +50,9 @@ _WITH_MERGE: Final = ("suite_file", "merge", "seed", "shrink", "jobs", "runs_dir
 )
 @click.option("--count", type=click.IntRange(min=1), metavar="N", help="Repeat each test N times.")
 @click.option(
-    "--until-fail", is_flag=True, help="Repeat the tests until a run is invalid or fails."
+    "--until-fail",
+    is_flag=True,
+    help="Repeat the tests until a run is invalid or ends with an error.",
 )
 @click.option(
     "--confirm",

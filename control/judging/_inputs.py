@@ -154,8 +154,8 @@ def _refusing_excess(path: str, reading: Reading) -> Iterator[None]:
             yield
     except memory.OutOfMemory as error:
         raise UsageError(
-            f"{path}: too large to inspect: {error.reason}; {error.hint}. "
-            "'labrys check' can check many large files in pieces"
+            f"{path}: too large to inspect: {error.reason}; {error.hint}. 'labrys check' may "
+            "still work, because it can read a large file in pieces"
         ) from None
     except _Overdue:
         raise UsageError(
@@ -168,14 +168,14 @@ def _assert_no_flags(path: str, reading: Reading) -> None:
     """Raise UsageError for flags that say how to read or check an etcd report."""
     if reading.model is not None:
         raise UsageError(
-            f"{path}: this is a report of etcd's robustness tests, whose model is known; leave out "
-            "--model and --workload"
+            f"{path}: this is an etcd robustness report, which is always checked against the etcd "
+            "model; leave out --model and --workload"
         )
     flags = flags_for_files(reading)
     flags += ["--format"] * (reading.file_format == "jsonl") + ["--all-keys"] * reading.all_keys
     flags += ["--level"] * (reading.level is not None)
     if flags:
         raise UsageError(
-            f"{path}: this is a report of etcd's robustness tests, which is read and checked in "
-            f"one way; leave out {', '.join(flags)}"
+            f"{path}: this is an etcd robustness report, which has a fixed format and model; "
+            f"leave out {', '.join(flags)}"
         )

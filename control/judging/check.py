@@ -62,7 +62,7 @@ def check_paths(
     """
     if follow and join:
         raise UsageError(
-            "--follow, --join: use only one of them; join the files when they are whole"
+            "--follow, --join: use only one of them; join the files once they are complete"
         )
     if follow and (len(paths) > 1 or not Path(paths[0]).is_file()):
         raise UsageError("--follow: needs one history file; it cannot follow a run or a pipe")
@@ -125,10 +125,10 @@ def _follow(path: str, runs_dir: Path, reading: Reading) -> tuple[Checked, bool]
         more = while_written(Path(path), interruption)
         try:
             if reading.all_keys:
-                raise Unfit("--all-keys asks for more than the first violation")
+                raise Unfit("--all-keys requires reading the whole history at once")
             checked = check_in_pieces(path, reading, more)
         except (Unfit, memory.OutOfMemory) as error:
-            click.echo(f"{path} is judged at its end: {error}", err=True)
+            click.echo(f"{path} will be checked once it is complete: {error}", err=True)
             _wait_for_end(more)
             checked = None
         # Only now is the memory free that the error kept.
@@ -193,7 +193,7 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
         flag = f"--model {reading.model}" if is_named else "with the same --model or --workload"
         raise UsageError(
             f"{run.path}: a run is checked with the model of its workload; to check its history "
-            f"with another one: labrys check {run.history} {flag}"
+            f"with another model: labrys check {run.history} {flag}"
         )
     _assert_read_as_recorded(run, reading)
     from labrys.control.systems._programs.run_code import stand_ins
@@ -213,8 +213,8 @@ def _check_as(run: "RunDirectory", spec: "Spec", reading: Reading) -> Checked:
     results = run.stored_results()
     if results.model is not None and reading.level is not None:
         raise UsageError(
-            f"--level: this test has a model of its own: labrys check {run.history} "
-            f"--model {results.model} --level {reading.level}"
+            "--level: this test sets its own model, so check its history file instead: labrys "
+            f"check {run.history} --model {results.model} --level {reading.level}"
         )
     budget = reading._limits()
     try:
@@ -231,8 +231,8 @@ def _assert_read_as_recorded(run: "RunDirectory", reading: Reading) -> None:
     """Raise UsageError for a flag that says how to read a file: a run says that itself."""
     if flags := flags_for_files(reading):
         raise UsageError(
-            f"{', '.join(flags)}: a run is read as its workload recorded it; to read its history "
-            f"in another way: labrys check {run.history} --model MODEL {' '.join(flags)} ..."
+            f"{', '.join(flags)}: only for history files, not for runs; to check this run's "
+            f"history as a file: labrys check {run.history} --model MODEL {' '.join(flags)} ..."
         )
 
 
@@ -265,7 +265,9 @@ def _judged_again(
     )
     if Responses.name in results.checkers.keys() - checkers and not (run.path / CALLS).exists():
         checkers[Responses.name] = CheckResult(
-            Verdict.UNKNOWN, f"{CALLS} is missing", hint="keep the files of a run together"
+            Verdict.UNKNOWN,
+            f"{CALLS} is missing",
+            hint="restore the missing file, or copy the complete run directory",
         )
     if results.ended_at_violation:
         return judge.ended_early(checkers, main, was_read="final_s" in results.timings)

@@ -210,7 +210,10 @@ def _with_initial(result: CheckResult) -> CheckResult:
     is_unwritten = any(finding.kind == UNWRITTEN for finding in result.findings)
     if not is_unwritten or (result.verdict is Verdict.UNKNOWN and result.hint):
         return result
-    hint = "if that value was there before the history began, set it with --initial JSON"
+    hint = (
+        "if the value that was read existed before the history began, declare it with --initial "
+        "JSON"
+    )
     return msgspec.structs.replace(result, hint=hint)
 
 

@@ -134,7 +134,7 @@ def _drawable(ops: Sequence[Op]) -> tuple[Sequence[Op], tuple[str, ...]]:
         )
     elif first > _LATE_START_NS:
         times = [time - first for time in times]
-        notice = f"the timeline counts from the first event, which is{at(first)}"
+        notice = f"times on the timeline are relative to the first event, which occurred{at(first)}"
     else:
         return ops, ()
     moved = [msgspec.structs.replace(op, time=time) for op, time in zip(ops, times, strict=True)]

@@ -64,7 +64,7 @@ def while_written(path: Path, interruption: Interruption) -> Callable[[], bool]:
             is_over = time.monotonic() - written_at > _UNSEEN_S
         if not was_replaced and not (before and seen and seen.continues(before)):
             was_replaced = True
-            raise Unfit("it was cut or replaced while it was followed")
+            raise Unfit("the file was truncated or replaced while labrys was reading it")
         return True
 
     return more

@@ -272,14 +272,17 @@ def ended_early(
     """
     from labrys.control.judging._rules.causes import with_hint
 
-    hint = "the run ended at its first violation; to continue: --to-the-end"
+    hint = "the run ended at its first violation; use --to-the-end to run until the time limit"
     results = with_hint(checkers, hint)
     found = results[main.name]
     if found.verdict is Verdict.INVALID and not was_read:
         certain = tuple(filter(main.is_final, found.findings)) or found.findings
         if any(finding.kind in (LOST, MISSING) for finding in certain):
             # A node that is cut off may answer last, and the others have it.
-            stale = f"what is lost here may only be missing in stale reads: {hint}"
+            stale = (
+                "the values reported as lost may still exist, because the last reads may have "
+                f"been stale: {hint}"
+            )
             found = msgspec.structs.replace(
                 found, hint="; ".join(filter(None, (found.hint, stale)))
             )

@@ -116,7 +116,10 @@ class Onlooker:
             self._monitor = None
         except Exception as crash:  # a bug here must not end a run, which is judged at its end too
             self._monitor = None
-            self._say(f"no early end: {type(crash).__name__}: {crash}; this is a bug in labrys")
+            self._say(
+                "the live check crashed, so the history is checked only after the run: "
+                f"{type(crash).__name__}: {crash}; this is a bug in labrys"
+            )
         else:
             if finding is not None:
                 self._monitor = None
@@ -195,7 +198,10 @@ class Beside:
             self._found(violation.strip())
         else:  # the run is judged at its end, too
             why = errors.strip().rpartition("\n")[2] or f"exit code {self._process.returncode}"
-            self._say(f"no early end: {why}; this is a bug in labrys")
+            self._say(
+                f"the live check crashed, so the history is checked only after the run: {why}; "
+                "this is a bug in labrys"
+            )
 
 
 def print_first_violation(run: RunDirectory) -> None:

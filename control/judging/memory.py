@@ -58,7 +58,7 @@ def limited(memory_mib: int) -> Iterator[None]:
     reason = f"reached {allowed_mib:,} MiB of memory"
     hint = f"raise --check-memory, which is {memory_mib:,} MiB"
     if allowed_mib < memory_mib:
-        hint = f"only {free_mib:,} MiB are free here: use a larger machine"
+        hint = f"only {free_mib:,} MiB of memory are free; use a larger machine"
     ceiling = _statm(_DATA) + allowed_mib * MIB
     before = resource.getrlimit(resource.RLIMIT_DATA)
     try:

@@ -227,7 +227,10 @@ def _judge_apart(checker: Checker, path: Path, evidence: Evidence) -> CheckResul
     try:
         return apart(judge_here)
     except MemoryError as error:
-        hint = "a shorter run, or a machine with as much memory as --check-memory says"
+        hint = (
+            "shorten the run, or use a machine that has as much free memory as --check-memory "
+            "allows"
+        )
         return CheckResult(Verdict.UNKNOWN, str(error), hint=hint)
 
 

@@ -53,7 +53,7 @@ def _in_words(times: Sequence[int], faults: Sequence[Applied]) -> str | None:
         if len(waits) == len(times) and len(kinds) == 1:
             seconds = sorted(wait / 1e9 for _, wait in waits)
             return (
-                f"all {len(times)} lost were acknowledged {seconds[0]:.1f} to {seconds[-1]:.1f} s "
-                f"{place} a {kinds.pop()} fault"
+                f"all {len(times)} lost writes were acknowledged {seconds[0]:.1f} to "
+                f"{seconds[-1]:.1f} s {place} a {kinds.pop()} fault"
             )
     return None

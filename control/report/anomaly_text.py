@@ -49,7 +49,7 @@ def _by_kind(data: ReportData, explain: Callable[[Anomaly], list[str]]) -> list[
         lines += map(one_line, explain(first))
         lines += [f"also: {one_line(anomaly.title)}" for anomaly in others[:OTHERS_PRINTED_MAX]]
         if (more := len(others) - OTHERS_PRINTED_MAX) > 0:
-            lines.append(f"... and {more} more of this kind, --json has them")
+            lines.append(f"... and {more} more of this kind; --json prints them all")
     return lines
 
 
@@ -148,9 +148,12 @@ def _origin(data: ReportData, anomaly: Anomaly) -> str:
     origin = anomaly.origin
     assert origin is not None, "asked for only where there is one"
     if origin.op is not None:
-        return f"the window began with state {origin.state}, set by {_op(data, origin.op)}"
+        return (
+            f"this part of the history starts in state {origin.state}, set by "
+            f"{_op(data, origin.op)}"
+        )
     set_by = "as it was before any operation" if origin.is_initial else "set long before"
-    return f"the window began with state {origin.state}, {set_by}"
+    return f"this part of the history starts in state {origin.state}, {set_by}"
 
 
 def _way(data: ReportData, way: Way) -> Iterator[str]:
@@ -180,13 +183,18 @@ def _possible(data: ReportData, candidate: Candidate) -> str:
     outcome = " (outcome unknown)" if unknown else ""
     if candidate.reason is not None:
         return f"cannot come next{outcome}: {candidate.reason}"
-    return f"could come next{outcome}, leaving {candidate.leaves}: that helps none of the others"
+    return (
+        f"could come next{outcome} and change the state to {candidate.leaves}, but the rejected "
+        "operations would still be impossible"
+    )
 
 
 def _other_way(data: ReportData, way: Way, number: int) -> Iterator[str]:
     count = way.steps_cut + len(way.steps)
     end = ", ".join(_op(data, step.op) for step in way.steps[-3:])
-    yield f"valid order {number + 1} has {count} operations and ends with {end}; state {way.state}"
+    yield (
+        f"valid order {number + 1} has {count} operations and ends with {end}, in state {way.state}"
+    )
     for entry in way.rejected:
         yield f"  X: {_op(data, entry.op)} rejected: {entry.reason}"
 

@@ -102,7 +102,10 @@ def _fault_lines(found: Comparison) -> Iterator[str]:
             f"faults     {a}, the same ones in the same order" if a else "faults     none in either"
         )
         return
-    yield f"faults     {a} | {b}, {found.same_faults} of them the same in the same place"
+    yield (
+        f"faults     {a} | {b}, {found.same_faults} of them identical and at the same position in "
+        "both runs"
+    )
     differing = [pair for pair in found.faults if not pair.same]
     for pair in differing[:FAULTS_PRINTED_MAX]:
         yield f"  {fault_text(pair.a)} | {fault_text(pair.b)}"
@@ -120,7 +123,7 @@ def _divergence_lines(found: Comparison) -> Iterator[str]:
         ("history", "events", found.seen),
     ):
         if divergence is None:
-            yield f"{name:<10} the same {what} in both, whatever their times"
+            yield f"{name:<10} the same {what} in both runs, ignoring timing"
             continue
         yield f"{name:<10} the same {what} up to number {divergence.place}, then"
         for letter, op in (("A", divergence.a), ("B", divergence.b)):

@@ -73,7 +73,7 @@ def lanes(
         text = "".join(cell).rstrip()
         lines.append(f"{lane:<{gutter}}{text if len(text) <= room else text[: room - 1] + '>'}")
     if len(bars) < len(rows):
-        lines.append(f"{len(rows) - len(bars)} other operations of the window are left out")
+        lines.append(f"{len(rows) - len(bars)} other operations in this time range are not shown")
     return lines
 
 

@@ -35,7 +35,7 @@ def export_run(
     if as_json and output is None:
         raise UsageError("--json: its output would mix with the exported run; add --output FILE")
     if key is not None and form != "edn":
-        raise UsageError("--key: only with --format edn; the other formats show all keys")
+        raise UsageError("--key: requires --format edn; the other formats show all keys")
     if _file is None:
         run = find_run(reference, runs_dir)
         source, content = run.path, _CONTENT[form](run, key)

@@ -116,11 +116,15 @@ def after_invalid(
     if code == EXIT_CODES[Verdict.ERROR]:
         return ". ".join(filter(None, [f"failed, so it says nothing about {run.path}", since]))
     why = reason(results).rstrip(".")
-    doubt = f"{since}. If that is not why," if changed else "Timing differs in each replay;"
+    doubt = (
+        f"{since}. Timing also differs in each replay;"
+        if changed
+        else "Timing differs in each replay;"
+    )
     again = shlex.join(["labrys", "replay", str(run.path), "--count", "10"])
     return (
-        f"not invalid this time, but {run.path} was: {why}. {doubt} to repeat it until it is "
-        f"invalid: {again}"
+        f"the replay did not reproduce the failure of {run.path}: {why}. {doubt} to replay until "
+        f"it fails: {again}"
     )
 
 

@@ -26,7 +26,9 @@ def replay_until_invalid(
     run = find_run(reference, runs_dir)
     spec = recorded_for(run, env, lambda line: say(f"replay     {line}"))
     if backend_of(spec.env).is_simulated:
-        raise UsageError("--count: not in the simulation, where every replay gives the same result")
+        raise UsageError(
+            "--count: cannot be used in the simulator, where every replay gives the same result"
+        )
     spec = msgspec.structs.replace(spec, env=environments.choose(spec.env, say))
     to_the_end = not ended_early(run.read_results() or {})
     say(f"labrys: replay {run.path} until it is invalid, up to {count} times")

@@ -49,7 +49,7 @@ def _why(before: RunDirectory, after: RunDirectory) -> str:
     found = _changed(before, after)
     old, new = read_tested(before.path), read_tested(after.path)
     if not found and old and new and old.project != new.project:  # a program may look at that
-        found = [f"only the folder of the project ({old.project}, now {new.project})"]
+        found = [(f"only the project's location ({old.project}, now {new.project})")]
     return _in_words((before.read_results() or {}).get("versions"), found)
 
 
@@ -82,10 +82,13 @@ def _in_words(old: Mapping[str, str] | None, found: Sequence[str]) -> str:
     if found:
         return f"Changed since then: {_listed(found)}"
     if old is None:
-        return "Was it made by another version of labrys?"
+        return "The run may have been recorded by another version of labrys."
     if "native kernel" in old:
-        return "labrys, Python, packages, programs, libraries and the CPU are the same"
-    return "labrys, Python, all packages and the program are the same"
+        return (
+            "labrys, Python, packages, programs, libraries and the CPU are the same as in the "
+            "original run"
+        )
+    return "labrys, Python, all packages and the program are the same as in the original run"
 
 
 def _without_nodes(results: Mapping[str, Any]) -> dict[str, Any]:

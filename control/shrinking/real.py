@@ -140,8 +140,8 @@ def search(
         return None, rate.replayed
     tries = min(tries_max, rate.tries)
     say(
-        f"replayed   {rate.failed} of {rate.replayed} failed, {rate.seconds:.0f} s each. A "
-        f"smaller test has up to {tries} tries"
+        f"replayed   {rate.failed} of {rate.replayed} failed, {rate.seconds:.0f} s each. Each "
+        f"smaller test will be tried up to {tries} times"
     )
     trials = _Trials(
         shrunk, is_over=is_over, tell=lambda: show(f"{tries_text(trials.count)}, {left()}")

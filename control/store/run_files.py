@@ -126,7 +126,9 @@ def _read_ops(path: Path, notices: list[str]) -> Sequence[Op] | LongHistory:
 
 def _read_results(path: Path, goes_on: bool, notices: list[str]) -> Results:
     why = (
-        "the run is still in progress" if goes_on else "the run did not end, so there is no verdict"
+        "the run is still in progress"
+        if goes_on
+        else "the run did not finish, so there is no verdict"
     )
     data = _read_bytes(path, notices, why)
     if data is None:

@@ -112,16 +112,19 @@ def conclusion(test: int, control: int, count: int, *, unjudged: tuple[int, int]
     if any(unjudged) and chance > _CONVINCING:
         return (
             f"no conclusion: {unjudged[0]} of the tests and {unjudged[1]} of the controls have no "
-            "verdict; their lines above say why"
+            "verdict; see the reasons above"
         )
     if not test:
         return "no conclusion: no run was invalid; find a test that fails first"
     if chance <= _CONVINCING:
         return (
-            "the change makes the difference: the probability of this result by chance is "
-            f"{chance:.1%}"
+            "the setting affects the failure rate: the probability of getting this result by "
+            f"chance is {chance:.1%}"
         )
-    return f"this may be chance (probability {chance:.0%}); run more seeds with --count {2 * count}"
+    return (
+        f"the difference may be due to chance (probability {chance:.0%}); run more seeds with "
+        f"--count {2 * count}"
+    )
 
 
 def luck(test: int, control: int, count: int) -> float:

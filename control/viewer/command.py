@@ -41,9 +41,9 @@ def serve_and_print(runs_dir: Path, *, host: str, port: int, as_json: bool) -> N
     if as_json:
         click.echo(msgspec.json.encode({"url": url, "runs_dir": str(runs_dir)}))
     else:
-        click.echo(f"labrys: the runs in {runs_dir} are at {url} (Ctrl-C ends)")
+        click.echo(f"labrys: the runs in {runs_dir} are at {url} (press Ctrl-C to stop)")
         if not is_private:
-            click.echo("labrys: whoever reaches this address can read all of them", err=True)
+            click.echo("labrys: anyone who can reach this address can read all runs", err=True)
     server = uvicorn.Server(uvicorn.Config(app, log_level="warning", server_header=False))
     # Whoever opens the page first need not wait until many runs were read.
     threading.Thread(target=_read_ahead, args=(catalogue,), daemon=True).start()
@@ -66,7 +66,9 @@ def serve_page(page: str, name: str, *, host: str, port: int, as_json: bool) -> 
         else:
             click.echo(f"labrys: the report of {name} is at {url} (press Ctrl-C to stop)")
             if not is_private:
-                click.echo("labrys: anyone who can reach this address can read it", err=True)
+                click.echo(
+                    "labrys: anyone who can reach this address can read the report", err=True
+                )
         config = uvicorn.Config(app, log_level="warning", server_header=False)
         uvicorn.Server(config).run(sockets=[listening])
 
@@ -99,8 +101,8 @@ def _listen(host: str, port: int) -> socket.socket:
         listening.bind(address)
     except OSError as error:
         raise MachineError(
-            f"--host {host} --port {port}: cannot listen there: {error.strerror}; "
-            "choose another with --port, 0 for any that is free"
+            f"--host {host} --port {port}: cannot listen there: {error.strerror}; choose another "
+            "port, or use --port 0 for any free port"
         ) from error
     listening.listen()
     return listening

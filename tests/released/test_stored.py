@@ -207,7 +207,7 @@ def test_a_run_is_replayed_from_its_sources_without_its_project(labrys):
         Path(name).unlink()
     code, said = labrys("replay", "results/power/latest", "--runs-dir", "replayed")
     assert code in EXIT_CODES.values(), said
-    assert "with the run's copies of its Python files" in said
+    assert "using the Python files stored with the run" in said
     assert results_of("replayed/latest")["errors"] == []
 
 

@@ -45,4 +45,6 @@ def assert_can_match(names: Iterable[str], specs: Iterable[Spec]) -> None:
             or len(name.split()) > 1
             or (is_line and in_plain_words(parts[0]) != parts[0])
         ):
-            raise UsageError(f"{where}: no failure has such a name; copy one that a hunt prints")
+            raise UsageError(
+                f"{where}: not a valid failure name; copy a name from the output of labrys hunt"
+            )

@@ -40,8 +40,8 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
     name, found = system.__name__, []
     if system.allows_stale_reads and "level" not in spec.workload_options:
         found.append(
-            f"left out the check for stale reads, where a workload has level=eventual: {name} has "
-            "allows_stale_reads"
+            f"{name} sets allows_stale_reads, so workloads that support level=eventual do not "
+            "check for stale reads"
         )
     if system.survives_faults is None or not chooses_faults:
         return found
@@ -55,7 +55,9 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
             "kill, or give --faults"
         )
     if others := ", ".join(kind for kind in kinds if kind not in system.survives_faults):
-        found.append(f"left out the faults {others}: not in survives_faults of {name}")
+        found.append(
+            f"left out the faults {others}, because {name}.survives_faults does not list them"
+        )
     return found
 
 

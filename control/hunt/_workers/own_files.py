@@ -68,7 +68,9 @@ class OwnFiles(msgspec.Struct, frozen=True):
         yield f"--cluster: sending {_size(size)} to the workers: {names}"
         if self.withheld:
             names = some([*map(as_typed, self.withheld)])
-            yield f"--cluster: hidden files are not sent, although the test reads {names}"
+            yield (
+                f"--cluster: hidden files are not sent to the workers, but the test reads {names}"
+            )
 
 
 def own_files(spec: Spec, runs_dir: Path) -> OwnFiles | None:
@@ -87,7 +89,7 @@ def own_files(spec: Spec, runs_dir: Path) -> OwnFiles | None:
     _add(named, sizes)
     (rehearsal,) = forked_map(rehearse, [spec], jobs=1)
     if isinstance(rehearsal, Died):
-        raise MachineError(f"--cluster: the process of a first run died: {rehearsal}")
+        raise MachineError(f"--cluster: the local trial run crashed: {rehearsal}")
     used = [file for file in map(_whole, rehearsal.used) if _is_own(file, project)]
     withheld = [file for file in used if file not in sizes and _is_hidden(file, project)]
     _add((file for file in used if file not in withheld), sizes)

@@ -38,9 +38,12 @@ class Rehearsal(msgspec.Struct, frozen=True):
     def difference(self, wanted: "Rehearsal") -> str | None:
         """Say how this run on a worker differs from the run on the user's machine."""
         if self.verdict != wanted.verdict:
-            return f"a short run is {self.verdict} there, but {wanted.verdict} here ({self.why})"
+            return (
+                f"a short trial run is {self.verdict} on the worker, but {wanted.verdict} on this "
+                f"machine ({self.why})"
+            )
         if self.installed != wanted.installed:
-            return "`install` puts other files on the nodes"
+            return "`install` puts different files on the nodes"
         return None if self.client == wanted.client else "`client_command` names another program"
 
 

@@ -92,8 +92,8 @@ class Visitor:
 
 def _no_mounts(why: str) -> MachineError:
     return MachineError(
-        f"--cluster: the worker on {socket.gethostname()} cannot mount your files: {why}; "
-        "`labrys doctor` there shows what a simulation needs"
+        f"--cluster: the worker on {socket.gethostname()} cannot mount your files: {why}; run "
+        "`labrys doctor` on that host to see what is missing"
     )
 
 
@@ -125,9 +125,9 @@ def _move_in(own: OwnFiles, spec: Spec, stop: Callable[[], None], needs_mounts: 
     # Only if necessary: `fetch` may compile a program that was sent, or needs tools.
     if _difference(own, spec, fetches=False) and (found := _difference(own, spec, fetches=True)):
         raise MachineError(
-            f"--cluster: the test is not the same on the worker on {socket.gethostname()}: "
-            f"{found}. It may lack a package, a program or a file that labrys does not send; see "
-            '"On a Dask cluster" in `labrys docs hunt-reference`'
+            f"--cluster: the test behaves differently on the worker on {socket.gethostname()}: "
+            f"{found}. The worker may lack a package, a program or a file that labrys does not "
+            'send; see "On a Dask cluster" in `labrys docs hunt-reference`'
         )
 
     def await_interrupt() -> None:

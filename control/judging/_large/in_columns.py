@@ -34,16 +34,16 @@ class _InColumns(msgspec.Struct, frozen=True):
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
         main = self.checker
         if not isinstance(main, Linearizable):
-            raise Unfit("only registers can be judged in columns")
+            raise Unfit("the low-memory check supports only register histories")
         if main.how.get("nil_read") == "any" and not self.is_last_resort:
-            raise Unfit("what a read of null does not say is told with its operations")
+            raise Unfit("--nil-read any requires loading the full history")
         columns = _read_columns(events, main.model, any_values=self.is_last_resort)
         if not columns.is_observed():
             raise Unfit("nothing was observed")
         doubtful = _doubtful(columns, evidence)
         groups = list(_in_groups(doubtful, columns))
         if len(groups) > 1 and not self.is_last_resort:  # each would have the file read again
-            raise Unfit("many of its keys are not linearizable")
+            raise Unfit("too many keys are not linearizable for the low-memory check")
         parts = [self._explained(main, columns, keys, events, evidence) for keys in groups]
         if len(doubtful) < len(columns.keys):
             judged = sum(part.data.get("ops", 0) for part in parts)

@@ -52,7 +52,7 @@ class _InPieces(msgspec.Struct, frozen=True):
         for batch in events._plain_batches():
             if (violation := _first_violation(stream, batch)) is not None:
                 if events.recorded_bytes is None and _wants_more(self.checker, stream):
-                    raise Unfit("--all-keys asks for more than the first violation")
+                    raise Unfit("--all-keys requires reading the whole history at once")
                 return self.explained(violation, stream, events, evidence)
             try:
                 if self.has_deadline:

@@ -104,8 +104,11 @@ def hint_at_broken_invariant(results: Results, facts: Facts) -> Results:
     is_simulated = backend_of(facts.spec.env).is_simulated
     if facts.is_scripted or not is_simulated or kinds.VIOLATION not in found:
         return results
-    ended = "the run ended at a broken invariant; to judge only what clients saw"
-    return with_hint(results, f"{ended}: --no-invariants")
+    ended = (
+        "the run stopped early because a node violated an invariant; to check only the client "
+        "history, use"
+    )
+    return with_hint(results, f"{ended} --no-invariants")
 
 
 def hint_at_storage_faults(results: Results, facts: Facts) -> Results:

@@ -36,7 +36,7 @@ def excuse_silent_nodes(results: Results, facts: Facts) -> Results:
         return results
     kinds = [each["kind"] for each in idle]
     others = [kind for kind, counts in coverage.data["kinds"].items() if counts["bit"]]
-    summary = f"{', '.join(kinds)} had nothing to hit: the nodes sent each other no message"
+    summary = f"{', '.join(kinds)} had no effect, because the nodes sent no messages to each other"
     summary += f"; took effect: {', '.join(others)}" if others else ""
     return results | {FaultCoverage.name: CheckResult(Verdict.VALID, summary, data=coverage.data)}
 
@@ -77,10 +77,12 @@ def _with_events(
         told = ", ".join(f"{kind} at {event} {count}" for (kind, event), count in came.items())
         summary = coverage.summary + (f"; at events: {told}" if told else "")
         return msgspec.structs.replace(coverage, summary=summary)
+    never = (f"no {kind} fault was triggered by the event {event}" for kind, event in missing)
     return CheckResult(
         Verdict.UNKNOWN,
-        f"inconclusive: no {', no '.join(f'{kind} fell at {event}' for kind, event in missing)}",
-        hint="a longer within_s or time limit, or other targets; see `at` in faults.jsonl",
+        f"inconclusive: {', '.join(never)}",
+        hint="raise the fault's within_s option or the time limit, or choose other targets; "
+        "`at` in faults.jsonl shows which event each fault waited for",
         findings=tuple(_never(kind, event, waits[kind, event]) for kind, event in missing),
         data=coverage.data,
         saw_too_little=True,

@@ -26,7 +26,10 @@ def excuse_unknown_calls(results: Results, facts: Facts) -> Results:
     is_excused = crashes is not None and _AFTER_UNKNOWN_CALLS in crashes.data
     if not is_excused or liveness is None or liveness.verdict is not Verdict.INVALID:
         return results
-    summary = f"{liveness.summary}; but a node had crashed after an unknown system call"
+    summary = (
+        f"{liveness.summary}; however, a node had crashed after a system call that the simulator "
+        "does not support"
+    )
     excused = msgspec.structs.replace(
         liveness, verdict=Verdict.UNKNOWN, summary=summary, findings=()
     )
@@ -71,7 +74,7 @@ def _of_flushes(habits: Mapping[str, list[str]]) -> CheckResult:
     return CheckResult(
         Verdict.VALID,
         f"{', '.join(habits[habit])} nearly always {habit}",
-        hint="if that promises them, a power failure loses them: "
-        "--faults '{power: {at: [unflushed], targets: [all]}}'",
+        hint="a power failure can lose writes that are acknowledged before they are flushed; "
+        "to test this, use --faults '{power: {at: [unflushed], targets: [all]}}'",
         data={"unflushed": dict(habits)},
     )

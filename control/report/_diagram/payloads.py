@@ -69,7 +69,7 @@ class Payloads:
             text = self._describe(data)
             if text is None or isinstance(text, str):
                 return text
-            problem = f"it returned {type(text).__name__}, not a text or None"
+            problem = f"it returned {type(text).__name__}, but must return str or None"
         except Exception as error:  # it is the user's, and the bytes can still be shown
             problem = in_words(error)
         self.problem = self.problem or problem

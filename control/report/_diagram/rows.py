@@ -115,8 +115,8 @@ def diagram_of(
     notes = []
     if len(rows) > ROWS_MAX:
         notes.append(
-            f"{len(rows) - ROWS_MAX} of {len(rows)} events are left out. "
-            "To see them, choose a shorter time with --since and --until."
+            f"{len(rows) - ROWS_MAX} of {len(rows)} events are left out. To see them, choose a "
+            "shorter time range with --since and --until."
         )
         rows = [*_bounded(rows, focus)]
     if payloads.problem is not None:

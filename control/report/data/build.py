@@ -73,7 +73,8 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
     drawn = timeline.operations
     if timeline.unmatched:
         notices.append(
-            f"history.jsonl: {timeline.unmatched} events do not pair up and are not drawn as usual"
+            f"history.jsonl: {timeline.unmatched} events have no matching invocation or "
+            "completion, so the timeline may be incomplete"
         )
     if isinstance(run.ops, LongHistory) and (broken := run.ops.broken):
         line, error = next(iter(broken.items()))
@@ -114,8 +115,8 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
         if log.cut_lines:
             count = "the earlier" if log.cut_lines < 0 else f"{log.cut_lines} earlier"
             notices.append(
-                f"log of {log.name}: only the last {len(log.lines)} lines are shown, "
-                f"{count} lines are in nodes/"
+                f"log of {log.name}: only the last {len(log.lines)} lines are shown; all {count} "
+                "lines are in nodes/"
             )
     clearest = _clearest(run, told) if results.verdict is Verdict.INVALID else None
     deciding = _deciding(results, clearest)

@@ -15,7 +15,10 @@ def cause(results: Results, *, goes_on: bool = False, clearest: Finding | None =
     if goes_on:
         return "The run is still in progress: this is its history so far, without a verdict."
     if verdict is None:
-        return "The run has no results: it was stopped before it was judged, or they are damaged."
+        return (
+            "The run has no results: it was stopped before it was checked, or its results file "
+            "is damaged."
+        )
     if results.interrupted and not results.checkers:
         return "The run was interrupted twice, so its history was not checked."
     if verdict is Verdict.ERROR and results.errors:

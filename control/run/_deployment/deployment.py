@@ -107,7 +107,10 @@ class Deployment:
                 scenario, self.stage, self._directory.path.name, access._margin_s or 0.0
             )
         except HarmedError:
-            self._say("a node crashed or stopped serving after it was sent a text as a value")
+            self._say(
+                "a node crashed or stopped serving when labrys tested whether it accepts string "
+                "values"
+            )
             self._is_harmed_by_text = True
         return not self._is_harmed_by_text
 

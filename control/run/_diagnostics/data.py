@@ -64,7 +64,9 @@ class DataCopies:
         if not nodes:
             self._copies = dict.fromkeys(system.nodes, "the system has no data_dir")
         elif backend.is_attached or is_left_running:
-            self._copies = dict.fromkeys(nodes, "the cluster is still running, and has them")
+            self._copies = dict.fromkeys(
+                nodes, "the cluster is still running, so the files remain on its nodes"
+            )
         elif backend.is_simulated:  # side by side, the simulation would go on
             self._copies = {node: self._copy(node) for node in nodes}
         else:
@@ -125,7 +127,7 @@ def _simulated(
     if real is None:
         return None
     if (real := machine._followed(real)) is None:
-        raise ClusterError(f"{folder}: a link leads out of the node's files")
+        raise ClusterError(f"{folder}: a symbolic link points outside the node's files")
     if not real.exists():
         raise ClusterError(f"{folder}: No such file or directory")
     return files_in(real, until_s)
@@ -163,7 +165,7 @@ def _written(copy: Copy | str, folder: Path) -> KeptNode:
         for path, content in copy.files.items():
             target = Path(os.path.normpath(folder / path))
             if not target.is_relative_to(folder):
-                raise OSError(0, "a path leads out of the data directory")
+                raise OSError(0, "a path points outside the data directory")
             target.parent.mkdir(parents=True, exist_ok=True)
             target.write_bytes(content)
     except OSError as error:

@@ -46,7 +46,12 @@ class Ticker:
         """Say so if the machine stood still for much of the time."""
         if self._late_s <= self._watched_s * _STOOD_STILL_MAX:
             return []
-        return [f"this machine stood still for {self._late_s:.0f} of {self._watched_s:.0f} s"]
+        return [
+            (
+                f"this machine was overloaded or suspended for {self._late_s:.0f} of "
+                f"{self._watched_s:.0f} s"
+            )
+        ]
 
     def _tick(self, ended: threading.Event) -> None:
         last_s = monotonic()

@@ -243,7 +243,10 @@ def lines(first: int, nodes: Mapping[str, str]) -> Iterator[str]:
     processes = [_Process(pid, sockets) for pid in pids]
     yield from thread_lines(thread for process in processes for thread in process.threads())
     if any(process.files is None for process in processes):
-        yield "its descriptors cannot be read (no CAP_SYS_PTRACE); all sockets of the node follow"
+        yield (
+            "cannot read the process's file descriptors without CAP_SYS_PTRACE; listing all of "
+            "the node's sockets instead"
+        )
         yield from socket_lines(sockets.values())
         return
     files = {file for process in processes for file in (process.files or {}).values()}

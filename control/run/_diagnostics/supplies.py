@@ -26,7 +26,8 @@ def assert_can_repeat(run: RunDirectory, say: Callable[[str], None]) -> None:
         again = shlex.join(["labrys", "test", str(run.path / SPEC), "--compose", "FILE"])
         gone = next(file for file in each_of(spec.compose) if not os.path.exists(file))
         raise UsageError(
-            f"{run.path}: needs {gone}, which is not here; {remedy}, or name it: {again}"
+            f"{run.path}: needs {gone}, which was not found; {remedy}, or pass the file's path: "
+            f"{again}"
         )
     options = spec.system_options
     programs = [] if is_file(spec.system) else [options.get("bin"), options.get("binary")]
@@ -39,10 +40,13 @@ def assert_can_repeat(run: RunDirectory, say: Callable[[str], None]) -> None:
     lacking = some([name for name, file in run._files_now().items() if not os.path.exists(file)])
     if any(file.parent == run.path or sources.unpacked_around(file) for file in moved):
         if lacking:
-            raise UsageError(f"{run.path}: needs {lacking}, of which it has no copy; {remedy}")
-        say(f"with the run's copies of its Python files; to use your own, {remedy}")
+            raise UsageError(
+                f"{run.path}: needs {lacking}, which was not found and is not stored with the "
+                f"run; {remedy}"
+            )
+        say(f"using the Python files stored with the run; to use your current files, {remedy}")
         return
     if moved:
         say(f"with {', '.join(as_typed(str(file)) for file in moved)}")
     if lacking:
-        say(f"missing here, though the run used it: {lacking}; build or copy it if that is needed")
+        say(f"cannot find {lacking}, which the original run used; you may need to build or copy it")

@@ -68,7 +68,7 @@ def test_a_compose_file_gets_the_client_that_suits_it(new, services, words, work
     assert workloads == {workload}
     assert ("fill in    the TODOs in shop.py" in said) is (workload == MARKED)
     assert Path("shop.py").read_text().count("# TODO") == (3 if workload == MARKED else 0)
-    assert ("instead, delete shop.py and add --" in said) is (not words)
+    assert ("instead, delete shop.py and run this command again with --" in said) is (not words)
 
 
 @pytest.mark.parametrize(

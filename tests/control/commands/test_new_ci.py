@@ -125,7 +125,10 @@ def test_a_job_that_only_simulates_is_allowed_its_namespaces(project, service, s
         (("db", "--ci", "gitlab"), ".gitlab-ci.yml already exists"),
         (("client", "--ci", "github"), "or set `image`, or test with --compose FILE"),
         (("client", "--ci", "github", "--image", "db"), "client.py already exists; set `image`"),
-        (("--ci", "github", "--compose", "db.yaml"), "choose a name"),
+        (
+            ("--ci", "github", "--compose", "db.yaml"),
+            "a name for the system under test is required",
+        ),
         (("db", "--ci", "github", "--compose", "absent.yaml"), "absent.yaml"),
         (("db", "--image", "db", "--compose", "db.yaml"), "use only one of them"),
         (("db", "--image", 'a"b'), "is not a valid image name"),

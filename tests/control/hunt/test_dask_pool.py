@@ -44,7 +44,7 @@ def begin(runs_dir: Path, *words: str) -> "subprocess.Popen[str]":
 
 
 def by_seed(lines: list[str]) -> dict[int, dict[str, Any]]:
-    """What was told of each seed, without where it is kept."""
+    """What was told of each seed, without wbut this machine has kept."""
     told = [json.loads(line) for line in lines]
     return {each["seed"]: {**each, "path": None} for each in told}
 
@@ -123,7 +123,7 @@ importlib.metadata.version = version
         done = labrys("hunt", "--cluster", cluster.address, "--runs-dir", str(tmp_path))
     assert done.returncode == 4, done.stderr
     assert "labrys: error: --cluster tcp://127.0.0.1:" in done.stderr
-    assert "is none, here it is 0." in done.stderr
+    assert "is none, but this machine has 0." in done.stderr
 
 
 class Workers:
@@ -144,9 +144,12 @@ class Workers:
 @pytest.mark.parametrize(
     ("other", "told"),
     [
-        ({"python_version": "3.8.1"}, f"b is 3.8.1, here it is {platform.python_version()}"),
+        (
+            {"python_version": "3.8.1"},
+            f"b is 3.8.1, but this machine has {platform.python_version()}",
+        ),
         ({"version": "9.9"}, "labrys of the worker tcp://b is 9.9"),
-        ({"fingerprint": "abc"}, f"is abc, here it is {fingerprint()}"),
+        ({"fingerprint": "abc"}, f"is abc, but this machine has {fingerprint()}"),
         ({"fingerprint": AttributeError("no such function")}, "is none"),
     ],
 )
@@ -203,7 +206,7 @@ def test_what_cannot_be_is_one_clear_error(tmp_path: Path, cluster: DaskCluster)
         wrong = labrys("hunt", "--cluster", address, *runs)
         assert (wrong.returncode, f"--cluster {address}: not an" in wrong.stderr) == (2, True)
     both = labrys("hunt", "--cluster", cluster.address, "--jobs", "2", *runs)
-    assert (both.returncode, "--jobs: not with --cluster" in both.stderr) == (2, True)
+    assert (both.returncode, "--jobs: cannot be used with --cluster" in both.stderr) == (2, True)
 
 
 @pytest.mark.nightly
@@ -211,7 +214,9 @@ def test_a_cluster_without_workers_is_told(tmp_path: Path) -> None:
     with dask_cluster(tmp_path / "dask") as cluster:
         done = labrys("hunt", "--cluster", cluster.address, "--runs-dir", str(tmp_path))
     assert done.returncode == 4
-    assert f"it has no workers; start some with `dask worker {cluster.address}" in done.stderr
+    assert (
+        f"the cluster has no workers; start some with `dask worker {cluster.address}" in done.stderr
+    )
 
 
 def test_without_dask_it_is_told_what_to_install(tmp_path: Path) -> None:
@@ -237,5 +242,5 @@ def test_a_scheduler_that_dies_ends_the_hunt_with_one_error(tmp_path: Path) -> N
         cluster.kill_scheduler()
         _, err = hunt.communicate(timeout=100)
     assert hunt.returncode == 4, err
-    assert f"labrys: error: --cluster {cluster.address}: the scheduler is gone" in err
+    assert f"labrys: error: --cluster {cluster.address}: lost the connection" in err
     assert "Traceback" not in err

@@ -226,5 +226,5 @@ def test_a_worker_that_lacks_a_file_runs_no_seed(
     monkeypatch.chdir(remote.home / "mine")
     done = labrys("hunt", "--system", "./mydb.py", "--cluster", remote.address)
     assert done.returncode == 4, done
-    assert "the test is not the same on the worker" in done.stderr
+    assert "the test behaves differently on the worker" in done.stderr
     assert f"No such file or directory: '{remote.home}/mine/.env'" in done.stderr

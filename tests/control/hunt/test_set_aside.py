@@ -98,8 +98,8 @@ def test_a_name_stands_for_whole_parts() -> None:
         ("linearizable:stael", "did you mean 'stale'"),
         ("transactions:G1c", "unknown checker"),
         ("coverage", "unknown checker"),
-        ("logs:KeyError 7", "no failure has such a name"),
-        ("raft:", "no failure has such a name"),
+        ("logs:KeyError 7", "not a valid failure name"),
+        ("raft:", "not a valid failure name"),
     ],
 )
 def test_a_name_that_can_match_nothing_is_refused(name: str, told: str) -> None:

@@ -72,7 +72,7 @@ def test_the_first_lines_say_what_is_left_out(tmp_path):
         *("--runs-dir", str(tmp_path / "runs")),
     )
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "left out the check for stale reads" in done.stdout
+    assert "do not check for stale reads" in done.stdout
     assert "left out the faults kill, " in done.stdout
     assert lines(resolve({"system": str(system)}), chooses_faults=False)[1:] == []
 

@@ -98,4 +98,4 @@ def test_hunt_keeps_the_first_suspect_run_and_says_why(
         assert facts["suspect"] == 2 * len(kept)
     elif kept:
         assert "seed 2  UNKNOWN  evidence: n2 is silent\n  hint: see its log\n" in out
-        assert "the hunt cannot be valid: 2 of 3 seeds" in out
+        assert "the hunt cannot pass: 2 of 3 seeds" in out

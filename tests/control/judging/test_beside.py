@@ -48,4 +48,4 @@ def test_what_cannot_be_judged_on_the_way_is_said_once(tmp_path: Path) -> None:
     eventually(lambda: bool(said), "it ends, because there is no run")
     beside.close()
     assert len(said) == 1
-    assert said[0].startswith("no early end: ")
+    assert said[0].startswith("the live check crashed, ")

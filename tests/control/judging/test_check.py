@@ -222,7 +222,7 @@ def test_run_is_judged_by_its_own_level_unless_told(
     run = create_run(tmp_path, resolve({"workload": "list-append", "seed": 1}))
     run.history.write_text(SKEWED)
     check_paths([str(run.path)], tmp_path, reading(), as_json=False)
-    assert "transactions  INVALID  not strict-serializable: G2-item" in capsys.readouterr().out
+    assert "transactions: not strict-serializable: G2-item" in capsys.readouterr().out
     check_paths([str(run.path)], tmp_path, reading(level="snapshot-isolation"), as_json=False)
     assert "transactions  valid    snapshot-isolation" in capsys.readouterr().out
 
@@ -254,7 +254,7 @@ def test_a_value_that_nobody_wrote_may_have_been_there_at_the_start(
     check_paths([str(path)], tmp_path, reading(model="register", initial=initial), as_json=False)
     out = capsys.readouterr().out
     assert "Value that was never written: process 0 read 9" in out
-    assert ("set it with --initial JSON" in out) is hinted
+    assert ("declare it with --initial JSON" in out) is hinted
 
 
 def test_the_name_that_maelstrom_gives_a_workload_leads_to_ours() -> None:

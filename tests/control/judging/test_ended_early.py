@@ -15,4 +15,4 @@ def test_what_was_lost_may_only_be_missing_in_stale_reads(kind: str, is_told: bo
     hint = ended_early({main.name: result}, main)[main.name].hint
     assert hint is not None
     assert hint.startswith("look")
-    assert ("; what is lost here may only be missing in stale reads" in hint) is is_told
+    assert ("; the values reported as lost may still exist" in hint) is is_told

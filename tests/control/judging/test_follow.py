@@ -104,7 +104,7 @@ def test_file_that_is_replaced_is_judged_as_it_ends(
         path.write_text(STALE)
 
     assert followed(done(7, "write", 5) + done(7, "read", 5), {2: replace})[0] == 1
-    assert "is judged at its end" in capsys.readouterr().err
+    assert "will be checked once it is complete" in capsys.readouterr().err
 
 
 def test_writer_is_seen_while_it_has_the_file_open(tmp_path: Path) -> None:

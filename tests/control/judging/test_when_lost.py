@@ -38,13 +38,14 @@ def summary(faults: Sequence[FaultEvent], *, per_key: bool = False) -> str:
 @pytest.mark.parametrize("per_key", [False, True])
 def test_loss_during_one_kind_of_fault_is_timed_from_its_beginning(per_key: bool) -> None:
     said = (
-        "3 lost; all 3 lost were acknowledged 0.0 to 2.8 s after the beginning of a partition fault"
+        "3 lost; all 3 lost writes were acknowledged 0.0 to 2.8 s "
+        "after the beginning of a partition fault"
     )
     assert summary(fault(1, "partition", 4.0, 9.0), per_key=per_key) == said
 
 
 def test_loss_before_a_fault_is_timed_back_from_it() -> None:
-    said = "3 lost; all 3 lost were acknowledged 0.2 to 3.0 s before a power fault"
+    said = "3 lost; all 3 lost writes were acknowledged 0.2 to 3.0 s before a power fault"
     assert summary([*fault(1, "kill", 1, 2), *fault(2, "power", 7, 8)]) == said
 
 

@@ -108,7 +108,7 @@ def test_the_job_for_such_a_project_has_no_kills_and_needs_no_docker(labrys):
     Path("labrys.yaml").write_text(f"{{system: maelstrom, system_options: {{bin: {NODE}}}}}")
     code, _, said = labrys("new --ci gitlab")
     assert code == 0
-    assert f"the job has to build {NODE}" in said
+    assert f"add a step to the CI job that builds {NODE}" in said
     suite = Path("labrys-nightly.yaml").read_text()
     assert "env: [sim, local]" in suite
     assert "faults: [partition, pause]" in suite

@@ -40,7 +40,7 @@ def test_real_nodes_that_use_a_service_are_valid_under_faults_and_drawn(tmp_path
     run = run_of(tmp_path, NODE, "--fault-plan", plan, "--time-limit", "2", "--op-timeout", "3")
     out = run.end()
     assert run.process.returncode == 0, out
-    assert "partition had nothing to hit: the nodes sent each other no message" in out
+    assert "partition had no effect, because the nodes sent no messages" in out
     assert (run.directory / "nodes/n0/log").read_text().count("I am n0 of ['n0', 'n1']") == 2
     assert not run.processes()
     diagram = diagram_of(run)
@@ -79,7 +79,7 @@ def test_simulated_nodes_show_doubled_requests_and_do_so_again(tmp_path):
     run = run_of(tmp_path, f"{NODE} leader", *words, "--concurrency", "2")
     out = run.end()
     assert run.results()["checkers"]["linearizable"]["verdict"] == "invalid", out
-    assert not any("not the stored run" in note for note in diagram_of(run)["notes"])
+    assert not any("not show the stored run" in note for note in diagram_of(run)["notes"])
 
 
 @pytest.mark.nightly

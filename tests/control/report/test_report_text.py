@@ -178,7 +178,7 @@ def test_lanes_that_do_not_fit_lose_their_past_and_keep_the_rejected_op(tmp_path
     drawn = "\n".join(story(data, data.anomalies[0], width=50))
     assert "[X:r→1201]" in drawn
     assert "[1:w 1201]" not in drawn
-    assert "other operations of the window are left out" in drawn
+    assert "other operations in this time range are not shown" in drawn
     lanes = [line for line in drawn.splitlines() if " process " in line.partition("[")[0]]
     assert max(map(len, lanes)) <= 50
 

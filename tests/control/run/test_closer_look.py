@@ -225,7 +225,7 @@ def test_pdb_opens_before_the_first_line(killed, monkeypatch, capsys, until, sta
     monkeypatch.setattr(sys, "stdin", io.StringIO(commands))
     told, text = looked(killed, until=until, debug="n1")
     assert f"n1 {state}\n" in text
-    assert f"before the first line of start {start} of n1, which began at " in text
+    assert f"before the first line of n1's program (start number {start}, at " in text
     printed = capsys.readouterr().out
     assert "node.py(1)<module>()" in printed.splitlines()[0]
     assert "'SOCK_DGRAM'" in printed
@@ -236,7 +236,7 @@ def test_raftkv_is_debugged_from_where_it_opens_its_storage(stale, monkeypatch, 
     monkeypatch.setattr(sys, "stdin", io.StringIO("break Engine.start\ncontinue\nquit\n"))
     monkeypatch.setattr("builtins.input", lambda prompt: sys.stdin.readline())
     told, text = looked(stale, until="0.01", debug="n2")
-    assert "before the first line of start 1 of n2, which began at 0.0" in text
+    assert "before the first line of n2's program (start number 1, at 0.0" in text
     assert re.search(r"\)open_storage\(\).*\)start\(\)", capsys.readouterr().out, re.DOTALL)
     assert told.difference is None
 
@@ -251,7 +251,7 @@ def test_raftkv_that_waits_for_the_disk_in_its_start_is_replayed_again(tmp_path,
     run = stored(tmp_path, nodes=3, time_limit=1.2, rate=5, fault_plan=[disk, KILLS[0]])
     monkeypatch.setattr("builtins.input", lambda prompt: "quit")
     told, text = looked(run, until="+0.9", debug="n1")
-    assert "before the first line of start 2 of n1" in text
+    assert "before the first line of n1's program (start number 2," in text
     assert text.count("stopped ") == 1
     assert told.difference is None
 
@@ -268,7 +268,7 @@ def test_a_node_that_never_starts_again_is_refused_with_its_last_start(tmp_path)
 def test_gdb_opens_before_main(tmp_path, start):
     run = native(tmp_path, start=start, fault_plan=KILLS)
     printed = in_gdb(run, "+0.33", "break open_store\nbreak listen\nc\nbt\nc\ndelete\ncontinue\n")
-    assert "before the first line of start 3 of n1" in printed  # the second never ran
+    assert "first line of n1's program (start number 3," in printed  # the second never ran
     assert re.search(r"#0 +open_store .*\n#1 .* in main \(", printed)
     assert re.search(r"Breakpoint 3, .*listen ", printed)
     assert "replay     identical to" in printed
@@ -305,7 +305,7 @@ def test_a_replay_that_differs_says_so_in_its_output_its_exit_code_and_its_page(
         )
         assert done.return_value == 3
         assert "history.jsonl from line 1 on" in json.loads(done.stdout)["difference"]
-        assert "This is not the stored run" in (copy.path / "diagram.html").read_text()
+        assert "does not show the stored run" in (copy.path / "diagram.html").read_text()
 
 
 @pytest.mark.parametrize(
@@ -318,7 +318,7 @@ def test_a_replay_that_differs_says_so_in_its_output_its_exit_code_and_its_page(
         ("--since 1", "add --diagram"),
         ("--debug n1", "add --until TIME"),
         ("--until 0.1 --debug n9", "n9"),
-        ("--until 0.1 --debug n1 --json", "not with --json"),
+        ("--until 0.1 --debug n1 --json", "cannot be used with --json"),
         ("--diagram --env netns", "leave out --env"),
         ("--until 0.1 --count 2", "leave out --count"),
     ],

@@ -108,7 +108,7 @@ def test_a_sound_store_is_valid_until_its_run_is_cut_short(run, capsys, monkeypa
 
     code, said = checked(outcome, capsys, initial="77")
     assert code == 2
-    assert "--initial: a run is read as its workload recorded it" in said
+    assert "--initial: only for history files, not for runs" in said
 
     whole = outcome.run.history.read_text()
     outcome.run.history.write_text("".join(whole.splitlines(keepends=True)[:-1]))

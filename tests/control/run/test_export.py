@@ -97,7 +97,7 @@ def test_html_is_the_report(run: Path, capsys: pytest.CaptureFixture[str], tmp_p
     ("words", "code", "expected"),
     [
         (["--format", "edn", "--json"], 2, "add --output FILE"),
-        (["--format", "trace", "--key", "k1"], 2, "only with --format edn"),
+        (["--format", "trace", "--key", "k1"], 2, "requires --format edn"),
         (["--format", "edn", "--key", "k99"], 2, "has no operation on this key"),
         (["--format", "svg"], 2, "edn"),
         ([], 2, "--format"),

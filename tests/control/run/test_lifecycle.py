@@ -372,7 +372,7 @@ def test_interruption_of_the_report_leaves_only_that_out(
     outcome = rig.run()
     assert outcome.exit_code == 0
     assert outcome.run.read_results() == outcome.results
-    assert any(line.startswith("no report: interrupted") for line in rig.said)
+    assert any(line.startswith("interrupted before the report") for line in rig.said)
 
 
 def test_recheck_command_names_the_run_from_any_folder(

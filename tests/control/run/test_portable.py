@@ -200,7 +200,7 @@ def test_without_its_project_a_run_has_the_python_files_of_its_test(project, mon
     before = sorted(run.path.rglob("*"))
     assert find_system(run.spec_as_it_was().system).port == 7
     spec, (said,) = repeated(run)
-    assert said.startswith("with the run's copies of its Python files")
+    assert said.startswith("using the Python files stored with the run")
     assert Path(spec.system).with_name("service.py").read_text() == FILES["tests/service.py"]
     assert from_here(read_run(run.path)).results.rerun == f"labrys test {run.path}/test.yaml"
     (run.path / "shrunk.yaml").write_text("system: ./tests/db.py")
@@ -243,7 +243,7 @@ def test_a_program_that_is_missing_is_named_with_the_commit_that_has_it(project,
     head = commit()
     run = installed(system_options={"upload": "../bin/db"})
     Path("bin/db").unlink()
-    assert repeated(run)[1][0].startswith("missing here, though the run used it: bin/db; build")
+    assert repeated(run)[1][0].startswith("cannot find bin/db, which the original run used")
     run = without_project(run, project, monkeypatch)
     with pytest.raises(UsageError, match=f"needs bin/db, .* in a checkout of commit {head[:10]}"):
         repeated(run)
@@ -326,7 +326,7 @@ def test_an_override_moves_with_its_compose_file(project, monkeypatch):
     files = [renamed / "compose.yaml", renamed / "compose.override.yaml"]
     assert repeated(run)[0].compose == [*map(str, files)]
     files[1].unlink()
-    with pytest.raises(UsageError, match=r"needs .*/compose.override.yaml, which is not here"):
+    with pytest.raises(UsageError, match=r"needs .*/compose.override.yaml, which was not found"):
         repeated(run)
 
 

@@ -73,7 +73,9 @@ def test_an_invalid_run_whose_replay_is_not_says_what_to_do(ended_early: RunDire
     results = ended_early.read_results() or {}
     assert after_invalid(ended_early, results, 1).startswith("invalid again")
     said = after_invalid(ended_early, results, 0)
-    assert said.startswith(f"not invalid this time, but {ended_early.path} was: linearizable: ")
+    assert said.startswith(
+        f"the replay did not reproduce the failure of {ended_early.path}: linearizable: "
+    )
     assert said.endswith(f"labrys replay {ended_early.path} --count 10")
     assert ".. " not in said
 

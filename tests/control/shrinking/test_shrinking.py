@@ -481,7 +481,7 @@ def test_a_broken_promise_is_shrunk_to_a_spec_that_breaks_it_again(
     assert told["after"]["operations"] < told["before"]["operations"]
     page = Path(told["diagram"]).read_text()
     assert "kill of n1" in page
-    assert "This is not the stored run" not in page
+    assert "does not show the stored run" not in page
     assert [line for line in told["story"] if " kill: n1" in line and " (killed)" in line]
     assert (tmp_path / "latest").resolve() == Path(told["path"])
     assert (Path(told["path"]) / "report.html").exists()
@@ -640,7 +640,7 @@ def test_a_signal_keeps_the_smallest_so_far(
     assert [*tmp_path.glob("*/*Z-*")] == [(tmp_path / "latest").resolve()]
     assert "2 tries" in (told := capsys.readouterr().out)
     assert "interrupted: this is the smallest test so far" in told
-    assert ("no report; to draw it" in told) is is_long
+    assert ("no report was written; to create it" in told) is is_long
     assert (tmp_path / "latest/report.html").exists() is not is_long
     assert len(list(tmp_path.glob("*/*Z-*/shrunk.yaml"))) == 1
 
@@ -657,7 +657,7 @@ def test_tries_whose_processes_die_are_told(
     monkeypatch.setattr(RunDirectory, "spec", lambda run: spec)
     monkeypatch.setattr("labrys.control.run.attempt.fetch_for", lambda spec: os._exit(7))
     monkeypatch.setattr(lifecycle._Run, "set_up", lambda run: os._exit(7))
-    with pytest.raises(MachineError, match="no try came to a verdict"):
+    with pytest.raises(MachineError, match="every attempt ended without a verdict"):
         shrink_and_print(str(torn[0].path), tmp_path, tries=6, seconds=600, jobs=2, as_json=False)
     told = capsys.readouterr().err
     tries = 6 + (env == "sim")  # there the first ends at the failure
@@ -677,7 +677,7 @@ def test_a_run_that_does_not_fail_again_is_told(
     (other.path / "test.yaml").write_text(text.replace("bug: lose-tail", "bug: null"))
     code = shrink_and_print(str(other.path), tmp_path, tries=2, seconds=600, jobs=1, as_json=False)
     assert code == 3
-    assert "did not fail in this way again, with 3 tries" in capsys.readouterr().err
+    assert "could not reproduce the failure with 3 tries" in capsys.readouterr().err
 
 
 def test_evidence_stays_at_the_node_to_which_its_client_had_moved(tmp_path: Path) -> None:

@@ -25,7 +25,7 @@ def test_luck_is_the_share_of_splits_that_are_as_unequal(count: int) -> None:
 
 
 def test_conclusion_says_when_more_runs_are_needed() -> None:
-    assert conclusion(5, 0, 5).startswith("the change makes the difference: the probability")
+    assert conclusion(5, 0, 5).startswith("the setting affects the failure rate: the probability")
     assert conclusion(2, 0, 5).endswith("run more seeds with --count 10")
     assert conclusion(2, 2, 5) == "the change does not help"
 
@@ -74,7 +74,7 @@ def test_both_run_by_turns_with_the_same_seeds(
         (8, 0, (0, 8), "no conclusion: 0 of the tests and 8 of the controls"),
         (4, 0, (0, 4), "no conclusion"),
         (1, 1, (7, 0), "no conclusion"),
-        (8, 0, (0, 1), "the change makes the difference"),
+        (8, 0, (0, 1), "the setting affects the failure rate"),
         (3, 4, (1, 1), "the change does not help"),
     ],
 )

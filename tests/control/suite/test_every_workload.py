@@ -64,7 +64,7 @@ def test_one_invalid_run_is_the_exit_code_and_json_tells_each(tmp_path: Path) ->
         (("--leave-cluster",), "--leave-cluster: not with --workload all"),
         (
             ("--name", "x"),
-            "--workload all: cannot be used with --name: each run has the name of its workload",
+            "--workload all: cannot be used with --name: each run is named after its workload",
         ),
         (("--operations", "[]"), "--workload all: cannot be used with --operations"),
         (("--option", "colour=red"), "unknown option 'colour'"),

@@ -136,7 +136,7 @@ def test_long_names_stay_folders_and_stay_apart(tmp_path: Path) -> None:
         ("include: {nodes: 3}", "1: include: write a list such as"),
         ("include: [kill]", "1: include[0]: write a mapping of keys to values, not 'kill'"),
         ("matrix: {env: sim}", "1: matrix.env: write a list of values such as [sim]"),
-        ("matrix: {env: []}", "1: matrix.env: an empty list leaves no test"),
+        ("matrix: {env: []}", "1: matrix.env: an empty list produces no tests"),
         ("matrix: {}", " defines no test"),
         ("name: empty", " defines no test"),
         ("", " is empty"),
@@ -180,7 +180,7 @@ def test_matrix_without_an_end_is_refused(tmp_path: Path) -> None:
     numbers = list(range(1, 12))
     text = f"matrix: {{{', '.join(f'{f}: {numbers}' for f in ('rate', 'seed', 'concurrency'))}, "
     text += f"op_timeout: {numbers}}}"
-    assert f"14641 tests are too many; at most {CELLS_MAX}" in refused(tmp_path, text)
+    assert f"14641 tests, but the limit is {CELLS_MAX}" in refused(tmp_path, text)
 
 
 @pytest.mark.parametrize("name", ["pull-request", "nightly"])

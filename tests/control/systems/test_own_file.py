@@ -486,7 +486,7 @@ def test_names_that_cannot_be_are_refused(tmp_path: Path, name: str) -> None:
 
 @pytest.mark.parametrize("name", ["json", "requests"])
 def test_modules_that_others_import_are_not_hidden(tmp_path, name):
-    with pytest.raises(UsageError, match=f"{name}.py would hide"):
+    with pytest.raises(UsageError, match=f"{name}.py would shadow"):
         write(name, tmp_path)
     assert not [*tmp_path.iterdir()]
 

@@ -210,7 +210,7 @@ def test_a_history_that_is_too_large_is_not_drawn(
     monkeypatch.setattr(viewer, "HISTORY_BYTES_MAX", 100)
     answer = client.get(f"/run/{DIED}")
     assert answer.status_code == 413
-    assert "too much for a page" in answer.text
+    assert "too large for the viewer" in answer.text
 
 
 def test_suites_are_linked_to_their_pages(client: TestClient, runs: Runs) -> None:

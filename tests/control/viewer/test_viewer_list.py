@@ -50,7 +50,7 @@ def test_every_folder_is_listed_as_what_it_is(runs: Runs) -> None:
     assert found[INVALID].reason.startswith("linearizable: key k15: read→201 cannot be explained")
     assert found[TORN].reason.startswith("results.json is damaged: ")
     assert "died" in found[DIED].reason
-    assert "nothing is recorded yet" in found[NEW].reason
+    assert "the run has just started" in found[NEW].reason
     assert found[BARE].reason.endswith("there is no test.yaml")
 
 
@@ -128,7 +128,7 @@ def test_results_that_are_too_large_are_not_read(
     monkeypatch.setattr(entries, "RESULTS_BYTES_MAX", 1_000)
     entry = by_id(Catalogue(runs.root))[VALID]
     assert entry.state is State.DAMAGED
-    assert "too large for a list" in entry.reason
+    assert "too large to load" in entry.reason
 
 
 @pytest.mark.parametrize(

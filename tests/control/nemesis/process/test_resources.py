@@ -184,7 +184,7 @@ def test_all_faults_are_those_that_can_be_had_and_the_others_are_told(
         "cannot limit the memory of a node; use --env docker, or --faults kill",
         "--faults all: left out reset, which does not work with --env netns: n1: cannot abort "
         "connections",
-        "--faults all: trying each fault on empty nodes",
+        "--faults all: checking which faults work in this environment",
     ]
     named = resolve({"faults": ["kill", "oom"], "env": "netns", "seed": 1})
     with pytest.raises(UsageError, match="--faults oom: not available with --env netns"):

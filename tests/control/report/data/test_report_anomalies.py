@@ -86,7 +86,7 @@ def test_window_carries_its_past(tmp_path: Path) -> None:
     assert anomaly.origin.state == "1"
     assert anomaly.origin.op is not None
     assert data.ops.label[anomaly.origin.op] == "w 1"
-    assert any("began with state 1, set by 0 w 1" in line for line in story(data, anomaly))
+    assert any("starts in state 1, set by 0 w 1" in line for line in story(data, anomaly))
 
 
 def test_what_is_copied_is_a_history_that_labrys_check_finds_invalid(

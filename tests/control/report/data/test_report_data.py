@@ -332,7 +332,7 @@ def test_an_error_of_the_rig_is_told_whole_and_its_first_line_above(tmp_path: Pa
 def test_a_run_that_goes_on_is_told_as_running(tmp_path: Path) -> None:
     run = make_run(tmp_path / "run", operation_count=50)
     (run / "results.json").unlink()
-    assert "stopped before it was judged" in report_data(read_run(run)).cause
+    assert "stopped before it was checked" in report_data(read_run(run)).cause
     (run / "history.jsonl").unlink()
     recorder = Recorder(run / "history.jsonl")
     try:

@@ -86,7 +86,10 @@ def test_a_fault_that_is_pinned_falls_at_its_place_without_the_others(tmp_path):
 def test_without_maintenance_the_run_ends_after_its_writes_and_is_unknown(tmp_path):
     outcome = played(spec_of("right", "kill", {"within_writes": 20}), tmp_path)
     assert [at["maintenance"] for at in events_of(outcome)] == [{}]
-    assert "no kill fell at maintenance" in outcome.results["checkers"]["coverage"]["summary"]
+    assert (
+        "no kill fault was triggered by the event maintenance"
+        in outcome.results["checkers"]["coverage"]["summary"]
+    )
     assert outcome.results["verdict"] == "unknown"
 
 

@@ -152,7 +152,7 @@ def test_a_power_failure_and_the_copy_of_the_data_do_not_follow_a_link(host: Pat
         machine = simulated.machine()
         machine.cut_power()
         assert machine.restore_power(volume.LOSE, "seed")["lost_names"] == 0
-        with pytest.raises(ClusterError, match="a link leads out of the node's files"):
+        with pytest.raises(ClusterError, match="a symbolic link points outside the node's files"):
             _simulated(machine, machine.data_dir, float("inf"), is_raftkv=False)
 
 
