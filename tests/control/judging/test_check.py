@@ -224,7 +224,7 @@ def test_run_is_judged_by_its_own_level_unless_told(
     check_paths([str(run.path)], tmp_path, reading(), as_json=False)
     assert "transactions: not strict-serializable: G2-item" in capsys.readouterr().out
     check_paths([str(run.path)], tmp_path, reading(level="snapshot-isolation"), as_json=False)
-    assert "transactions  valid    snapshot-isolation" in capsys.readouterr().out
+    assert "transactions (valid): snapshot-isolation" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

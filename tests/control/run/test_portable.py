@@ -258,7 +258,7 @@ def test_damaged_records_leave_what_earlier_releases_kept(project, monkeypatch, 
     assert repeated(run)[1] == []
     assert "notice: tested.json is damaged" in run_page(run.path)
     run = without_project(run, project, monkeypatch)
-    with pytest.raises(UsageError, match=r"not here, .*portable_lib.* the folder of its project"):
+    with pytest.raises(UsageError, match=r"was run in: .*portable_lib.* the folder of its project"):
         run.spec()
 
 
