@@ -117,7 +117,7 @@ def after_invalid(
         return ". ".join(filter(None, [f"failed, so it says nothing about {run.path}", since]))
     why = reason(results).rstrip(".")
     doubt = (
-        f"{since}. Timing also differs in each replay;"
+        f"{since}. That may be the cause; otherwise,"
         if changed
         else "Timing differs in each replay;"
     )
