@@ -295,7 +295,7 @@ class _Halt:
         if self.awaited is not None and machine.process is not None:
             self.awaited = None
             self._say(
-                f"debugger   stopped before the first line of {machine.name}'s program (start "
+                f"debugger   paused before the first line of {machine.name}'s program (start "
                 f"number {machine._lives}, at {seconds(machine._born_ns)} s)"
             )
             machine.process._debug_start(session)

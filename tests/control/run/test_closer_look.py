@@ -259,7 +259,7 @@ def test_raftkv_that_waits_for_the_disk_in_its_start_is_replayed_again(tmp_path,
 def test_a_node_that_never_starts_again_is_refused_with_its_last_start(tmp_path):
     kill = KILLS[0] | {"at_s": 0, "hold_s": 5, "plan": {"targets": "one", "nodes": ["n5"]}}
     run = stored(tmp_path, nodes=5, bug="stale-read", time_limit=5, fault_plan=[kill])
-    with pytest.raises(UsageError, match=r"--debug n5: it is down at .* give --until 0\.0"):
+    with pytest.raises(UsageError, match=r"--debug n5: the node is down at .* use --until 0\.0"):
         looked(run, until="+0.01", debug="n5")
 
 

@@ -113,7 +113,7 @@ def test_a_difference_names_what_has_changed_since_then(runs_dir: Path, tmp_path
     other.history.write_text("{}\n" + other.history.read_text().partition("\n")[2])
     assert compared(run, other) == (
         f"differs from {run.path}: history.jsonl from line 1 on. "
-        "labrys, Python, all packages and the program are the same"
+        "labrys, Python, all packages and the program are the same as in the original run"
     )
     results = other.read_results() or {}
     versions = {**results["versions"], "Python": "2.7", "a-package": "1.0"}
