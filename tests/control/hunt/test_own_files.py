@@ -113,7 +113,7 @@ def test_used_files_and_neighbours_are_sent_but_nothing_private(
     names = {os.path.relpath(file, tmp_path) for file in own.tree.files if str(tmp_path) in file}
     assert names == {*FILES, *sent, "mine/link"} - {"mine/.env"}
     assert not [file for file in own.tree.files if file.startswith((sys.base_prefix, "/usr/"))]
-    assert "although the test reads ./.env" in [*own.lines()][-1]
+    assert "but the test reads ./.env" in [*own.lines()][-1]
 
 
 def test_too_much_is_refused_before_anything_runs(
