@@ -119,7 +119,7 @@ def test_what_has_no_effect_is_said(labrys):
     line = "maelstrom test --bin NODE -w echo --node-count 1 --topology line --nemesis partition"
     _, (spec,), said = labrys(line, codes=[0])
     assert spec.fault_kinds == ()
-    assert "--topology: has no effect on echo\n--nemesis partition: left out" in said
+    assert "--topology: has no effect on echo\n--nemesis partition: ignored" in said
 
 
 def test_a_test_is_repeated_until_it_is_not_valid(labrys):
