@@ -2,7 +2,7 @@
 
 import os
 import shlex
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Final
@@ -48,21 +48,13 @@ class _Stored(msgspec.Struct, frozen=True):
 _stored = msgspec.json.Decoder(_Stored)
 
 
-def with_changes(
-    summary: Summary, folder: Path, renamed: Mapping[str, str] | None = None
-) -> Summary:
-    """Return the summary of the suite in `folder` with what changed since earlier ones.
-
-    `renamed` maps the former names of tests to their current names.
-    """
+def with_changes(summary: Summary, folder: Path) -> Summary:
+    """Return the summary of the suite in `folder` with what changed since earlier ones."""
     now = [
         Past(run.cell, run.verdict, run.path, run.interrupted, run.expected) for run in summary.runs
     ]
     earlier = dict(islice(_earlier(summary, folder), EARLIER_MAX))
-    runs = (
-        (home.name, [_placed(_renamed(run, renamed or {}), home) for run in old.runs])
-        for home, old in earlier.items()
-    )
+    runs = ((home.name, [_placed(run, home) for run in old.runs]) for home, old in earlier.items())
     return msgspec.structs.replace(
         summary,
         changes=changes([_placed(run, folder) for run in now], runs),
@@ -130,10 +122,6 @@ def _earlier(summary: Summary, folder: Path) -> Iterator[tuple[Path, _Stored]]:
         if not is_other_shard and (old.shard == "1/1" or file.parent.name not in merged):
             yield file.parent, old
         merged.update(old.merged)
-
-
-def _renamed(run: Past, renamed: Mapping[str, str]) -> Past:
-    return msgspec.structs.replace(run, cell=renamed.get(run.cell, run.cell))
 
 
 def _placed(run: Past, folder: Path) -> Past:

@@ -7,8 +7,7 @@ import pytest
 from tests.control.suite.suite_files import ROOT, read, refused
 
 from labrys.control.spec.spec import read_spec
-from labrys.control.suite.cells import CELLS_MAX, named, read_suite
-from labrys.control.suite.plan import Shard, passes
+from labrys.control.suite.cells import CELLS_MAX, read_suite
 
 
 def test_a_suite_is_named_after_its_file_and_takes_times_as_the_flags_do(tmp_path: Path) -> None:
@@ -196,17 +195,3 @@ def test_file_in_the_documentation_can_be_read(tmp_path: Path) -> None:
     suite = read(tmp_path, text)
     assert {cell.spec.env for cell in suite.cells} == {"sim", "docker"}
     assert [cell.weight for cell in suite.cells if cell.name == "lease-reads"] == [2]
-
-
-def test_a_one_node_test_is_named_so_and_keeps_its_former_name_and_seeds(tmp_path: Path) -> None:
-    fields = "test: {system: postgres, env: netns, workload: register}\n"
-    suite = read(tmp_path, fields + "matrix: {faults: [kill]}")
-    (cell,) = suite.cells
-    former = "register-kill-netns-5"
-    assert cell.name == cell.spec.name == "register-kill-netns-1"
-    assert named(suite.cells, [former]) == (cell,)
-    assert suite.current_names([former, "other"]) == [cell.name, "other"]
-    (explicit,) = read(tmp_path, fields + f"include: [{{name: {former}}}]").cells
-    assert explicit.name == former
-    (runs,) = passes([cell, explicit], 1, count=1, shard=Shard(1, 1), owed=())
-    assert runs[0].seed == runs[1].seed

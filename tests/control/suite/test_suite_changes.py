@@ -49,11 +49,3 @@ def test_earlier_suites_are_found_beside_this_one(tmp_path: Path) -> None:
     assert compared.compare is not None
     assert compared.compare.startswith("labrys compare ")
     assert compared.compare.endswith("runs/a/20260101T000000Z-8817")
-
-
-def test_a_renamed_test_is_compared_with_its_earlier_result(tmp_path: Path) -> None:
-    (old := tmp_path / "20260101T000000Z-1").mkdir()
-    write_summary(summary(result("a-5")), old)
-    own = tmp_path / "20260102T000000Z-1"
-    (change,) = with_changes(summary(result("a-1", INVALID)), own, {"a-5": "a-1"}).changes
-    assert change.told == f"a-1: valid in {old.name}, now INVALID"
