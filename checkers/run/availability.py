@@ -213,9 +213,11 @@ class _Availability:
         summary = "nothing was tried" if not main.ops else f"{main.answered_rate:.1%} answered"
         findings: tuple[Finding, ...] = ()
         if worst is not None:
-            told = f"worst second {worst.ok} ok of {worst.ops}"
+            told = f"{worst.ok} of {worst.ops} succeeded in the worst second"
             summary += f", {told}"
-            findings = (worst.ends.finding(f"{told}, from {worst.number} s on", kind="outage"),)
+            findings = (
+                worst.ends.finding(f"{told}, which began at {worst.number} s", kind="outage"),
+            )
         if self._why_not_healed is not None:
             return CheckResult(
                 Verdict.UNKNOWN,

@@ -1,5 +1,6 @@
 """`labrys test`: run one test."""
 
+import gc
 from pathlib import Path
 from typing import Any
 
@@ -109,6 +110,7 @@ def test(
             click.echo(f"--workload {spec.workload}, because {what}", err=as_json)
     from labrys.control.run.command import run_and_print
 
+    gc.freeze()  # Otherwise Python searches all imported modules for garbage before it exits.
     return run_and_print(
         spec, runs_dir, leave_cluster=leave_cluster, as_json=as_json, to_the_end=to_the_end
     )

@@ -25,6 +25,7 @@ from labrys.workloads.generator.context import CLIENTS_MASK, Context
 _WORKERS_PER_OBJECT: Final = 5
 _HOT_MIN: Final = 2
 _ORDERS_MAX: Final = 1_000
+"""Clients move to a new object before its writes have more possible orders than this."""
 _IN_FLIGHT_MAX: Final = 4
 """The most writes at once on a service that has only one object, which cannot be replaced."""
 _WRITE_SHARE: Final = 0.6

@@ -74,8 +74,8 @@ def _with_events(
     if coverage.verdict is not Verdict.VALID:
         return coverage
     if not missing:
-        told = ", ".join(f"{kind} at {event} {count}" for (kind, event), count in came.items())
-        summary = coverage.summary + (f"; at events: {told}" if told else "")
+        told = ", ".join(f"{kind} by {counted(n, f'{at} event')}" for (kind, at), n in came.items())
+        summary = coverage.summary + (f"; triggered: {told}" if told else "")
         return msgspec.structs.replace(coverage, summary=summary)
     never = (f"no {kind} fault was triggered by the event {event}" for kind, event in missing)
     return CheckResult(
@@ -90,6 +90,6 @@ def _with_events(
 
 
 def _never(kind: str, event: str, waits: int) -> Finding:
-    why = f"{counted(waits, 'fault')} waited in vain" if waits else "the run ended before its turn"
+    why = f"{counted(waits, 'fault')} waited for it" if waits else "the run ended too early"
     data = {"kind": kind, "event": event}
-    return Finding(f"{kind}: the event {event} never came: {why}", data=data, kind="no-effect")
+    return Finding(f"{kind}: no {event} event was seen; {why}", data=data, kind="no-effect")

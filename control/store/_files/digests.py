@@ -63,7 +63,7 @@ def _differences(before: Sequence[Life], after: Sequence[Life]) -> Iterator[tupl
     """Yield for each life that differs by when it did, and the words for it."""
     old, new = ({(one.node, one.life): one.marks for one in run} for run in (before, after))
     for node, life in {**old, **new}:
-        name = f"{node}, life {life}"
+        name = f"{node}, incarnation {life}"
         if (node, life) not in old or (node, life) not in new:
             marks = {**old, **new}[node, life]
             where = "this run" if (node, life) in new else "that run"

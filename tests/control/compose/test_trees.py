@@ -99,7 +99,7 @@ def test_what_cannot_be_copied_is_refused(tmp_path, monkeypatch):
     with socket.socket(socket.AF_UNIX) as server:
         server.bind("socket")
     for path in (str(tmp_path / "socket"), "/", "/proc/self", "/dev/null"):
-        with pytest.raises(UsageError, match="a socket, a device or a folder of the running"):
+        with pytest.raises(UsageError, match="a socket, a device or a system folder of the host"):
             contents.at_path(path)
     monkeypatch.setattr(contents, "FOLDER_FILES_MAX", 1)
     with pytest.raises(UsageError, match="more than 1 GiB or 1 files"):

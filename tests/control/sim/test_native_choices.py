@@ -90,13 +90,13 @@ def life(node, number, *digests, from_s=0):
         ([life("n1", 1, *"abc"), life("n2", 1, *"abc")], None),
         (
             [life("n1", 1, *"abx"), life("n2", 1, *"axx")],
-            "n2, life 1, between call 1024 at 1.000 s and call 2048 at 2.000 s",
+            "n2, incarnation 1, between call 1024 at 1.000 s and call 2048 at 2.000 s",
         ),
         (
             [life("n1", 1), life("n2", 1, *"abc")],
-            "n1, life 1, between its start and call 1024 at 1.000 s",
+            "n1, incarnation 1, between its start and call 1024 at 1.000 s",
         ),
-        ([life("n1", 1, *"abc")], "n2, life 1, is only in that run"),
+        ([life("n1", 1, *"abc")], "n2, incarnation 1, is only in that run"),
     ],
 )
 def test_the_first_difference_is_the_earliest_of_all_nodes(after, words):

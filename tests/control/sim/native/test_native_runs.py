@@ -106,7 +106,7 @@ def test_a_run_repeats_and_a_replay_names_what_differs(spec_of, run):
     again = recorded_for(first.run, None)
     assert compared(first.run, run(again).run).startswith("identical")
     other = compared(first.run, run(msgspec.structs.replace(again, preempt_every=1)).run)
-    assert "first the system calls of n1, life 1, between its start and call " in other
+    assert "first the system calls of n1, incarnation 1, between its start and call " in other
     assert "Changed since then: threads" in other
     assert recorded_for(first.run, "netns").cores is None
 
@@ -182,7 +182,7 @@ def test_a_finding_that_the_seed_does_not_decide_is_not_called_repeatable(
     spec = spec_of(start=f"sh -c 'sleep $(cat {pace}); exec ./registers forgets'")
     hunted = Trial(spec, to_the_end=False).run(tmp_path / "runs", 1)
     assert hunted.is_repeatable is False
-    assert "n1, life 1" in hunted.difference
+    assert "n1, incarnation 1" in hunted.difference
 
 
 def test_clients_that_the_python_guest_refuses_move_to_the_kernel(spec_of, run):
