@@ -147,8 +147,8 @@ def _stalled(stall: Stall, what: str, promised_s: float | None) -> CheckResult:
     if length_s < promised_s:
         return CheckResult(Verdict.VALID, f"{says}; {promised_s:g} s are allowed", data=data)
     finding = Finding(
-        f"Stall: {says}; {len(stall.failed)} operations failed on these nodes, but progress is "
-        f"required within {promised_s:g} s.",
+        f"Stall: {says}; {len(stall.failed)} operations failed on these nodes. A stall may last "
+        f"at most {promised_s:g} s.",
         ops=(stall.failed[0], stall.failed[-1]),
         data={"anomaly": kinds.STALL, **facts},
         moment=stall.failed[-1],

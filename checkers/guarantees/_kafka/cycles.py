@@ -54,8 +54,10 @@ def look_for_cycles(done: Sequence[Steps], logs: Logs, tally: Tally) -> None:
 
 
 def _tell_of_future(records: Sequence[Record], send: Operation, tally: Tally) -> None:
-    says = f"whose transaction depends on {records[0].name}, before {client(send)} began to send "
-    says += f"that{began_at(send)} (G1c-realtime)"
+    says = (
+        f"which was produced from a read of {records[0].name}. But {client(send)} began to send "
+        f"{records[0].name} only later{began_at(send)} (G1c-realtime)"
+    )
     _tell(records, says, tally, send)
 
 

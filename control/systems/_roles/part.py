@@ -69,11 +69,7 @@ def among_others(own: type[ProcessSystem], process_name: str) -> type[ProcessSys
 
 def _runs(self: ProcessSystem, node: str) -> str | None:
     """The health of a program without a port, such as a worker."""
-    return (
-        None
-        if self.state(node) is State.RUNNING
-        else "the process is not running, and its role has no port for a health check"
-    )
+    return None if self.state(node) is State.RUNNING else "the process is not running"
 
 
 def _command(role: Role, serving: str, name: str) -> Callable[[Any, str], Sequence[object]]:

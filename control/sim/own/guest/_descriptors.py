@@ -58,7 +58,7 @@ def _name_of(raw: Any) -> int:
     """
     file: int = -1 if raw.closed else raw.fileno()
     if file in files and files[file].waits:
-        refuse("uses one buffered file of a socket or pipe in two threads at once")()
+        refuse("uses one buffered file object, such as sock.makefile(), in two threads at once")()
     return file
 
 

@@ -180,11 +180,11 @@ def test_all_faults_are_those_that_can_be_had_and_the_others_are_told(
     kinds = without_impossible(spec, said.append).fault_kinds
     assert {*kinds} == {*ALL} - {"oom", "reset"}
     assert sorted(said) == [
+        "--faults all: checking which faults work in this environment",
         "--faults all: left out oom, which does not work with --env netns: this environment "
         "cannot limit the memory of a node; use --env docker, or --faults kill",
         "--faults all: left out reset, which does not work with --env netns: n1: cannot abort "
         "connections",
-        "--faults all: checking which faults work in this environment",
     ]
     named = resolve({"faults": ["kill", "oom"], "env": "netns", "seed": 1})
     with pytest.raises(UsageError, match="--faults oom: not available with --env netns"):
