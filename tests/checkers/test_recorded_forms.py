@@ -52,6 +52,7 @@ def test_names_of_clients_and_of_the_nemesis_are_told_apart() -> None:
         ([1.5, 2, 2.5, 4], 500_000_000),
         ([f"2026-01-01T00:00:0{n}Z" for n in range(4)], 1_000_000_000),
         ([5, 6, 7, 8], 1),
+        ([1798437321.321907, 1798437321.331303, 1798437321.38983, 1798437321.393396], 9_396_000),
     ],
 )
 def test_times_may_be_seconds_or_dates_and_keys_numbers(times: list[object], first_ns: int) -> None:

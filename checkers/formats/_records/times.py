@@ -3,6 +3,7 @@
 import math
 import re
 from datetime import UTC, datetime, timedelta
+from decimal import Decimal
 from typing import Any, Final
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -11,6 +12,8 @@ _GO_ZONE: Final = re.compile(r" ([+-]\d{4}) \S+(?: m=\S+)?$")
 """How Go prints the end of a time: ` +0100 CET m=+0.25`."""
 _SLASHED: Final = re.compile(r"^(\d{4})/(\d\d)/(?=\d\d)")
 """A date as Go's `log` package writes it: `2026/01/31`."""
+_EXACT_BELOW: Final = 1e15
+"""Above this many nanoseconds, multiplying floats invents digits that the file does not have."""
 _FOREVER: Final = 9e18
 """Programs write the largest integer, or one near it, for a return that never came."""
 _NEVER_TEXTS: Final = ("0001-01-01", "inf", "+inf", "never", "∞")
@@ -21,7 +24,9 @@ def nanoseconds(time: Any, unit_ns: int) -> int:
     if type(time) is int:
         return time * unit_ns
     if type(time) is float and math.isfinite(time * 1e9):
-        return round(time * unit_ns)
+        if abs(product := time * unit_ns) < _EXACT_BELOW:
+            return round(product)
+        return round(Decimal(repr(time)) * unit_ns)
     if type(time) is not str:
         raise ValueError(f"not a time: {str(time)[:40]}")
     if time.isdecimal():
