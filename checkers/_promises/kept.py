@@ -38,8 +38,9 @@ EVENTUALLY_WITHIN_S: Final = 10.0
 _REFUSED_CHECK: Final = "refused-check"
 _NEVER_HELD: Final = "never-held"
 _UNDECLARED: Final = (
-    "if this error means that the service refused the call, make the client raise DefiniteError "
-    "for it (with JsonClient: refusals={STATUS: CODE})"
+    "if this error is a normal refusal, make the client raise DefiniteError for it (with "
+    "JsonClient: refusals={STATUS: CODE}); if it is a bug, add an @eventually method that asserts "
+    "success (see Outcomes in `labrys docs promise-reference`)"
 )
 _WHOLE_RESPONSE: Final = "the @creates method returned a whole response; return only the id"
 _HINTS: Final = {
@@ -213,7 +214,7 @@ class _Kept:
         for operation in self._unanswered.values():
             end = ended(operation)
             yield (
-                f"{with_object(operation)} got no response after the recovery; it ended with "
+                f"{with_object(operation)} kept failing after the recovery, with the error "
                 f"{error_code(end)}{_example(end)}",
                 _WHOLE_RESPONSE
                 if isinstance(operation.invoke.value.get(KEY), dict)

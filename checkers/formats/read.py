@@ -122,7 +122,10 @@ def detect(path: str | Path) -> str:
 
     if (table := _table.format_of(head)) is not None:
         return table
-    raise HistoryError(f"{path}: not one of the formats {', '.join(FORMATS)}")
+    raise HistoryError(
+        f"{path}: not one of the formats {', '.join(FORMATS)}; convert it to JSON Lines or CSV, "
+        "as `labrys docs history-formats` describes"
+    )
 
 
 def _detect_all(paths: Sequence[str | Path]) -> str:

@@ -37,8 +37,8 @@ _KEPT_MAX: Final = 1_000
 _HINTS: Final = {
     "whole": "let the run finish, and do not change its files",
     "ends": "see the logs of the nodes",
-    "keys": "see the errors of the final reads; a custom workload has to read all its keys in "
-    "final_generator",
+    "keys": "see the errors of the final reads; if you subclass Workload, its final_generator "
+    "must read every key",
     "nodes": "see the logs of these nodes; with a health check that writes, labrys can tell "
     "whether they have recovered",
     "writes": "see the errors of the final writes, and the logs of the nodes",

@@ -126,7 +126,8 @@ def test_method_without_an_answer_after_the_recovery_is_unknown(method):
     result = run.final(seconds=5).results()["promises"]
     assert result.verdict is Verdict.UNKNOWN
     assert f"{method}(" in result.summary
-    assert "no response after the recovery; it ended with http-500" in result.summary
+    assert "kept failing after the recovery, with the error http-500" in result.summary
+    assert "add an @eventually method" in result.hint
 
 
 class Jobs:
