@@ -7,6 +7,7 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import ALL, packages_for, possible
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
+from labrys.control.systems.file_names import is_file
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.set import Level
@@ -43,6 +44,9 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
             f"{name} sets allows_stale_reads, so workloads that support level=eventual do not "
             "check for stale reads"
         )
+    if chooses_faults and system.survives_faults is None and is_file(spec.system):
+        _, obstacles = possible(["power"], spec.env, spec.system, system)
+        found += [f"power failures are not tested: {why}" for why in obstacles.values()]
     if system.survives_faults is None or not chooses_faults:
         return found
     kinds = [kind for kind in ALL if packages[kind].refusal(system, {}) is None]

@@ -77,6 +77,16 @@ def test_the_first_lines_say_what_is_left_out(tmp_path):
     assert lines(resolve({"system": str(system)}), chooses_faults=False)[1:] == []
 
 
+def test_a_hunt_says_that_it_cannot_cut_the_power_without_a_data_dir(tmp_path):
+    with_data = resolve({"env": "sim", "system": system_with(tmp_path, "pass")})
+    assert lines(with_data, chooses_faults=True) == []
+    bare = tmp_path / "bare.py"
+    bare.write_text(SOURCE.format(members="pass").replace("def data_dir", "def _folder"))
+    spec = resolve({"env": "sim", "system": str(bare)})
+    assert lines(spec, chooses_faults=True) == ["power failures are not tested: Db has no data_dir"]
+    assert lines(spec, chooses_faults=False) == []
+
+
 @pytest.mark.parametrize(
     ("members", "message"),
     [
