@@ -307,7 +307,7 @@ def _lines(checked: Checked) -> list[str]:
     )
     head = f"{checked.path}: {checked.verdict.upper()}" + (f"  ({how})" if how else "")
     if isinstance(checked, _CheckedRun):
-        from labrys.control.run._diagnostics.conclusion import rechecked
+        from labrys.control.judging._failures.conclusion import rechecked
 
         results = Results(checked.verdict, checkers=checked.checkers, errors=checked.errors)
         return [head, *rechecked(results)]

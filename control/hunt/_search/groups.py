@@ -9,8 +9,8 @@ import msgspec
 from labrys.checkers.text import counted
 from labrys.control.hunt.trial import Hunted
 from labrys.control.judging._failures.causes import always_together
+from labrys.control.judging._failures.conclusion import from_current_folder
 from labrys.control.judging._failures.names import ERROR, is_among
-from labrys.control.run._diagnostics.conclusion import from_current_folder
 
 
 class Group(msgspec.Struct, frozen=True):
