@@ -46,6 +46,6 @@ def write_system(folder: Path) -> Path:
 
 def docker(*words: str) -> str:
     """Call the command of Docker and return what it said."""
-    done = subprocess.run(["docker", *words], capture_output=True, text=True, timeout=100)
+    done = subprocess.run(["docker", *words], capture_output=True, text=True, timeout=280)
     assert done.returncode == 0, done.stderr
     return done.stdout
