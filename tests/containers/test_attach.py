@@ -34,7 +34,7 @@ def names(store: str) -> Iterator[tuple[str, ...]]:
 def test_a_running_cluster_is_left_as_it_was(names: tuple[str, ...], tmp_path: Path) -> None:
     plan = [
         planned("kill", "n2", at_s=0.2, hold_s=2),
-        planned("delay", "n2", at_s=1, hold_s=8),  # seen only if it continues after the kill
+        planned("delay", "n2", at_s=1, hold_s=16),  # seen only if it continues after the kill
         planned("pause", "n3", at_s=4, hold_s=2),
         {"kind": "partition", "at_s": 4, "hold_s": 3, "options": {"shapes": ["halves"]}},
     ]

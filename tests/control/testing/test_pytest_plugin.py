@@ -502,5 +502,8 @@ def test_a_model_in_the_mark_of_a_marked_client_is_refused_with_its_line(session
         def test_run(): ...
     """)
     outcome.assert_outcomes(errors=2)
-    for line in ("3: labrys mark: leave out model=; Cards has marked", "6: * Workload.of(CLIENT,"):
+    for line in (
+        "3: labrys mark: leave out model=; Cards has decorated",
+        "6: * Workload.of(CLIENT,",
+    ):
         outcome.stdout.fnmatch_lines([f"labrys: error: test_*.py:{line}*"])
