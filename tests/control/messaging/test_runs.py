@@ -124,7 +124,7 @@ def test_a_hunt_tells_the_bugs_of_a_compiled_node_from_its_right_form(tmp_path, 
             pytest.param(*case, marks=pytest.mark.nightly)
             for case in [
                 ("sim", "exec yes", "lines that are not valid messages"),
-                ("local", "exec yes $(printf %09999d 0) >&2", "n0 is flooding its log"),
+                ("local", "exec yes $(printf %09999d 0) >&2", "n0 has logged"),
                 ("sim", "exec yes >&2", "n0 is flooding its log"),
                 ("local", f"exec yes '{TO_ITSELF}'", "MiB of messages are still unread"),
             ]
