@@ -122,7 +122,7 @@ def _lanes(data: ReportData, anomaly: Anomaly, width: int) -> list[str]:
         rows |= {entry.op for entry in way.rejected}
     if anomaly.cycle is not None:
         marks = {txn.op: txn.name for txn in anomaly.cycle.txns if txn.op is not None}
-    brief = anomaly.cycle is not None  # their records stand below
+    brief = anomaly.cycle is not None  # their records are printed below
     return lanes(data, sorted(rows), marks, anomaly.end, width, brief=brief)
 
 
