@@ -44,7 +44,8 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
             f"{name} sets allows_stale_reads, so workloads that support level=eventual do not "
             "check for stale reads"
         )
-    if chooses_faults and system.survives_faults is None and is_file(spec.system):
+    promises_power = system.survives_faults is None or "power" in system.survives_faults
+    if chooses_faults and promises_power and is_file(spec.system):
         _, obstacles = possible(["power"], spec.env, spec.system, system)
         found += [f"power failures are not tested: {why}" for why in obstacles.values()]
     if system.survives_faults is None or not chooses_faults:

@@ -85,6 +85,10 @@ def test_a_hunt_says_that_it_cannot_cut_the_power_without_a_data_dir(tmp_path):
     spec = resolve({"env": "sim", "system": str(bare)})
     assert lines(spec, chooses_faults=True) == ["power failures are not tested: Db has no data_dir"]
     assert lines(spec, chooses_faults=False) == []
+    listed = tmp_path / "listed.py"
+    listed.write_text(bare.read_text() + "    survives_faults = ['kill', 'power']\n")
+    said = lines(resolve({"env": "sim", "system": str(listed)}), chooses_faults=True)
+    assert "power failures are not tested: Db has no data_dir" in said
 
 
 @pytest.mark.parametrize(
