@@ -32,7 +32,7 @@ class MaintenanceRounds(TakingTurns):
         """Yield the whole script."""
         pace, progress = self._pace, self._pace.progress
         limit_ns = round(self._timetable.time_limit_s * SECOND_NS)
-        end_ns, oks_at_place = pace.now_ns + limit_ns, 0
+        end_ns, oks_at_place, has_rested = pace.now_ns + limit_ns, 0, False
         yield from pace.begin(min(pace.long_wait_ns, limit_ns // 10))
         for package in self._kinds():
             plan = package.plan(self._turns[package.kind], f"{self._seed}/{package.kind}")
@@ -40,7 +40,8 @@ class MaintenanceRounds(TakingTurns):
             unused = sum(not self._turns[kind] for kind in self._packages)
             left_s = round((end_ns - pace.now_ns) / SECOND_NS / max(unused, 1) - _LAST_S, 3)
             is_over = progress.oks >= min(oks_at_place + patience, _WAITS_MAX * patience)
-            if left_s <= 0 or (is_over and not unused):
+            # Only a restart reads the files that the program wrote during a rest.
+            if left_s <= 0 or (is_over and not unused and not has_rested):
                 break
             self._turns[package.kind] += 1
             yield from pace.strike(package, plan | {"within_s": min(events.within_s(plan), left_s)})
@@ -54,7 +55,8 @@ class MaintenanceRounds(TakingTurns):
                 yield from pace.wait(lambda: bool(progress.answers), pace.long_wait_ns)
                 if not progress.answers:
                     break
-            if has_place and self._turns.total() % _REST_EVERY == 0:
+            has_rested = bool(has_place) and self._turns.total() % _REST_EVERY == 0
+            if has_rested:
                 yield from self._rest(end_ns)
         yield from pace.end(writes=0)
 
