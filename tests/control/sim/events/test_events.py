@@ -199,14 +199,15 @@ def test_real_nodes_fall_between_two_operations_of_their_disk(kind: str, tmp_pat
         pytest.skip(reason)
     keep = ", unsynced: [keep]" if kind == "power" else ""
     options = f"{{at: [file], matching: ^before rename.*remove, within_s: 20{keep}}}"
-    # Each key is written once, so that no later write can hide the loss.
-    writes = (f"{{at_s: {n / 10}, worker: 0, f: write, key: k{n}, value: 1}}" for n in range(25))
+    # Each key is written once, so that no later write can hide the loss. The fault starts to wait
+    # after the first writes, because a crash during the very first one would lose nothing.
+    writes = (f"{{at_s: {n / 10}, worker: 0, f: write, key: k{n}, value: 1}}" for n in range(35))
     run = WholeRun(
         tmp_path,
         *("--env", "netns", "--system", SYSTEM, "--system-option", "mode=remove-first"),
         *("--workload", "read-write", "--concurrency", "1", "--op-timeout", "20"),
-        *("--operations", f"[{', '.join(writes)}]", "--time-limit", "3", "--seed", "1"),
-        *("--fault-plan", f"[{{at_s: 0, hold_s: 0.1, kind: {kind}, options: {options}}}]"),
+        *("--operations", f"[{', '.join(writes)}]", "--time-limit", "4", "--seed", "1"),
+        *("--fault-plan", f"[{{at_s: 1, hold_s: 0.1, kind: {kind}, options: {options}}}]"),
     )
     said = run.end()
     ledger = read_ledger(run.directory / "faults.jsonl")

@@ -52,6 +52,8 @@ def test_the_files_of_the_set_up_are_durable_as_on_real_nodes(
         tmp_path,
         *("--env", "sim", "--system", str(SYSTEM), "--system-option", "mode=unflushed-settings"),
         *("--fault-plan", power, "--rate", "50", "--time-limit", "1", "--seed", "1"),
+        # Probing for long texts would let the files age by 0.3 s before the test begins.
+        *("--option", "texts=false"),
     )
     said = run.end()
     assert run.results()["checkers"]["logs"]["verdict"] == verdict, said
