@@ -12,7 +12,7 @@ from tests import tiers
 from tests.containers import compose_command
 from tests.containers.sharing import SharedEngine
 from tests.control.viewer.viewer_runs import Runs
-from tests.fork_server import ForkServers, warm_up
+from tests.fork_server import ForkServers, pin_seeds, warm_up
 from tests.matrix.table import printed
 
 from labrys.control.environments import netns
@@ -82,6 +82,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Skip what needs network namespaces where there are none, and undo what Hypothesis leaves."""
     gc.callbacks.clear()  # they would swallow what a signal raises at a limit of time or memory
+    pin_seeds(item.path.name)  # for the fixtures that the tests of a module share
     if item.get_closest_marker("netns") and (reason := _no_namespaces()):
         pytest.skip(reason)
 
@@ -140,6 +141,12 @@ def fork_servers(signals_end_a_process: None) -> Iterator[ForkServers]:
 def commands_start_quickly(request: pytest.FixtureRequest, fork_servers: ForkServers) -> None:
     """Fork the commands of a test from a server, unless it is marked `fresh_interpreter`."""
     fork_servers.is_enabled = request.node.get_closest_marker("fresh_interpreter") is None
+
+
+@pytest.fixture(autouse=True)
+def seeds_repeat(request: pytest.FixtureRequest) -> None:
+    """Give a test that sets no seed the same seeds every time, whatever the order of the tests."""
+    pin_seeds(request.node.name)
 
 
 @pytest.fixture

@@ -26,6 +26,8 @@ import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 MAY_BE_FORKED = "# This program may be forked from a process that has imported labrys.\n"
@@ -39,6 +41,7 @@ _IMPORTED = """
 """The modules of `labrys.control` that most commands import, with all that these import."""
 _PR_SET_CHILD_SUBREAPER = 36
 _LONGEST_REQUEST = 200_000
+_seeds = Random()
 
 
 class ForkServers:
@@ -95,6 +98,7 @@ class ForkServers:
         request = {
             "argv": [os.fsdecode(word) for word in call["args"]],
             "new session": call["start_new_session"],
+            "seeds": str(_seeds.random()),
             "cwd": os.path.abspath(call["cwd"] or "."),
             "environ": {name: os.fspath(value) for name, value in _environ_of(call).items()},
         }
@@ -140,6 +144,17 @@ def _adopting_orphans() -> Iterator[None]:
         yield
     finally:
         prctl(_PR_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (0, 0, 0, 0)))
+
+
+def pin_seeds(origin: str) -> None:
+    """Derive from `origin` the seeds that labrys draws from now on, here and in forked commands.
+
+    A short run is inconclusive with a few seeds, so a test without `--seed` would be flaky.
+    """
+    _seeds.seed(origin)
+    for name in ("spec.spec", "suite.running"):
+        module = importlib.import_module(f"labrys.control.{name}")
+        module.secrets = SimpleNamespace(randbelow=_seeds.randrange)
 
 
 def warm_up() -> None:
@@ -215,6 +230,7 @@ def _run(request: dict[str, Any], streams: list[int]) -> None:
         setattr(sys, f"__{name}__", new)
     os.chdir(request["cwd"])
     time.tzset()
+    pin_seeds(request["seeds"])
     tempfile.tempdir = None
     program, *words = request["argv"]
     if program == _LABRYS:
