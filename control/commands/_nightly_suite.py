@@ -7,8 +7,10 @@ from typing import Any, Final
 import yaml
 
 from labrys.control.errors import UsageError
+from labrys.control.nemesis.nemesis import possible
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, resolve
+from labrys.control.systems.file_names import is_file
 from labrys.control.systems.registry import workloads_for
 from labrys.workloads.registry import WORKLOADS
 
@@ -41,14 +43,15 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
         return True
 
     scenario = Scenario.of(spec)
-    by_name = scenario.system._faults_only_by_name
+    by_name, survived = scenario.system._faults_only_by_name, scenario.system.survives_faults
+    promised = [kind for kind in _FAULTS if survived is None or kind in survived]
     starts_containers = scenario.backend.uses_docker and not scenario.backend.is_attached
     # The simulation refuses some containers, and which ones is known only with their images.
     envs = () if starts_containers else ("sim", "netns", "local")
     matrix = {
         "env": [env for env in envs if suits("env", env)],
         "workload": [name for name in _workloads(spec) if suits("workload", name)],
-        "faults": [kind for kind in _FAULTS if kind not in by_name and suits("faults", [kind])],
+        "faults": [kind for kind in promised if kind not in by_name and suits("faults", [kind])],
     }
     given = {*defaults, *(["faults"] if "fault_plan" in defaults else [])}
     matrix = {field: values for field, values in matrix.items() if values and field not in given}
@@ -57,8 +60,22 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
     implied = {"env": "docker", **nodes} if starts_containers else {}
     own = {**implied, "time_limit": _TIME_LIMIT_S}
     test = {**tested, **{field: value for field, value in own.items() if field not in given}}
-    parts = {"test": test, "matrix": matrix or {"workload": [fields["workload"]]}}
+    parts: dict[str, Any] = {"test": test, "matrix": matrix or {"workload": [fields["workload"]]}}
+    # On real nodes a power failure needs FUSE, which a CI runner may lack.
+    is_simulated = "sim" in matrix.get("env", [spec.env])
+    if is_simulated and "faults" not in given and _survives_power(scenario):
+        parts["include"] = [
+            {"env": "sim", "workload": name, "faults": "power"}
+            for name in matrix.get("workload", [spec.workload])
+        ]
     return _HEAD + yaml.safe_dump(parts, sort_keys=False, default_flow_style=None, width=100)
+
+
+def _survives_power(scenario: Scenario) -> bool:
+    """Whether the system is a user's own, and keeps data that must survive a power failure."""
+    system = scenario.spec.system
+    kinds, _ = possible(["power"], "sim", system, scenario.deployed_system)
+    return is_file(system) and bool(kinds)
 
 
 def _workloads(spec: Spec) -> list[str]:

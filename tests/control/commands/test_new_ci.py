@@ -24,6 +24,7 @@ from labrys.control.suite.cells import read_suite
 
 ROOT = Path(__file__).parents[3]
 WORKFLOWS = ROOT / ".github/workflows"
+DATA_DIR = "def data_dir(self, node): return self.home(node) + '/data'"
 SHORT = "{env: sim, nodes: 3, rate: 50, time_limit: 2, fault_interval: 0.5, faults: partition, "
 
 
@@ -83,6 +84,26 @@ def test_the_suite_of_the_job_tests_what_was_named(
     assert {Path(spec.system).name for spec in specs} == {system}
     assert {spec.env for spec in specs} == envs
     assert all(len(file.read_text().splitlines()) <= 40 for file in project.glob("mydb.py"))
+
+
+@pytest.mark.always
+@pytest.mark.parametrize(
+    ("members", "faults"),
+    [
+        ((), {"kill", "pause"}),
+        ((DATA_DIR,), {"kill", "pause", "power"}),
+        ((DATA_DIR, "survives_faults = ['pause']"), {"pause"}),
+        ((DATA_DIR, "survives_faults = ['power']"), {"power"}),
+    ],
+)
+def test_the_suite_has_the_faults_that_the_system_must_survive(project, members, faults):
+    assert new("shop", "--app") == 0
+    added = "\n    ".join(["only_nodes = 1", *members])
+    Path("store.py").write_text(Path("shop.py").read_text().replace("only_nodes = 1", added))
+    assert new("store", "--ci", "github") == 0
+    specs = [cell.spec for cell in read_suite(Path("store-nightly.yaml")).cells]
+    assert {kind for spec in specs for kind in spec.fault_kinds} == faults
+    assert all(spec.env == "sim" for spec in specs if "power" in spec.fault_kinds)
 
 
 def test_what_a_compose_file_takes_from_this_machine_is_said(
