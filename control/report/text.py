@@ -48,10 +48,13 @@ _COLOR: Final = {
     Verdict.UNKNOWN: "yellow",
     Verdict.ERROR: "magenta",
 }
-_OP_ROW: Final = "{:>8} {:>13} {:>8} {:<4} {:<6} {:<8} {:<6} {:<24} {}"
-OP_HEADER: Final = _OP_ROW.format(
-    "index", "time", "process", "node", "type", "f", "key", "value", "error"
-).rstrip()
+_OP_ROW: Final = "{:>8} {:>{time}} {:>8} {:<{node}} {:<6} {:<{f}} {:<{key}} {:<24} {}"
+_OP_COLUMNS: Final = ("index", "time", "process", "node", "type", "f", "key", "value", "error")
+_OP_WIDTHS: Final = {"time": 13, "node": 4, "f": 8, "key": 6}
+"""The smallest widths of the columns that grow with their content."""
+_OP_WIDTH_MAX: Final = 40
+"""A longer cell shifts the rest of its own row instead of widening the column."""
+OP_HEADER: Final = _OP_ROW.format(*_OP_COLUMNS, **_OP_WIDTHS)
 """The names of the columns that `op_line` prints."""
 
 
@@ -283,18 +286,20 @@ def _note_lines(
 
 def op_line(op: Op, *, digits: int = 6) -> str:
     """Return one event of a history in aligned columns; what is absent is a dash."""
-    return one_line(
-        _OP_ROW.format(
-            op.index,
-            _time_text(op.time, digits),
-            str(op.process),
-            "-" if op.node is None else op.node,
-            op.type.value,
-            op.f,
-            "-" if op.key is None else op.key,
-            value_text(op.value),
-            "-" if op.error is None else error_text(op.error),
-        )
+    return one_line(_OP_ROW.format(*_op_cells(op, digits), **_OP_WIDTHS))
+
+
+def _op_cells(op: Op, digits: int) -> tuple[str, ...]:
+    return (
+        str(op.index),
+        _time_text(op.time, digits),
+        str(op.process),
+        "-" if op.node is None else str(op.node),
+        op.type.value,
+        op.f,
+        "-" if op.key is None else str(op.key),
+        value_text(op.value),
+        "-" if op.error is None else error_text(op.error),
     )
 
 
@@ -305,11 +310,14 @@ def _time_text(time_ns: int, digits: int) -> str:
 
 
 def op_lines(ops: Iterable[Op], *, digits: int = 6) -> Iterator[str]:
-    """Return a header and a line for each event."""
-    ops = list(ops)
-    date = date_text(ops[0].time) if ops else None
-    yield OP_HEADER.replace("time".rjust(13), "time".rjust(len(date))) if date else OP_HEADER
-    yield from (op_line(op, digits=digits) for op in ops)
+    """Return a header and a line for each event, in columns that fit their content."""
+    rows = [_OP_COLUMNS, *(_op_cells(op, digits) for op in ops)]
+    widths = {}
+    for name, least in _OP_WIDTHS.items():
+        column = _OP_COLUMNS.index(name)
+        lengths = {least, *(len(row[column]) for row in rows)}
+        widths[name] = max(length for length in lengths if length <= _OP_WIDTH_MAX)
+    yield from (one_line(_OP_ROW.format(*row, **widths)) for row in rows)
 
 
 def verdict_word(verdict: Verdict | None) -> str:
