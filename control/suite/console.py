@@ -23,6 +23,7 @@ from labrys.control.suite.writing import INDEX
 
 CHANGES_TOLD_MAX: Final = 20
 _BUGS_TOLD_MAX: Final = 20
+_SKIPPED_TOLD_MAX: Final = 5
 
 
 class Teller:
@@ -78,6 +79,9 @@ class Teller:
         if (more := len(summary.changes) - CHANGES_TOLD_MAX) > 0:
             self.say(f"changed    {more} more, see {INDEX}")
         self._bugs(summary)
+        if names := [each.id for each in summary.skipped[:_SKIPPED_TOLD_MAX]]:
+            more = len(summary.skipped) - len(names)
+            self.say(f"skipped    {', '.join(names)}{f' and {more} more' if more else ''}")
         why = f": {summary.stopped}" if summary.stopped else ""
         asked = f" of {summary.passes_asked}" if summary.passes_asked else ""
         passes = "" if summary.passes_asked == 1 else f", in pass {summary.passes}{asked}"

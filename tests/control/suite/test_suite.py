@@ -101,6 +101,7 @@ def test_what_a_budget_leaves_over_goes_first_the_next_time(tmp_path: Path) -> N
     names = ["register-sim-3", "register-kill-sim-3", "register-partition-sim-3"]
     assert suite.owed() == names
     assert [skipped["cell"] for skipped in suite.summary()["skipped"]] == names
+    assert f"skipped    {', '.join(names)}\n" in done.stdout
     assert re.search(r"3 skipped in [0-9.]+ s: the time budget is used up", done.stdout)
     (suite.home / "owed.json").write_text('{"version":1,"owed":["register-partition-sim-3"]}')
     assert suite.run().returncode == 0
