@@ -19,6 +19,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
+from labrys.checkers.text import counted
 from labrys.control.environments import namespaces
 from labrys.control.environments.base import Output, check, on_nodes, output
 from labrys.control.environments.freeze_gate import Gate
@@ -114,9 +115,8 @@ class NetnsEnvironment:
             ]
         _batch(lines)
         on_nodes(self._nodes, self._prepare)
-        self._say(
-            f"netns: {len(self._nodes)} nodes up in {(time.monotonic() - started) * 1000:.0f} ms"
-        )
+        took_ms = (time.monotonic() - started) * 1000
+        self._say(f"netns: {counted(len(self._nodes), 'node')} up in {took_ms:.0f} ms")
 
     def address(self, node: str) -> str:
         """Return the IP address of `node`."""

@@ -31,6 +31,7 @@ from docker.models.containers import Container
 from docker.models.networks import Network
 from docker.types import IPAMConfig, IPAMPool, Mount
 
+from labrys.checkers.text import counted
 from labrys.control.environments.archives import pack, unpack_logs
 from labrys.control.environments.base import Output, check, on_nodes, output
 from labrys.control.environments.docker import engine
@@ -249,7 +250,8 @@ class DockerEnvironment(ContainerNodes):
         except (DockerException, requests.RequestException) as error:
             raise MachineError(f"docker: the engine refused: {error}") from error
         on_nodes(self._nodes, self._prepare)
-        self._say(f"docker: {len(self._nodes)} nodes up in {time.monotonic() - started:.1f} s")
+        took = time.monotonic() - started
+        self._say(f"docker: {counted(len(self._nodes), 'node')} up in {took:.1f} s")
 
     def address(self, node: str) -> str:
         """Return the IP address of `node`; known after the network was created."""

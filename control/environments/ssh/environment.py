@@ -25,6 +25,7 @@ from pathlib import Path
 from secrets import token_hex
 from typing import Any, Final
 
+from labrys.checkers.text import counted
 from labrys.control.environments import ownership, process, scripts, wheels
 from labrys.control.environments.archives import pack, unpack_logs
 from labrys.control.environments.base import Output, check, on_nodes, output
@@ -186,7 +187,7 @@ class SshEnvironment:
         on_nodes(self._nodes, self._prepare)
         self._make_pythons()
         took = time.monotonic() - started
-        self._say(f"ssh: {len(self._nodes)} nodes ready in {took:.1f} s")
+        self._say(f"ssh: {counted(len(self._nodes), 'node')} ready in {took:.1f} s")
 
     def address(self, node: str) -> str:
         """Return the IPv4 address of the host; known after `provision`."""

@@ -215,7 +215,7 @@ class Maelstrom(ProcessSystem):
             why = self._exchange.why_not_ready(first) or "its response arrived too late"
             if dead:
                 how = self._exchange.last_end(first).how
-                said = f"{first} did not start: its program exited{f' with {how}' if how else ''}"
+                said = f"{first} did not start: its program ended{f' with {how}' if how else ''}"
             else:
                 awaited = self._exchange.awaited(first)
                 said = f"{first} did not answer {awaited} within {timeout_s:g} s: {why}"

@@ -50,7 +50,7 @@ def test_real_nodes_that_use_a_service_are_valid_under_faults_and_drawn(tmp_path
 
 def test_a_node_that_does_not_start_gets_one_sentence(tmp_path):
     run = run_of(tmp_path, script(tmp_path, "test -p /dev/stderr && echo no libfoo >&2; exit 3"))
-    said = "n0 did not start: its program exited with exit code 3 (nor did n1)\n    n0 logged\n"
+    said = "n0 did not start: its program ended with exit code 3 (nor did n1)\n    n0 logged\n"
     assert f"{said}      no libfoo\n" in run.end()
     assert run.process.returncode == 4
 
