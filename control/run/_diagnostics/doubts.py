@@ -89,7 +89,12 @@ def doubts_of_nodes(system: ProcessSystem) -> list[str]:
         except ClusterError as error:
             return [str(error)]
 
-    return [doubt for found in on_nodes(addresses, of_node).values() for doubt in found]
+    doubts = []
+    for node, found in on_nodes(addresses, of_node).items():
+        # The probes of nodes on one machine compete for its cores, so measure again without them.
+        lacks_only_cpu = len(found) == 1 and node_probe.LITTLE_CPU in found[0]
+        doubts += of_node(node) if lacks_only_cpu and len(addresses) > 1 else found
+    return doubts
 
 
 def _links(env: Environment, node: str, peer: str) -> list[str]:

@@ -13,6 +13,7 @@ import sys
 import tempfile
 import time
 
+LITTLE_CPU = "gets only"
 _WITHIN_S = 2.0
 _CLOSED_PORT = 1
 _WORK_S = 0.1
@@ -58,7 +59,7 @@ def _main(folder: str, share_min: str, port: str, *peers: str) -> None:
         if not carries_packets(address, int(port)):
             print(f"does not reach {name}")
     if (share := _cpu_share()) < float(share_min):
-        print(f"gets only {share:.0%} of a core")
+        print(f"{LITTLE_CPU} {share:.0%} of a core")
     if problem := _disk_problem(folder):
         print(problem)
 

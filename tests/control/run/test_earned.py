@@ -145,6 +145,14 @@ def test_it_is_unknown_if_a_link_is_down(run, monkeypatch):
     assert "n2 is not reached by the clients" in outcome.results["checkers"]["liveness"]["summary"]
 
 
+@pytest.mark.always
+@pytest.mark.parametrize(("alone", "code"), [("", 1), ("gets only 9% of a core", 3)])
+def test_probes_that_only_slow_each_other_down_excuse_no_hang(run, monkeypatch, alone, code):
+    answers = {node: iter(["gets only 5% of a core", alone]) for node in ("n1", "n2", "n3")}
+    monkeypatch.setattr(doubts, "run_module", lambda env, node, *_, **__: next(answers[node]))
+    assert run(hangs="node == 'n2'").exit_code == code
+
+
 def test_a_store_that_passes_its_health_check_but_serves_nobody_has_not_recovered(run):
     outcome = run(fails="True", final_s=1)
     assert outcome.exit_code == 1
