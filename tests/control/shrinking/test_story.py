@@ -5,15 +5,29 @@ from datetime import UTC, datetime
 from labrys.checkers._support.final_phases import REREADS
 from labrys.checkers.history import FINAL, PHASE, History
 from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.checkers.run._facts.losses import FileLoss, PowerLoss
+from labrys.control.nemesis.nemesis import PACKAGES
 from labrys.control.shrinking.failure import Sighting
 from labrys.control.shrinking.size import _counted_operations
-from labrys.control.shrinking.story import Line, _of_interest, _roles
+from labrys.control.shrinking.story import Line, _faults, _of_interest, _roles
 
 
 def test_an_election_has_the_time_of_the_simulation_if_the_node_has_its_own():
     line = "2026-01-01T00:00:02.000Z 2000-01-01T00:00:00.348Z mono_ms=5 db1 role=leader term=1"
     told = _roles({"db1": [line]}, datetime(2026, 1, 1, tzinfo=UTC))
     assert told == [Line(2.0, "db1 becomes leader in term 1")]
+
+
+def test_a_power_failure_is_followed_by_the_files_that_it_damaged():
+    steps = [PACKAGES["power"].start_f] * 2 + [PACKAGES["power"].stop_f] * 2
+    ops = [Op(OpType.INFO, NEMESIS, f, value={"fault": n}) for n in (1, 2) for f in steps]
+    gone = FileLoss("data/state", "gone", size=11, name="data/state.new")
+    lines = _faults(History(ops), [PowerLoss(2, "n1", 1, (gone,) * 4, more=1)])
+    lost = "  n1: data/state (11 bytes) is gone; the rename from data/state.new was not flushed"
+    assert [line.text for line in lines] == [
+        *("power", "end of power"),
+        *("power", lost, lost, lost, "  and 2 more files; see losses.jsonl", "end of power"),
+    ]
 
 
 def test_the_size_counts_the_listed_operations_including_a_failed_final_check():
