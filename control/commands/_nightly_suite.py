@@ -55,9 +55,10 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
     }
     given = {*defaults, *(["faults"] if "fault_plan" in defaults else [])}
     matrix = {field: values for field, values in matrix.items() if values and field not in given}
-    # These follow from an image or a compose file, but the tests are named after what is written.
+    # These follow from the system, but the tests are named after what is written.
     nodes = {} if spec.roles else {"nodes": spec.nodes}
-    implied = {"env": "docker", **nodes} if starts_containers else {}
+    fixed = nodes if scenario.system.only_nodes else {}
+    implied = {"env": "docker", **nodes} if starts_containers else fixed
     own = {**implied, "time_limit": _TIME_LIMIT_S}
     test = {**tested, **{field: value for field, value in own.items() if field not in given}}
     parts: dict[str, Any] = {"test": test, "matrix": matrix or {"workload": [fields["workload"]]}}

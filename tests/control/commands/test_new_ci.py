@@ -101,7 +101,9 @@ def test_the_suite_has_the_faults_that_the_system_must_survive(project, members,
     added = "\n    ".join(["only_nodes = 1", *members])
     Path("store.py").write_text(Path("shop.py").read_text().replace("only_nodes = 1", added))
     assert new("store", "--ci", "github") == 0
-    specs = [cell.spec for cell in read_suite(Path("store-nightly.yaml")).cells]
+    cells = read_suite(Path("store-nightly.yaml")).cells
+    assert all(cell.name.endswith("-1") for cell in cells), "a name has the number of nodes"
+    specs = [cell.spec for cell in cells]
     assert {kind for spec in specs for kind in spec.fault_kinds} == faults
     assert all(spec.env == "sim" for spec in specs if "power" in spec.fault_kinds)
 
