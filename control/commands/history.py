@@ -9,6 +9,15 @@ from labrys.control.commands._history_files import FILE_HELP, file_options, hist
 from labrys.control.commands.options import JSON, RUN, RUN_HELP, RUNS_DIR, RunCommand
 
 
+def _index(text: str) -> int:
+    try:
+        return int(text)
+    except ValueError:
+        raise click.BadParameter(
+            f"{text!r} is not the index of an operation; to select by time, use --from and --to"
+        ) from None
+
+
 @file_options()
 @click.command(cls=RunCommand, epilog=f"{RUN_HELP} {FILE_HELP}")
 @RUN
@@ -26,7 +35,7 @@ from labrys.control.commands.options import JSON, RUN, RUN_HELP, RUNS_DIR, RunCo
 @click.option("--to", "to_s", type=float, metavar="S", help="Stop at this second of the run.")
 @click.option(
     "--around",
-    type=int,
+    type=_index,
     metavar="INDEX",
     help="Show the operation with this index, marked with >, and all operations within half a "
     "second of it.",
