@@ -13,6 +13,7 @@ from labrys.checkers.op import Op
 from labrys.checkers.run._facts.calm import Calm
 from labrys.checkers.run.errors import ANSWERS, error_code, was_answered
 from labrys.checkers.run.measure import Measure, Measuring
+from labrys.checkers.text import counted
 from labrys.checkers.verdict import (
     HINTS,
     NOTHING_SUCCEEDED,
@@ -127,7 +128,9 @@ class _Counts:
         if broken := [*refused, *(f for f in never if self._failed_undisturbed[f] >= OK_MIN)]:
             data["never_works"] = broken  # neither a longer run nor fewer faults would help
         if total["ok"] < OK_MIN:
-            missing.append(f"only {total['ok']} operations succeeded, fewer than {OK_MIN}")
+            missing.append(
+                f"only {counted(total['ok'], 'operation')} succeeded, fewer than {OK_MIN}"
+            )
         elif is_cut_off:
             missing.append("no operation succeeded after the first fault")
         unexercised = [*self._unexercised({*never, *refused})]

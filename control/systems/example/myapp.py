@@ -6,7 +6,7 @@ from labrys.system import Access, JsonClient, ProcessSystem, creates, invariant,
 
 
 class MyApp(ProcessSystem):
-    port = 8000  # where the service listens
+    port = 8000  # where the service listens, on 0.0.0.0 rather than 127.0.0.1
     only_nodes = 1
 
     def install(self, node: str) -> None:  # copies the program to the node's home

@@ -5,10 +5,12 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
+from tests.whole_runs import WholeRun
 
 from labrys.control.commands import new_ci
 from labrys.control.commands.cli import cli
 from labrys.control.environments.docker import compose, from_image
+from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
 from labrys.control.suite.cells import read_suite
 
@@ -88,6 +90,16 @@ def test_the_clients_go_to_the_application_and_not_to_its_database_or_worker(new
     spec = read_suite(Path("shop-nightly.yaml")).cells[0].spec
     assert (spec.workload, [*spec.services], [*spec.roles]) == (MARKED, roles, roles)
     assert "6379" not in Path("shop.py").read_text()
+
+
+@pytest.mark.skipif(requirements.obstacle() is not None, reason="simulates no program")
+def test_a_service_that_listens_only_on_loopback_is_told_where_to_listen(new, tmp_path):
+    new("--app")
+    service = tmp_path / "shop_service.py"
+    service.write_text(service.read_text().replace('("", 8000)', '("127.0.0.1", 8000)'))
+    run = WholeRun(tmp_path, "--env", "sim", "--system", str(tmp_path / "shop.py"))
+    assert "make sure that it listens on 0.0.0.0" in run.end()
+    assert run.results()["verdict"] == "error"
 
 
 def test_an_image_can_be_an_application(new):
