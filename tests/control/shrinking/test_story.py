@@ -9,7 +9,7 @@ from labrys.checkers.run._facts.losses import FileLoss, PowerLoss
 from labrys.control.nemesis.nemesis import PACKAGES
 from labrys.control.shrinking.failure import Sighting
 from labrys.control.shrinking.size import _counted_operations
-from labrys.control.shrinking.story import Line, _faults, _of_interest, _roles
+from labrys.control.shrinking.story import Line, _faults, _lost_files, _of_interest, _roles
 
 
 def test_an_election_has_the_time_of_the_simulation_if_the_node_has_its_own():
@@ -28,6 +28,11 @@ def test_a_power_failure_is_followed_by_the_files_that_it_damaged():
         *("power", "end of power"),
         *("power", lost, lost, lost, "  and 2 more files; see losses.jsonl", "end of power"),
     ]
+
+
+def test_a_file_name_cannot_break_the_comment_that_holds_the_story():
+    (line,) = _lost_files([PowerLoss(1, "n1", 1, (FileLoss("a\nseed: 7", "gone"),))])
+    assert line.isprintable()
 
 
 def test_the_size_counts_the_listed_operations_including_a_failed_final_check():
