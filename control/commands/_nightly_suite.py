@@ -6,6 +6,7 @@ from typing import Any, Final
 
 import yaml
 
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import possible
 from labrys.control.spec._scenario.scenario import Scenario
@@ -63,7 +64,7 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
     test = {**tested, **{field: value for field, value in own.items() if field not in given}}
     parts: dict[str, Any] = {"test": test, "matrix": matrix or {"workload": [fields["workload"]]}}
     # On real nodes a power failure needs FUSE, which a CI runner may lack.
-    is_simulated = "sim" in matrix.get("env", [spec.env])
+    is_simulated = any(backend_of(env).is_simulated for env in matrix.get("env", [spec.env]))
     if is_simulated and "faults" not in given and _survives_power(scenario):
         parts["include"] = [
             {"env": "sim", "workload": name, "faults": "power"}
