@@ -103,7 +103,7 @@ def test_only_the_main_phase_counts() -> None:
     busy(run, 50)
     result = stats(run)
     assert result.verdict is Verdict.UNKNOWN
-    assert "only 1 operations succeeded" in result.summary
+    assert "only 1 operation succeeded" in result.summary
 
 
 def test_run_in_which_nothing_succeeded_after_the_first_fault_is_vacuous() -> None:
