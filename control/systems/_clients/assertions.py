@@ -42,7 +42,7 @@ def words_of(error: BaseException, frame: FrameType, line: int) -> str:
 
 def _values(node: ast.Assert, frame: FrameType) -> Iterator[tuple[str, str]]:
     """Yield the source and the value of each part of an assertion that is not a constant."""
-    known, test = frame.f_locals, node.test
+    known, test = dict(frame.f_locals), node.test  # a proxy since Python 3.13
     sides = [test.left, *test.comparators] if isinstance(test, ast.Compare) else []
     for number, side in enumerate(sides):
         name = _hidden(node, number)
