@@ -1,13 +1,17 @@
 """Which services of its compose files a test starts, and whether it can."""
 
+import shlex
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from labrys.control._compose import contents
 from labrys.control._compose.project import Project, project_of
 from labrys.control.choices import check_choice
-from labrys.control.environments.docker._containers.isolation import isolated
+from labrys.control.environments._backends.table import backend_of
+from labrys.control.environments.docker import compose
+from labrys.control.environments.docker._containers.isolation import isolated, real_data
 from labrys.control.environments.docker._containers.project import borrowed_from
 from labrys.control.environments.docker.compose import Model, _entries, _service_of
 from labrys.control.environments.docker.discovery import Cluster, obstacle
@@ -30,16 +34,45 @@ def cluster_of(spec: Spec) -> Cluster | None:
     if spec.attach or not files:
         return Cluster(entries, files[0].parent if files else None, None, ports)
     model = _started(files, entries, spec.without)
+    where = " with ".join(dict.fromkeys(map(str, files)))
     for name in model["services"]:
         is_node = name in _services_of(entries)
         if (reason := _obstacle(model, name, entries)) is not None:
             hint = "" if is_node else f", or do not start it: --without {name}"
-            raise UsageError(f"{files[0]}: service {name} {reason}{hint}")
+            raise UsageError(f"{where}: service {name} {reason}{hint}")
     try:
         isolated(model, files[0].parent)
     except UsageError as error:
-        raise UsageError(f"{files[0]}: {error}") from error
+        raise UsageError(f"{where}: {error}") from error
+    if not backend_of(spec.env).is_simulated:
+        _assert_no_protection_is_lost(files, model, _services_of(entries))
+    elif len({*files}) > 1 and compose.command() is None:
+        raise UsageError(
+            f"{where}: only compose can merge these files; install it (apt-get install "
+            "docker-compose)"
+        )
     return Cluster(entries, files[0].parent, model, ports)
+
+
+def _assert_no_protection_is_lost(files: Sequence[Path], model: Model, nodes: list[str]) -> None:
+    """Raise UsageError if a test would write into real data that an unused override protects.
+
+    A stored run keeps the files that it had, and earlier releases left overrides out by themselves.
+    """
+    overrides, exposed = compose_model.left_out(files), real_data(model)
+    if not (overrides and exposed):
+        return
+    every = [*dict.fromkeys([*files, *overrides])]
+    with suppress(UsageError):  # an unreadable override may protect any of them
+        exposed -= real_data(compose_model.read(every, nodes))
+    if exposed:
+        service, source = min(exposed)
+        flags = shlex.join(word for file in every for word in ("--compose", str(file)))
+        raise UsageError(
+            f"{files[0]}: without {overrides[0].name}, service {service} would write into your "
+            f"real data in {source}; run the test with {flags}, or replace that mount in a second "
+            "compose file of your own"
+        )
 
 
 def _simulated_project(spec: Spec) -> Project:

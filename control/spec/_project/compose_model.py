@@ -9,6 +9,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final
 
+from labrys.control._secrets import env_file
 from labrys.control.environments.docker import compose
 from labrys.control.environments.docker._containers.isolation import SETTING
 from labrys.control.environments.docker.compose import Model
@@ -52,7 +53,24 @@ def exactly(named: str | list[str] | None) -> str | list[str] | None:
 
 
 def _first_in(folder: Path, names: Sequence[str]) -> list[Path]:
-    return [folder / name for name in names if os.path.isfile(folder / name)][:1]
+    return [folder / name for name in names if os.path.lexists(folder / name)][:1]
+
+
+def left_out(files: Sequence[Path]) -> list[Path]:
+    """Return the files that `docker compose up` would apply on top of the only file of a test.
+
+    These are the later files of `COMPOSE_FILE`, or else the override file. A test that names
+    several files has chosen its own overrides.
+    """
+    first, folder = files[0], files[0].parent
+    brought = files_of(str(first))
+    if not {*files} <= {*brought}:
+        return []
+    settings = env_file.read(folder / ".env") | dict(os.environ)
+    names = settings.get("COMPOSE_FILE", "").split(settings.get("COMPOSE_PATH_SEPARATOR") or ":")
+    listed = [Path(os.path.normpath(folder / name)) for name in names if name]
+    usual = listed[1:] if listed[:1] == [Path(os.path.normpath(first))] else brought
+    return [file for file in usual if file not in files]
 
 
 def containers_by_service(named: Named) -> dict[str, list[str]]:

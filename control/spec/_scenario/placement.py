@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from labrys.control._compose import contents
 from labrys.control.environments._backends.table import (
     ATTACH,
     AUTO,
@@ -19,7 +18,6 @@ from labrys.control.environments._backends.table import (
     SIM,
     backend_of,
 )
-from labrys.control.environments.docker._containers.isolation import print_once
 from labrys.control.errors import UsageError
 from labrys.control.spec._project import compose_model
 from labrys.control.spec._scenario import roles
@@ -114,7 +112,6 @@ def _with_services(spec: Spec, fields: Mapping[str, Any]) -> Spec:
         raise UsageError(f"--ports: give one port for each of {', '.join(spec.services)}")
     if wrong := [port for port in spec.ports if not 0 < port < 2**16]:
         raise UsageError(f"--ports: {wrong[0]} is not a valid port; use one from 1 to 65535")
-    spec = _without_unusable_override(spec)
     files = compose_model.files_of(spec.compose)
     # The spec of a run has a node for each entry, and is read without compose.
     is_resolved = "nodes" in fields and spec.nodes == len(spec.services)
@@ -129,29 +126,6 @@ def _with_services(spec: Spec, fields: Mapping[str, Any]) -> Spec:
         )
     named = compose_model.as_named([*map(str, files)])
     return msgspec.structs.replace(spec, env=env, nodes=count, compose=named)
-
-
-def _without_unusable_override(spec: Spec) -> Spec:
-    """Leave out an override that the user did not name, if only that makes the test impossible."""
-    from labrys.control.spec.compose_file import cluster_of
-
-    def refusal(each: Spec) -> str | None:
-        try:
-            cluster_of(_with_replicas(each))
-        except UsageError as error:
-            return str(error)
-        return None
-
-    alone = msgspec.structs.replace(spec, compose=compose_model.exactly(spec.compose))
-    if spec.attach or alone == spec:
-        return spec
-    if contents.model_key(spec.compose, spec.services, spec.without) in contents.known:
-        return spec  # a seed of a hunt, perhaps on a worker that has no compose
-    if not (why := refusal(spec)) or refusal(alone):
-        return spec
-    override = compose_model.files_of(spec.compose)[-1]
-    print_once(f"ignoring {override.name}, because the test cannot run with that file: {why}")
-    return alone
 
 
 def _with_replicas(spec: Spec) -> Spec:

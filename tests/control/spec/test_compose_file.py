@@ -4,6 +4,7 @@ import re
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 import yaml
 
@@ -16,6 +17,7 @@ from labrys.control.spec._project import compose_model
 from labrys.control.spec._project.compose_model import containers_by_service
 from labrys.control.spec.compose_file import cluster_of, read_compose
 from labrys.control.spec.spec import Spec, read_spec, rerun_command, resolve, to_yaml
+from labrys.control.spec.yaml_file import YamlFile
 from labrys.control.store.run_directory import create_run
 from labrys.control.store.run_files import read_run
 
@@ -180,26 +182,78 @@ def test_only_the_usual_file_alone_brings_its_override(file: Path) -> None:
     assert resolve(fields(file, file)).compose == [str(file)] * 2
 
 
-@pytest.mark.usefixtures("no_compose")
-def test_an_override_that_makes_the_test_impossible_is_left_out_unless_it_is_named(
-    file: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    override = file.with_name("compose.override.yaml")
-    override.write_text("services: {db1: {}, debugger: {privileged: true}}")
+@pytest.fixture
+def merging(monkeypatch: pytest.MonkeyPatch, no_compose: None) -> None:
+    """Merge files without compose: a later file replaces whole services."""
 
     def merged(files: list[Path], needed: object = ()) -> Model:
-        models = [yaml.safe_load(each.read_text())["services"] for each in files]
+        models = [YamlFile(each, "compose file").content["services"] for each in files]
         return {"services": {name: its for model in models for name, its in model.items()}}
 
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(compose_model, "read", merged)
-        assert [*cluster_of(resolve(fields(file))).model["services"]] == ["db1", "agent"]
-        assert re.match(
-            "compose: ignoring compose.override.yaml.*debugger", capsys.readouterr().err
-        )
-        assert resolve(fields(file, without=["debugger"])).compose == [str(file), str(override)]
-        with pytest.raises(UsageError, match="debugger is privileged"):
-            cluster_of(resolve(fields(file, override)))
+    monkeypatch.setattr(compose_model, "read", merged)
+
+
+@pytest.mark.usefixtures("merging")
+def test_an_override_that_makes_the_test_impossible_is_refused(file: Path) -> None:
+    override = file.with_name("compose.override.yaml")
+    override.write_text("services: {db1: {}, debugger: {privileged: true}}")
+    for named in ([file], [file, override]):
+        with pytest.raises(UsageError, match=r"override.yaml: .*privileged.*--without debugger"):
+            cluster_of(resolve(fields(*named)))
+    assert resolve(fields(file, without=["debugger"])).compose == [str(file), str(override)]
+    assert [*cluster_of(resolve(fields(file, file))).model["services"]] == ["db1", "agent"]
+
+
+@pytest.mark.usefixtures("merging")
+def test_an_override_that_is_a_broken_link_is_refused(file: Path) -> None:
+    file.with_name("compose.override.yaml").symlink_to("unmounted/override.yaml")
+    with pytest.raises(UsageError, match=r"compose\.override\.yaml"):
+        cluster_of(resolve(fields(file)))
+
+
+@pytest.mark.usefixtures("merging")
+def test_the_simulation_needs_compose_for_an_override(file: Path) -> None:
+    file.with_name("compose.override.yaml").write_text("services: {db1: {}}")
+    with pytest.raises(UsageError, match="only compose can merge"):
+        cluster_of(resolve(fields(file, env="sim")))
+
+
+@pytest.mark.usefixtures("merging")
+@pytest.mark.parametrize(
+    ("override", "is_refused"),
+    [
+        ("services: {db1: {volumes: ['scratch:/data']}}", True),
+        ("services: {db1: {volumes: ['./rows:/data:ro']}}", True),
+        ("services: [", True),
+        ("services: {debugger: {privileged: true}}", False),
+    ],
+)
+def test_a_stored_run_without_the_override_is_read_but_never_writes_into_protected_data(
+    file: Path, override: str, is_refused: bool
+) -> None:
+    file.write_text("services: {db1: {volumes: ['./rows:/data']}}")
+    runs = [
+        create_run(file.parent / "runs", resolve(fields(*named))) for named in ([file], [file] * 2)
+    ]
+    file.with_name("compose.override.yaml").write_text(override)
+    for spec in (run.spec() for run in runs):
+        assert cluster_of(msgspec.structs.replace(spec, env="sim"))
+        if is_refused:
+            with pytest.raises(UsageError, match=r"db1 would write into your real data in ./rows"):
+                cluster_of(spec)
+        else:
+            assert cluster_of(spec)
+
+
+@pytest.mark.usefixtures("merging")
+def test_a_file_in_compose_file_is_not_dropped_if_it_protects_data(file: Path) -> None:
+    file.write_text("services: {db1: {volumes: ['./rows:/data']}}")
+    (development := file.with_name("dev.yaml")).write_text("services: {db1: {}}")
+    assert cluster_of(resolve(fields(file)))
+    file.with_name(".env").write_text("COMPOSE_FILE=compose.yaml:dev.yaml\n")
+    with pytest.raises(UsageError, match=re.escape(f"--compose {file} --compose {development},")):
+        cluster_of(resolve(fields(file)))
+    assert cluster_of(resolve(fields(file, development)))
 
 
 @pytest.mark.usefixtures("no_compose")

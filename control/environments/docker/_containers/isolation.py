@@ -86,6 +86,18 @@ def isolated(model: Model, folder: Path) -> Isolated:
     return Isolated({**rest, "volumes": volumes, "networks": networks}, originals, notes)
 
 
+def real_data(model: Model) -> set[tuple[str, str]]:
+    """Return each service with every real folder, file or volume that it can write to."""
+    setting = model.get(SETTING)
+    shared = setting.get("shared_volumes") or () if isinstance(setting, Mapping) else ()
+    return {
+        (name, source)
+        for name, service in model["services"].items()
+        for source, is_bind, is_read_only in _mounts(service)
+        if not is_read_only and (is_bind or source in shared)
+    }
+
+
 def announce(plan: Isolated) -> None:
     """Print the notes of a project."""
     for note in plan.notes:
