@@ -36,6 +36,8 @@ _SIZE: Final = "size"
 _LINKS_MAX: Final = 40
 _held: dict[Path, int] = {}
 """The descriptors by which this process keeps trees from being removed."""
+borrowed: dict[str, Path] = {}
+"""On a worker: the roots of the trees that it has only for one hunt, outside the cache."""
 
 
 def cache() -> Path:
@@ -48,7 +50,7 @@ def store(name: str, entries: Callable[[], Iterable[Entry]]) -> None:
     folder = cache() / name
 
     def fill(lock: int) -> None:
-        size_bytes = _write(entries(), folder / "root")
+        size_bytes = write(entries(), folder / "root")
         (folder / _SIZE).write_text(str(size_bytes))
         _make_room(size_bytes)
 
@@ -87,6 +89,8 @@ def release() -> None:
 
 def root_of(name: str) -> Path:
     """Return the folder with the files of a tree. Raises MachineError if it is not there."""
+    if name in borrowed:
+        return borrowed[name]
     if not is_stored(name):
         raise MachineError(f"{cache() / name} is missing; start the command again to restore it")
     return cache() / name / "root"
@@ -153,7 +157,7 @@ def pack(name: str, into: IO[bytes]) -> None:
             archive.addfile(*entry)
 
 
-def _write(entries: Iterable[Entry], root: Path) -> int:
+def write(entries: Iterable[Entry], root: Path) -> int:
     """Create the files, without devices and setuid bits; return their size."""
     root.mkdir(parents=True)
     root.chmod(0o755)

@@ -1,6 +1,7 @@
 """Tar archives, to upload files to nodes and to fetch their logs."""
 
 import io
+import stat
 import tarfile
 import time
 from collections.abc import Iterator, Mapping
@@ -23,25 +24,27 @@ def pack(files: Mapping[str, bytes]) -> bytes:
 
 
 def unpack_logs(source: str, content: bytes, into: Path) -> None:
-    """Write the files below the single folder of an archive into the folder `into`.
+    """Write the files below the single folder of an archive into the folder `into`, with
+    their modes.
 
     Raises ClusterError, naming the `source`, for a damaged archive.
     """
     try:
         with tarfile.open(fileobj=io.BytesIO(content)) as archive:
-            for path, data in _files(archive):
+            for path, data, mode in _files(archive):
                 target = into.joinpath(*path.parts)
                 target.parent.mkdir(parents=True, exist_ok=True)
                 target.write_bytes(data)
+                target.chmod(mode & 0o777 | stat.S_IRUSR | stat.S_IWUSR)
     except tarfile.TarError as error:  # it is truncated
         raise ClusterError(f"{source}: the archive of its logs is damaged: {error}") from error
 
 
-def _files(archive: tarfile.TarFile) -> Iterator[tuple[PurePosixPath, bytes]]:
+def _files(archive: tarfile.TarFile) -> Iterator[tuple[PurePosixPath, bytes, int]]:
     """Yield the regular files below the archive's folder, with paths that stay inside `into`."""
     for member in archive:
         path = PurePosixPath(*PurePosixPath(member.name).parts[1:])
         if member.isfile() and path.parts and ".." not in path.parts:
             content = archive.extractfile(member)
             assert content is not None, f"{member.name} is a file"
-            yield path, content.read()
+            yield path, content.read(), member.mode

@@ -56,6 +56,20 @@ def write_compose(image, tmp_path, monkeypatch, tmp_path_factory):
     return write
 
 
+def files_with(content, *folders):
+    files = (file for folder in folders for file in folder.rglob("*") if not file.is_symlink())
+    return [file for file in files if file.is_file() and content in file.read_bytes()]
+
+
+def test_a_run_stores_only_what_it_changed_in_a_mounted_folder(write_compose):
+    write_compose("lost-write")
+    Path("data/server.key").write_text("DUMMY-KEY")
+    assert labrys(*TEST, "--faults", "kill", "--fault-interval", "0.3").returncode == 1
+    stored = Path("runs/latest/data/n1/data")
+    assert [path.name for path in stored.iterdir()] == ["lists"]
+    assert files_with(b"DUMMY-KEY", Path("runs")) == []
+
+
 def results():
     return json.loads(Path("runs/latest/results.json").read_text())
 
@@ -180,7 +194,8 @@ def test_a_run_repeats_without_root_and_a_stored_one_is_checked_without_docker(w
 
 @pytest.mark.nightly
 def test_a_worker_without_docker_gets_the_image_once(write_compose, tmp_path_factory, monkeypatch):
-    write_compose("lost-write")
+    write_compose("lost-write", environment={"DB_PASSWORD": "dummy-password"})
+    Path("data/server.key").write_text("DUMMY-KEY")
     folder = tmp_path_factory.mktemp("cluster")
     cluster = DaskCluster(folder)
     try:
@@ -191,8 +206,11 @@ def test_a_worker_without_docker_gets_the_image_once(write_compose, tmp_path_fac
             cluster.add_worker(without=Path.cwd())
         words = ("hunt", *OF_COMPOSE, *SHORT, "--faults", "kill", "--cluster", cluster.address)
         first, second = labrys(*words, timeout_s=250), labrys(*words, timeout_s=250)
+        assert files_with(b"DUMMY-KEY", folder, Path("runs")) == []
     finally:
         cluster.end()
+    assert "./data/server.key" in second.stderr
+    assert "$DB_PASSWORD of n1" in second.stderr
     assert (first.returncode, second.returncode) == (1, 1), first.stdout + first.stderr
     assert "sending image-" in first.stderr
     assert "sending image-" not in second.stderr

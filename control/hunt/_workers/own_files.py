@@ -6,7 +6,6 @@ they are likely to be private or of no use.
 """
 
 import os
-import re
 import shlex
 import shutil
 import subprocess
@@ -19,8 +18,10 @@ from typing import Final
 
 import msgspec
 
+from labrys.control._secrets.files import is_hidden, is_private, is_program, is_secret
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.forking import Died, forked_map
+from labrys.control.hunt._workers.container_secrets import secrets_of_containers
 from labrys.control.hunt._workers.mounts import File, Tree
 from labrys.control.hunt._workers.rehearsal import Rehearsal, rehearse
 from labrys.control.spec._project import places
@@ -28,24 +29,20 @@ from labrys.control.spec._project.tested import checkout_around, some
 from labrys.control.spec.spec import Spec
 from labrys.control.store._provenance.git import _git
 from labrys.control.store._provenance.imports import is_installed
-from labrys.control.store._provenance.record import _is_program, project_of
+from labrys.control.store._provenance.record import project_of
 from labrys.control.store.run_directory import SPEC
 from labrys.control.systems.file_names import as_typed
 from labrys.control.systems.packages import cache
 
 _MIB_MAX: Final = 256
 _FILES_MAX: Final = 20_000
+_SECRETS_NAMED_MAX: Final = 50
 _OF_MACHINE: Final = ("/bin", "/sbin", "/lib", "/lib64", "/usr", "/etc", "/proc", "/sys", "/dev")
 _SCRIPTS: Final = (".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".clj", ".exs", ".lua", ".sh")
 _SHARED: Final = ("/", "/tmp", "/var/tmp", "~")
 """Folders whose files have nothing to do with each other."""
 _NOT_SOURCES: Final = ("pyvenv.cfg", "conda-meta", "CACHEDIR.TAG", SPEC, "history.jsonl")
 """What marks an environment, a cache or a stored run."""
-_SECRET: Final = re.compile(
-    r"(.*\.(pem|key|p12|pfx|jks|env|tfstate)|id_(rsa|dsa|ecdsa|ed25519).*"
-    r"|(.*[._-])?(secret|credential|password)s?([._-].*)?)(?<!\.py)",
-    re.IGNORECASE,
-)
 
 
 class OwnFiles(msgspec.Struct, frozen=True):
@@ -60,12 +57,21 @@ class OwnFiles(msgspec.Struct, frozen=True):
     """The result of the short run on this machine."""
     withheld: list[str]
     """The hidden files that this run has read."""
+    secrets: list[str]
+    """The names of the secret files and variables that the test needs, and that are sent."""
 
     def lines(self) -> Iterator[str]:
         """Say what is sent."""
         size = sum(len(file.content) for file in self.tree.files.values())
         names = some([*map(as_typed, self.tree.files)])
         yield f"--cluster: sending {_size(size)} to the workers: {names}"
+        if self.secrets:
+            more = len(self.secrets) - _SECRETS_NAMED_MAX
+            names = ", ".join(self.secrets[:_SECRETS_NAMED_MAX]) + f" and {more} more" * (more > 0)
+            yield (
+                "--cluster: the test needs these secrets, so the workers get them until the hunt "
+                f"ends: {names}"
+            )
         if self.withheld:
             names = some([*map(as_typed, self.withheld)])
             yield (
@@ -91,7 +97,7 @@ def own_files(spec: Spec, runs_dir: Path) -> OwnFiles | None:
     if isinstance(rehearsal, Died):
         raise MachineError(f"--cluster: the local trial run crashed: {rehearsal}")
     used = [file for file in map(_whole, rehearsal.used) if _is_own(file, project)]
-    withheld = [file for file in used if file not in sizes and _is_hidden(file, project)]
+    withheld = [file for file in used if file not in sizes and is_hidden(file, project)]
     _add((file for file in used if file not in withheld), sizes)
     # An empty .git marks the top of the project, which native programs see at a fixed path.
     folders = [project, Path.cwd(), *project.glob(".git"), *filter(os.path.isdir, listed)]
@@ -100,6 +106,7 @@ def own_files(spec: Spec, runs_dir: Path) -> OwnFiles | None:
     names = [path for path in listed if path not in sizes and not os.path.isdir(path)]
     files = {str(file): _read(file) for file in sizes}
     around = {str(folder) for file in sizes for folder in file.parents}
+    secrets = [as_typed(str(file)) for file in sizes if is_secret(file, project)]
     return OwnFiles(
         tree=Tree(files, [*map(str, folders)], [*map(str, names)]),
         cwd=os.getcwd(),
@@ -107,6 +114,7 @@ def own_files(spec: Spec, runs_dir: Path) -> OwnFiles | None:
         path=[each for each in map(os.path.abspath, os.get_exec_path()) if each in around],
         rehearsal=rehearsal,
         withheld=[*map(str, withheld)],
+        secrets=[*dict.fromkeys([*secrets, *secrets_of_containers(rehearsal.contents)])],
     )
 
 
@@ -140,16 +148,9 @@ def _is_own(file: Path, project: Path) -> bool:
     )
 
 
-def _is_hidden(file: Path, project: Path) -> bool:
-    """Whether it is hidden and not code. Libraries read such files for their credentials."""
-    names = Path(os.path.relpath(file, project)).parts
-    is_code = file.suffix in (".py", ".pyc") or _is_program(file)
-    return not is_code and any(name[0] == "." and name != ".." for name in names)
-
-
 def _folders_of(named: Iterable[Path], project: Path) -> list[Path]:
     """Return the folders whose files belong to the test."""
-    code = (file for file in named if file.suffix in _SCRIPTS or _is_program(file))
+    code = (file for file in named if file.suffix in _SCRIPTS or is_program(file))
     shared = {*map(_whole, _SHARED)} | ({*map(_whole, os.get_exec_path())} - {project})
     folders = (each.parent for file in code for each in (file, file.resolve()))
     return [folder for folder in dict.fromkeys(folders) if folder not in shared]
@@ -178,9 +179,7 @@ def _beside(top: Path, runs_dir: Path) -> Iterator[Path]:
 
 
 def _may_send(path: Path, ignored: set[Path]) -> bool:
-    if path.name[0] == "." or _SECRET.fullmatch(path.name) or not os.access(path, os.R_OK):
-        return False
-    if is_installed(path):
+    if is_private(path) or not os.access(path, os.R_OK) or is_installed(path):
         return False
     # Programs need these to start, or to start in the same steps, but git usually ignores them.
     return path not in ignored or path.name in ("node_modules", "__pycache__")

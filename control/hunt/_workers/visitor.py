@@ -10,13 +10,14 @@ import subprocess
 import sys
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from multiprocessing.connection import Connection, Pipe
+from pathlib import Path
 from typing import Any, TypeVar
 
-from labrys.control._compose import contents
+from labrys.control._compose import contents, trees
 from labrys.control.errors import LabrysError, MachineError
 from labrys.control.forking import Died, _Pipe, _Raised
 from labrys.control.hunt._workers import mounts
@@ -41,10 +42,13 @@ class Visitor:
     def __reduce__(self) -> tuple[Any, ...]:
         return Visitor, (self._own, self._spec, self._stop)
 
-    def call(self, work: Callable[[], _R]) -> _R | Died[None]:
-        """Return `work()`, computed in the process. Raises MachineError if it cannot run here."""
+    def call(self, work: Callable[[], _R], lent: Mapping[str, Path]) -> _R | Died[None]:
+        """Return `work()`, computed in the process. Raises MachineError if it cannot run here.
+
+        `lent` has the trees that the worker has borrowed for the hunt.
+        """
         if self._started is None:
-            self._start()
+            self._start(lent)
         answer: _R | Died[None] = self._ask(work)
         return answer
 
@@ -53,7 +57,7 @@ class Visitor:
         if (started := self._started) is not None and started[0].stdin is not None:
             started[0].stdin.close()
 
-    def _start(self) -> None:
+    def _start(self, lent: Mapping[str, Path]) -> None:
         needs_mounts = not mounts.is_here(self._own.tree)
         around = isolated(os.geteuid() == 0) if needs_mounts else ()
         ours, theirs = Pipe()
@@ -70,7 +74,8 @@ class Visitor:
         weakref.finalize(self, ours.close)
         self._started = process, ours
         try:
-            died = self._ask(partial(_move_in, self._own, self._spec, self._stop, needs_mounts))
+            move_in = partial(_move_in, self._own, self._spec, self._stop, needs_mounts, lent)
+            died = self._ask(move_in)
             if died is not None:
                 raise _no_mounts(f"`{' '.join(around) or sys.executable}` ended with {died}")
         except BaseException:
@@ -111,7 +116,13 @@ def _serve(pipe: _Pipe) -> None:
             pipe.send(answer)
 
 
-def _move_in(own: OwnFiles, spec: Spec, stop: Callable[[], None], needs_mounts: bool) -> None:
+def _move_in(
+    own: OwnFiles,
+    spec: Spec,
+    stop: Callable[[], None],
+    needs_mounts: bool,
+    lent: Mapping[str, Path],
+) -> None:
     """Take over the user's files and folder. Raises MachineError unless the test is the same."""
     if needs_mounts:
         try:
@@ -120,6 +131,7 @@ def _move_in(own: OwnFiles, spec: Spec, stop: Callable[[], None], needs_mounts: 
             raise _no_mounts(str(error)) from error
     os.chdir(own.cwd)
     contents.known.update(own.rehearsal.contents)
+    trees.borrowed.update(lent)
     sys.path += [folder for folder in own.python_path if folder not in sys.path]
     os.environ["PATH"] = os.pathsep.join([*own.path, *os.get_exec_path()])
     # Only if necessary: `fetch` may compile a program that was sent, or needs tools.

@@ -4,6 +4,7 @@
 operations and injects the faults in between.
 """
 
+import time
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
 from typing import Any
@@ -62,6 +63,7 @@ class Deployment:
         self._ledger = Ledger(directory.ledger, stage.clock_ns, is_durable=stage.is_real)
         self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"))
         self._is_harmed_by_text = False
+        self._began_at = time.time()
         self.has_nodes = False
         self.started_ns = 0
         """When the system was started."""
@@ -165,7 +167,9 @@ class Deployment:
         if self.has_nodes and wants_data():
             with step("copy the data"):
                 backend = self.scenario.backend
-                self.data = DataCopies(backend, self.system, is_left_running=leave_running)
+                self.data = DataCopies(
+                    backend, self.system, is_left_running=leave_running, began_at=self._began_at
+                )
         with step("heal at tear-down"):
             self.nemesis.teardown()
         with step("collect logs"):

@@ -1,13 +1,16 @@
 """Copies the data directories at the end of a run, for the case that it turns out invalid.
 
 The verdict comes when the nodes are gone. So every run reads the files into memory, within a limit
-of size and time, and only an invalid one writes them.
+of size and time, and only an invalid one writes them. Runs are uploaded and passed on, so it writes
+neither secrets nor the user's files that the run has not changed.
 """
 
+import filecmp
 import os
 import shutil
+import stat
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from pathlib import Path, PurePosixPath
@@ -16,6 +19,8 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.control._secrets import masking
+from labrys.control._secrets.files import has_secret_name, is_private_key
 from labrys.control.environments._backends.table import Backend
 from labrys.control.environments.base import on_nodes
 from labrys.control.environments.supervisor import Origin, supervisor_of
@@ -23,13 +28,16 @@ from labrys.control.errors import ClusterError, LabrysError
 from labrys.control.run._diagnostics import node_files
 from labrys.control.run._diagnostics.node_files import (
     TOO_LATE,
+    UNCHANGED,
     Copy,
     File,
     copy_of,
     files_in,
+    is_older,
     smallest_first,
 )
 from labrys.control.run._diagnostics.on_node import run_module
+from labrys.control.run._diagnostics.tested import files_read_by
 from labrys.control.store._files.kept_data import DATA, NOTE, KeptData, KeptNode, LeftOut
 from labrys.control.systems._roles.stack import parts_of
 from labrys.control.systems.base import KeepsData
@@ -41,6 +49,7 @@ _READ_S: Final = 5.0
 _WITHIN_S: Final = 20.0
 """How long the answer of a node may take."""
 _LISTED_MAX: Final = 100
+_SECRET: Final = "a secret"
 _PASSED_MAX: Final = 8
 """How many times the limit may be read past in a stream of files."""
 
@@ -49,9 +58,18 @@ class DataCopies:
     """The files of all nodes, in memory."""
 
     def __init__(
-        self, backend: Backend, system: ProcessSystem, *, is_left_running: bool = False
+        self,
+        backend: Backend,
+        system: ProcessSystem,
+        *,
+        is_left_running: bool = False,
+        began_at: float = 0.0,
     ) -> None:
-        """Read them, after the processes have ended and before the disks go. Raises nothing."""
+        """Read them, after the processes have ended and before the disks go. Raises nothing.
+
+        `began_at` is the Unix time at which the run began.
+        """
+        self._began_at = began_at
         self._backend = backend
         self._system = system
         self._room_bytes = round(system.keeps_data_mib * 2**20)
@@ -77,7 +95,13 @@ class DataCopies:
         if not self._copies:
             return
         folder = run_dir / DATA
-        nodes = {node: _written(copy, folder / node) for node, copy in self._copies.items()}
+        given = _by_size(files_read_by(self._system))
+        nodes = {
+            node: _written(_publishable(copy, given), folder / node)
+            if isinstance(copy, Copy)
+            else KeptNode(problem=copy)
+            for node, copy in self._copies.items()
+        }
         note = msgspec.json.encode(KeptData(self._system.keeps_data_mib, nodes))
         with suppress(OSError):  # a full disk must not change the verdict
             folder.mkdir(exist_ok=True)
@@ -88,7 +112,9 @@ class DataCopies:
             return self._read(node)
         except Exception as error:  # of a user's system, too: evidence never changes a verdict
             why = str(error) if isinstance(error, LabrysError) else in_words(error)
-            return _printable(why.removeprefix(f"{node}: ").partition("\n")[0][:300])
+            return _printable(
+                masking.masked(why).removeprefix(f"{node}: ").partition("\n")[0][:300]
+            )
 
     def _read(self, node: str) -> Copy:
         system, env = self._system, self._system.env
@@ -107,9 +133,10 @@ class DataCopies:
             from labrys.control.environments.docker._containers.inside import archive_of
 
             with archive_of(env, node, folder, _WITHIN_S) as archive:
-                files = _streamed(archive, self._room_bytes * _PASSED_MAX, until_s)
+                files = _streamed(archive, self._room_bytes * _PASSED_MAX, until_s, self._began_at)
                 return copy_of(files, self._room_bytes, until_s)
-        words = PurePosixPath(env.home(node), folder), self._room_bytes, _READ_S
+        age_s = time.time() - self._began_at
+        words = PurePosixPath(env.home(node), folder), self._room_bytes, _READ_S, age_s
         said = run_module(env, node, node_files, *words, what="reading them", timeout_s=_WITHIN_S)
         return node_files.unpacked(said)
 
@@ -130,7 +157,20 @@ def _simulated(
         raise ClusterError(f"{folder}: a symbolic link points outside the node's files")
     if not real.exists():
         raise ClusterError(f"{folder}: No such file or directory")
-    return files_in(real, until_s)
+    first_contents = machine.first_contents() if hasattr(machine, "first_contents") else {}
+    return (
+        file._replace(read=UNCHANGED) if _is_unchanged(real / file.path, first_contents) else file
+        for file in files_in(real, until_s)
+    )
+
+
+def _is_unchanged(file: Path, first_contents: dict[Path, Path]) -> bool:
+    """Whether a file of a volume is as it was in the folder or image that the volume began with."""
+    for volume, source in first_contents.items():
+        if file.is_relative_to(volume) and not file.is_symlink():
+            with suppress(OSError):  # the run has created it
+                return filecmp.cmp(file, source / file.relative_to(volume), shallow=False)
+    return False
 
 
 def _has_own_disk(system: ProcessSystem, node: str, folder: str) -> bool:
@@ -138,7 +178,9 @@ def _has_own_disk(system: ProcessSystem, node: str, folder: str) -> bool:
     return f" {PurePosixPath(folder)} fuse " in mounts
 
 
-def _streamed(archive: TarFile, passed_max: int, until_s: float) -> Iterator[File]:
+def _streamed(
+    archive: TarFile, passed_max: int, until_s: float, began_at: float = 0.0
+) -> Iterator[File]:
     """Yield the files of a stream; it ends at a file that would take too long to read past."""
 
     def read(member: TarInfo) -> bytes:
@@ -149,7 +191,10 @@ def _streamed(archive: TarFile, passed_max: int, until_s: float) -> Iterator[Fil
     for member in archive:
         path = str(PurePosixPath(member.name))
         if member.isfile():
-            yield File(path, member.size, partial(read, member))
+            is_old = is_older(member.mtime, began_at)
+            yield File(
+                path, member.size, UNCHANGED if is_old else partial(read, member), member.mode
+            )
         elif not member.isdir():
             yield File(path, 0, "a link" if member.issym() or member.islnk() else "no regular file")
         if member.offset_data + member.size > passed_max or time.monotonic() > until_s:
@@ -157,27 +202,55 @@ def _streamed(archive: TarFile, passed_max: int, until_s: float) -> Iterator[Fil
             return
 
 
-def _written(copy: Copy | str, folder: Path) -> KeptNode:
-    if isinstance(copy, str):
-        return KeptNode(problem=copy)
+def _by_size(files: Iterable[str]) -> dict[int, list[Path]]:
+    found: dict[int, list[Path]] = {}
+    for file in filter(os.path.isfile, files):
+        found.setdefault(os.path.getsize(file), []).append(Path(file))
+    return found
+
+
+def _publishable(copy: Copy, given: dict[int, list[Path]]) -> Copy:
+    """Leave out secrets, and copies of the user's files, which are `given` by their size."""
+    kept = Copy({}, [*copy.left_out])
+    for path, content in copy.files.items():
+        data = content.data
+        if has_secret_name(path) or is_private_key(data) or masking.has_known(data):
+            kept.left_out.append((path, len(data), _SECRET))
+        elif data and any(_has_content(file, data) for file in given.get(len(data), ())):
+            kept.left_out.append((path, len(data), UNCHANGED))
+        else:
+            kept.files[path] = content
+    return kept
+
+
+def _has_content(file: Path, data: bytes) -> bool:
+    with suppress(OSError):
+        return file.read_bytes() == data
+    return False
+
+
+def _written(copy: Copy, folder: Path) -> KeptNode:
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        for path, content in copy.files.items():
+        for path, (data, mode) in copy.files.items():
             target = Path(os.path.normpath(folder / path))
             if not target.is_relative_to(folder):
                 raise OSError(0, "a path points outside the data directory")
             target.parent.mkdir(parents=True, exist_ok=True)
-            target.write_bytes(content)
+            target.touch(mode=0o600)
+            target.write_bytes(data)
+            target.chmod(mode | stat.S_IRUSR)
     except OSError as error:
         shutil.rmtree(folder, ignore_errors=True)  # the report needs room, too
         return KeptNode(problem=f"they cannot be written: {error.strerror}")
     largest = sorted(copy.left_out, key=lambda each: (-each[1], each[0]))[:_LISTED_MAX]
     return KeptNode(
         files=len(copy.files),
-        size=sum(map(len, copy.files.values())),
+        size=sum(len(data) for data, _ in copy.files.values()),
         left_out=tuple(LeftOut(_printable(path), size, why) for path, size, why in largest),
         left_out_files=len(copy.left_out),
         left_out_size=sum(size for _, size, _ in copy.left_out),
+        withheld_size=sum(size for _, size, why in copy.left_out if why in (_SECRET, UNCHANGED)),
     )
 
 

@@ -11,6 +11,7 @@ from labrys.control.errors import LabrysError
 from labrys.control.spec.spec import Spec
 from labrys.control.store._provenance.imports import with_imported
 from labrys.control.store._provenance.record import write_tested
+from labrys.control.systems import own_file
 from labrys.control.systems._programs.checksums import DIGITS, file_hash
 from labrys.control.systems._programs.start_command import python_call
 from labrys.control.systems._roles.stack import parts_of
@@ -32,6 +33,11 @@ def record_tested(run_dir: Path, spec: Spec, system: ProcessSystem) -> None:
         used += _with_imports([file for part in parts for file in part._client_files()])
         programs = {path: its for part in parts for path, its in _on_node(part, used).items()}
         write_tested(run_dir, spec, used, programs=programs, images=images)
+
+
+def files_read_by(system: ProcessSystem) -> set[str]:
+    """Return the files of this machine that a system's file or its `install` has read."""
+    return system._files_read.union(*_read_before.values(), *own_file._read.values())
 
 
 def _no_containers() -> tuple[dict[str, str], list[Path]]:

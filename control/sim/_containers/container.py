@@ -94,6 +94,10 @@ class ContainerMachine(OwnMachine):
         ports = self.sockets._listeners.by_port.values() if self.sockets else ()
         return any("0.0.0.0" in links.values() for links in ports)
 
+    def first_contents(self) -> dict[Path, Path]:
+        """See `Layer`."""
+        return self._layer.first_contents() if self.is_created else {}
+
     def start_container(self) -> None:
         """Start it as `docker start` does, unless it is running."""
         if self.process is None:

@@ -50,6 +50,12 @@ class Layer:
         targets = [each.target for each in mounts if self._volumes[each.key].parent == folder]
         return [*dict.fromkeys([*targets, *(trees.within(self._image, at) for at in targets)])]
 
+    def first_contents(self) -> dict[Path, Path]:
+        """Return the folder that each volume began as a copy of, by the place of the volume."""
+        volumes = (each for each in self._service.mounts if isinstance(each, Volume))
+        sources = {self._volumes[each.key].resolve(): self._first_content(each) for each in volumes}
+        return {place: source for place, source in sources.items() if source is not None}
+
     def command(self, etc: Mapping[str, str]) -> list[str]:
         """Return what runs the kernel in the container; `etc` has Docker's files for /etc."""
         self._fill_volumes()  # a fault may have removed one

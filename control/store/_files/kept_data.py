@@ -37,6 +37,8 @@ class KeptNode(msgspec.Struct, frozen=True, omit_defaults=True):
     left_out_size: int = 0
     problem: str | None = None
     """Why nothing was."""
+    withheld_size: int = 0
+    """The part of `left_out_size` that is secret or unchanged, which no higher limit would keep."""
 
     def missing(self) -> str:
         """Return the files that were left out, in words."""
@@ -67,7 +69,8 @@ class KeptData(msgspec.Struct, frozen=True):
             yield f"not kept{whose}: {problem}"
         for files, nodes in _alike({n: kept.missing() for n, kept in copied.items()}).items():
             yield f"left out of {', '.join(nodes)}: {files}"
-        if any(kept.size + kept.left_out_size > self.limit_mib * 2**20 for kept in copied.values()):
+        wanted = (kept.size + kept.left_out_size - kept.withheld_size for kept in copied.values())
+        if any(size > self.limit_mib * 2**20 for size in wanted):
             yield (
                 f"the limit is {self.limit_mib:g} MiB per node; set keeps_data_mib in the system "
                 "class to raise it"

@@ -9,6 +9,7 @@ from typing import Final
 
 import msgspec
 
+from labrys.control._secrets.files import is_program
 from labrys.control.spec._project import places
 from labrys.control.spec._project import sources as _sources
 from labrys.control.spec._project.tested import TESTED, Tested, checkout_around
@@ -25,8 +26,6 @@ BUILD: Final = "LABRYS_BUILD"
 _DIRTY_MAX: Final = 20
 _OTHER_DIGITS: Final = 4
 """Of a file that is not code: enough to notice a change, too few to confirm a guessed password."""
-_PROGRAMS: Final = (b"\x7fELF", b"#!", b"PK\x03\x04", b"\x1f\x8b")
-"""How programs begin: compiled, as a script, and in archives such as a jar."""
 
 
 def write_tested(
@@ -66,7 +65,7 @@ def record_of(run_dir: Path, spec: Spec, used: Iterable[Path] = ()) -> Tested:
     files, executables = {}, {}
     for file, checksum in checksums.items():
         name = str(file.relative_to(project) if file.is_relative_to(project) else file)
-        if _is_program(file):
+        if is_program(file):
             executables[name] = checksum
         else:
             files[name] = checksum if file.suffix == ".py" else checksum[:_OTHER_DIGITS]
@@ -111,18 +110,12 @@ def _is_of_test(file: Path, project: Path, run_dir: Path) -> bool:
     likely to be private."""
     if not os.path.isfile(file) or file.is_relative_to(run_dir):
         return False
-    if _is_program(file):
+    if is_program(file):
         return not (file.suffix == ".so" and is_installed(file))
     if file.suffix == ".pyc" or is_installed(file) or file.is_relative_to(cache()):
         return False
     inside = file.relative_to(project).parts if file.is_relative_to(project) else (".",)
     return file.suffix == ".py" or not any(part.startswith(".") for part in inside)
-
-
-def _is_program(file: Path) -> bool:
-    with suppress(OSError), file.open("rb", buffering=0) as content:
-        return file.suffix != ".py" and content.read(4).startswith(_PROGRAMS)
-    return False
 
 
 def _checksums(files: Iterable[Path]) -> dict[Path, str]:

@@ -1,6 +1,7 @@
 """The copy of the data directories: what fits, what is left out, and what is said of both."""
 
 import io
+import json
 import math
 import os
 import tarfile
@@ -55,6 +56,25 @@ def test_whole_files_are_kept_up_to_the_limit_and_the_others_are_named(env, tmp_
     ]
     assert (tmp_path / "data/n1/a/small").read_bytes() == b"1"
     assert (tmp_path / "data/n1/fits").read_bytes() == bytes(600_000)
+
+
+def test_only_what_the_run_changed_is_kept_with_its_mode(env, tmp_path):
+    data, mine = Path(env.home("n2"), "data"), tmp_path / "settings"
+    mine.write_text("a file of the user")
+    key = b"-----BEGIN PRIVATE KEY-----\nDUMMYDUMMYDUMMYDUMMY\n-----END PRIVATE KEY-----\n"
+    files = {"wal": b"1", "old": b"2", "conf": mine.read_bytes(), "tls": key, ".env": b"A=1"}
+    env.upload("n2", {f"data/{name}": content for name, content in files.items()})
+    (data / "wal").chmod(0o600)
+    os.utime(data / "old", (1e9, 1e9))
+    system = Store(env)
+    system._files_read.add(str(mine))
+    kept(system, tmp_path, began_at=1.5e9)
+    assert {f.name: f.stat().st_mode & 0o777 for f in tmp_path.glob("data/n2/*")} == {"wal": 0o600}
+    left_out = json.loads((tmp_path / "data/kept.json").read_text())["nodes"]["n2"]["left_out"]
+    assert {each["file"]: each["why"] for each in left_out} == {
+        **dict.fromkeys(("old", "conf"), "unchanged by the run"),
+        **dict.fromkeys(("tls", ".env"), "a secret"),
+    }
 
 
 def test_why_nothing_is_kept_is_said_unless_the_system_wants_none(env, tmp_path, monkeypatch):

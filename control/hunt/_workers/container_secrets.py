@@ -1,0 +1,66 @@
+"""Finds the secrets among what the workers of a cluster get for simulated containers."""
+
+from collections.abc import Hashable, Iterator, Mapping
+from functools import cache
+from pathlib import Path
+from typing import Any, Final
+
+from labrys.control._compose import trees
+from labrys.control._compose.contents import File, Folder, Image
+from labrys.control._compose.mounts import OneFile
+from labrys.control._compose.service import Service
+from labrys.control._secrets import files
+from labrys.control._secrets.credentials import credentials_in
+from labrys.control.systems.file_names import as_typed
+
+_OF_DISTRIBUTION: Final = ("etc/ssl/certs", "etc/pki", "lib", "usr/lib", "usr/share", "usr/include")
+_OF_PACKAGES: Final = (
+    "opt/java",
+    "usr/local/go",
+    "usr/local/lib",
+    "usr/local/share",
+    "var/lib/dpkg",
+)
+"""Folders of an image with public certificates and examples that are named like secrets."""
+
+
+def secrets_of_containers(contents: Mapping[Hashable, Any]) -> Iterator[str]:
+    """Yield a name for each secret file and variable in a rehearsal's contents."""
+    for key, found in contents.items():
+        match key, found:
+            case ("path", str(path)), Folder():
+                is_all = files.has_secret_name(Path(path).name)
+                inside = [""] if is_all else files.secrets_below(trees.root_of(found.tree))
+                yield from (as_typed(str(Path(path, name))) for name in inside)
+            case ("path", str(path)), File() if files.is_secret(Path(path)):
+                yield as_typed(path)
+            case _, Image():
+                yield from (f"/{name} in the image {found.name}" for name in _in_image(found.tree))
+            case ("variable", name), str():
+                yield f"${name}"
+            case ("model", _), dict():
+                for project in found.values():
+                    for member in project.members.values():
+                        yield from _of_service(member.service)
+
+
+def public_images(contents: Mapping[Hashable, Any]) -> set[str]:
+    """Return the trees that a worker may keep: the images without a secret file."""
+    images = (each for each in contents.values() if isinstance(each, Image))
+    return {image.tree for image in images if not _in_image(image.tree)}
+
+
+def _of_service(service: Service) -> Iterator[str]:
+    for name, value in service.environ.items():
+        if any(credentials_in(name, value)):
+            yield f"${name} of {service.entry}"
+    if any(credentials_in("", " ".join(service.argv))):
+        yield f"the command of {service.entry}"
+    for mount in service.mounts:
+        if isinstance(mount, OneFile) and files.has_secret_name(mount.target):
+            yield f"{mount.target} of {service.entry}"
+
+
+@cache
+def _in_image(tree: str) -> list[Path]:
+    return [*files.secrets_below(trees.root_of(tree), (*_OF_DISTRIBUTION, *_OF_PACKAGES))]
