@@ -79,7 +79,7 @@ def completion_of_error(op: Op, error: Exception, *, only_reads: bool) -> Op:
     definite = isinstance(error, DefiniteError)
     described: Any
     if isinstance(error, DefiniteError | IndefiniteError):
-        code, message = _storable(error.code), _storable(error.message)
+        code, message = _storable(error.code), _storable(error.message or "")
         described = [code, message] if message else code
     else:
         described = [type(error).__name__, _storable(str(error))]
@@ -88,6 +88,6 @@ def completion_of_error(op: Op, error: Exception, *, only_reads: bool) -> Op:
     return msgspec.structs.replace(op, type=kind, error=described, _calls=calls)
 
 
-def _storable(text: str) -> str:
-    """Return the text with what no file can hold in other words: servers send anything."""
-    return text.encode(errors="backslashreplace").decode()
+def _storable(text: object) -> str:
+    """Return it as a text that a file can hold, since servers and clients pass anything."""
+    return str(text).encode(errors="backslashreplace").decode()

@@ -5,6 +5,7 @@ import re
 from collections.abc import Collection
 from typing import Any, Final
 
+from labrys.checkers._support.own_error import OWN_ERROR
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import Operation, Phases
@@ -108,7 +109,8 @@ class _Errors:
             return
         self._total += 1
         code = error_code(op)
-        if (is_undisturbed or _message(op).startswith(_COMPLETE)) and self._hides_response(op):
+        is_unexplained = is_undisturbed or _message(op).startswith(_COMPLETE)
+        if code == OWN_ERROR or (is_unexplained and self._hides_response(op)):
             self._unchecked += 1
             self._first_unchecked = self._first_unchecked or operation
         kind = self._kinds.get(code)
@@ -134,13 +136,16 @@ class _Errors:
             return listed
         end = ended(first)
         code = error_code(end)
+        hint = (
+            "no fault accounts for this error, so either the response is corrupt or the client has "
+            "a bug; if the system may behave like this, declare it with "
+            f'harmless_errors = ["{code}"]'
+        )
         return CheckResult(
             Verdict.UNKNOWN,
             f"{counted(self._unchecked, 'response')} could not be checked, the first in op "
             f"{end.index} ({first.f}{place(first)}): {code}{_example(end)}",
-            hint="no fault accounts for this error, so either the response is corrupt or the "
-            "client has a bug; if the system may behave like this, declare it with "
-            f'harmless_errors = ["{code}"]',
+            hint="this is a bug in labrys; please report it" if code == OWN_ERROR else hint,
             findings=tuple(each for each in listed.findings if each.data["code"] == code),
             data={**listed.data, "unchecked": self._unchecked},
         )

@@ -2,7 +2,8 @@
 
 Clients are written by users. After any error but DefiniteError and IndefiniteError, and after
 sys.exit(), the outcome of the operation is unknown. The run continues, and the error is reported at
-once, so that the author of the client sees it.
+once, so that the author of the client sees it. An exception in labrys's own code is different: it
+makes the run end as an error.
 
 Two things are known only here, and are passed on to the checkers in the error of the operation:
 that an assertion of the user's own failed, and that a refusal with a code of the user's own is an
@@ -10,15 +11,22 @@ answer of the service.
 """
 
 import re
+import threading
 from collections.abc import Callable, Iterable
 from typing import Final
 
+from greenlet import GreenletExit
+
 from labrys.checkers._promises.promise import NOT_YET
 from labrys.checkers._responses.calls import Call
+from labrys.checkers._support.own_error import OWN_ERROR
 from labrys.checkers.op import Op
 from labrys.checkers.run.assertions import FAILED_ASSERT
 from labrys.checkers.run.errors import ANSWERS, _as_refusal
+from labrys.control._own_errors.origin import is_own_error
+from labrys.control._own_errors.watch import report, report_if_own
 from labrys.control.errors import UsageError
+from labrys.control.systems._clients.assertions import message_of
 from labrys.control.systems._clients.raised import failed_assertion, is_unserved, name_of
 from labrys.control.systems.own_file import in_words, place, place_of
 from labrys.workloads.client import (
@@ -75,7 +83,24 @@ class GuardedClient:
         self._client: Client | None = None
 
     def open(self) -> None:
-        """Create the client and open it. Raises DefiniteError: nothing was sent."""
+        """Create the client and open it. Raises DefiniteError if that fails: nothing was sent."""
+        try:
+            self._open()
+        except _EXPECTED:
+            raise
+        except Exception as error:
+            raise DefiniteError(OWN_ERROR, report(error)) from error
+
+    def invoke(self, op: Op) -> Op:
+        """Perform `op`. Raises only DefiniteError and IndefiniteError."""
+        try:
+            return self._invoke(op)
+        except _EXPECTED:
+            raise
+        except Exception as error:  # the client's own errors have been turned into outcomes
+            raise IndefiniteError(OWN_ERROR, report(error)) from error
+
+    def _open(self) -> None:
         self._opened_for = None
         try:
             address = self._address()
@@ -85,14 +110,15 @@ class GuardedClient:
             self._opened_for = address
         except _EXPECTED:
             raise
-        except (Exception, SystemExit) as error:
+        except BaseException as error:
+            if _must_pass(error) or is_own_error(error):
+                raise
             if assertion := self._failed_assertion(error):
                 raise DefiniteError(FAILED_ASSERT, assertion) from error
             self._tell(f"{in_words(error)}; {_OPEN}")
             raise DefiniteError("open-failed", in_words(error)) from error
 
-    def invoke(self, op: Op) -> Op:
-        """Perform `op`. Raises only DefiniteError and IndefiniteError."""
+    def _invoke(self, op: Op) -> Op:
         assert self._client is not None, "open() comes first"
         if self._opened_for != self._address():
             self.close()
@@ -107,14 +133,18 @@ class GuardedClient:
             raise
         except IndefiniteError:
             raise
-        except (Exception, SystemExit) as error:
+        except BaseException as error:
+            if _must_pass(error):
+                raise
             # A client that was closed from outside may end in any error.
             if self._client is client:
+                if is_own_error(error):
+                    raise
                 if assertion := self._failed_assertion(error):
                     raise IndefiniteError(FAILED_ASSERT, assertion) from error
                 self._tell(f"{in_words(error)}; {_INVOKE}")
             where = place(error)
-            message = f"{error} ({where})" if where else str(error)
+            message = f"{message_of(error)} ({where})" if where else message_of(error)
             raise IndefiniteError(name_of(error), message) from error
         if not isinstance(completion, Op):
             self._tell(f"{place_of(type(client))}: invoke returned {completion!r:.60}; {_RETURN}")
@@ -131,8 +161,11 @@ class GuardedClient:
             return
         try:
             client.close()
-        except (Exception, SystemExit) as error:
-            self._tell(f"{in_words(error)}; {_CLOSE}")
+        except BaseException as error:
+            if _must_pass(error):
+                raise
+            if not report_if_own(error):
+                self._tell(f"{in_words(error)}; {_CLOSE}")
 
     def _failed_assertion(self, error: BaseException) -> str | None:
         """Report a failed assertion in the user's code, and return it as `FILE:LINE: WORDS`."""
@@ -155,6 +188,16 @@ def assert_has(
         raise UsageError(
             f"{where}: {name} has no {', '.join(missing)}, which workload {workload} calls"
         )
+
+
+def _must_pass(error: BaseException) -> bool:
+    """Whether the error is a request to stop, such as Ctrl-C, rather than a failure of the client.
+
+    In a worker thread nobody would receive it, and the operation would look like a timeout.
+    """
+    if isinstance(error, Exception | SystemExit):
+        return False
+    return isinstance(error, GreenletExit) or threading.current_thread() is threading.main_thread()
 
 
 def _is_own_refusal(error: DefiniteError) -> bool:

@@ -3,7 +3,8 @@
 Real ones are threads; the simulation has another `Crew`.
 
 A worker survives any error of a client or the nemesis, which becomes the completion of the op. Only
-if an op never returns is the worker lost; the interpreter then creates a new one.
+if an op never returns is the worker lost; the interpreter then creates a new one. An exception in
+labrys's own code is also reported, so that the run ends as an error.
 """
 
 import json
@@ -18,6 +19,7 @@ import msgspec
 from labrys.checkers._responses.calls import Call
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _BAD_COMPLETION, ANSWERS
+from labrys.control._own_errors.watch import report_if_own
 from labrys.control.systems.own_file import in_words
 from labrys.workloads.client import (
     REFUSALS,
@@ -179,6 +181,7 @@ class ByClient(CarryOut):
                 raise DefiniteError("abandoned")
             completion = _checked(op, self._client.invoke(op), only_reads)
         except Exception as error:  # a client may raise anything; no error may end the worker
+            report_if_own(error)
             if isinstance(error, UnavailableError):
                 self._sleep(REFUSED_PAUSE_S)
             if self._needs_new_client(error):

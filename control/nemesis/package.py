@@ -16,6 +16,7 @@ from typing import Any, ClassVar, Final, TypeVar
 import msgspec
 
 from labrys.checkers.run._facts.losses import PowerLoss
+from labrys.control._own_errors.watch import report_if_own
 from labrys.control.choices import check_choice
 from labrys.control.environments import registry as environments
 from labrys.control.environments._backends.table import backend_of
@@ -279,6 +280,7 @@ class FaultPackage(ABC):
         except UsageError:  # of a system file that returns something else
             raise
         except Exception as error:  # during faults any answer is possible; plans name a fallback
+            report_if_own(error)
             self._leaders_error = error
             return ()
 
@@ -337,6 +339,7 @@ def each(
         except LabrysError as error:
             return _Failure(str(error).removeprefix(f"{node}: "))
         except Exception as error:  # reported by node: an undo must reach the others
+            report_if_own(error)
             return _Failure(in_words(error))
 
     found = on_nodes(nodes, guarded) if in_parallel else {node: guarded(node) for node in nodes}

@@ -19,6 +19,7 @@ from typing import Any, Final
 
 import greenlet
 
+from labrys.control._own_errors.watch import report
 from labrys.control.errors import InternalError
 from labrys.control.sim._inspection.tracer import Tracer
 from labrys.control.spec.spec import stream
@@ -222,6 +223,10 @@ class World:
                     return False
                 events += 1
                 call(*args)
+        except Exception as error:
+            # The error is raised in whatever code happens to be waiting, which may ignore it.
+            report(error)
+            raise
         finally:
             self.events += events
         return True

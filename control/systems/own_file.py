@@ -31,7 +31,7 @@ from labrys.checkers.transactions.levels import STRONGEST
 from labrys.control.choices import check_choice
 from labrys.control.errors import LabrysError, UsageError
 from labrys.control.systems import _promises, base
-from labrys.control.systems._clients.assertions import keeping_values
+from labrys.control.systems._clients.assertions import keeping_values, message_of
 from labrys.control.systems._programs import run_code
 from labrys.control.systems._reading import files_read
 from labrys.control.systems._roles import checks
@@ -130,7 +130,8 @@ def place(error: BaseException) -> str | None:
 
 def in_words(error: BaseException) -> str:
     """Return an error as one line, which begins with its place in a user's file, if it has one."""
-    text = f"{type(error).__name__}: {error}" if str(error) else type(error).__name__
+    message = message_of(error)
+    text = f"{type(error).__name__}: {message}" if message else type(error).__name__
     where = place(error)
     return f"{where}: {text}" if where else text
 

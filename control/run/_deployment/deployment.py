@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 
 from labrys.control._messaging.first_requests import send_first_requests
+from labrys.control._own_errors.watch import ErrorWatch
 from labrys.control.clients.guarded import assert_has
 from labrys.control.environments.base import on_nodes
 from labrys.control.heal.leftovers import remove_leftovers
@@ -62,6 +63,7 @@ class Deployment:
         self.leaders = LeaderWatch(scenario.spec.system, stage, directory.path)
         self._ledger = Ledger(directory.ledger, stage.clock_ns, is_durable=stage.is_real)
         self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"))
+        self._own_errors = ErrorWatch()
         self._is_harmed_by_text = False
         self._began_at = time.time()
         self.has_nodes = False
@@ -77,6 +79,7 @@ class Deployment:
         set-up get `access`. Raises UsageError if they lack an operation that the test `needs`.
         """
         scenario, system, env = self.scenario, self.system, self.stage.env
+        self._own_errors.start()
         if unused := _unused_command(scenario.system):
             self._say(unused)
         remove_leftovers(scenario.spec.env, self._say)
@@ -177,6 +180,8 @@ class Deployment:
         if not leave_running:
             with step("remove the nodes"):
                 env.destroy()
+        with step("internal error"):
+            self._own_errors.stop()
         self._ledger.close()
 
     def _address(self, node: str) -> str:

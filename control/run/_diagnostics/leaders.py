@@ -14,6 +14,7 @@ from typing import Final
 
 from labrys.checkers.run._logs.marks import ENDED, STARTED, without_time
 from labrys.checkers.run.raft_log import Events
+from labrys.control._own_errors.watch import report_if_own
 from labrys.control.run.stage import Stage
 from labrys.control.store._files.roles import LEADER, RoleChange, append_roles, forget_roles
 from labrys.control.store.run_files import wall_time
@@ -103,6 +104,7 @@ class LeaderWatch:
         try:
             return [str(node) for node in ask()]
         except Exception as error:  # during faults any answer is possible
+            report_if_own(error)
             if not self._has_failed and not self._ended.is_set():
                 append_roles(self._run_dir, [RoleChange(at_ns, "", error=in_words(error))])
             self._has_failed = True

@@ -29,7 +29,7 @@ def keeping_values(tree: ast.Module) -> ast.Module:
 
 def words_of(error: BaseException, frame: FrameType, line: int) -> str:
     """Return the message of a failed assertion, or else its source, with the values."""
-    message, node = str(error).strip(), _assert_at(frame.f_code.co_filename, line)
+    message, node = message_of(error).strip(), _assert_at(frame.f_code.co_filename, line)
     if node is None:
         return message or linecache.getline(frame.f_code.co_filename, line).strip() or "no message"
     first, newline, rest = (message or f"assert {ast.unparse(node.test)}").partition("\n")
@@ -38,6 +38,14 @@ def words_of(error: BaseException, frame: FrameType, line: int) -> str:
         return f"{first}{newline}{rest}"
     facts = " and ".join(f"{source} is {value}" for source, value in values.items())
     return f"{first}, where {facts}{newline}{rest}"
+
+
+def message_of(error: BaseException) -> str:
+    """Return the message of an error, or an empty string if its `__str__` is broken."""
+    try:
+        return str(error)
+    except Exception:  # a broken message must not hide the finding
+        return ""
 
 
 def _values(node: ast.Assert, frame: FrameType) -> Iterator[tuple[str, str]]:

@@ -70,13 +70,13 @@ class _MarkedClient:
     def __call(self, method: Method, /, *arguments: Any, **named: Any) -> Any:
         try:
             result = self.__finished(getattr(self.__client, method.name)(*arguments, **named))
-        except AssertionError as error:
-            if method.kind is Kind.EVENTUALLY and (assertion := failed_assertion(error)):
-                raise DefiniteError(NOT_YET, assertion) from None
-            raise
         except AttributeError as error:
             if error.obj is None or error.obj is self.__client:
                 error.args = (f"{error}{self.__doubt_about_open()}",)
+            raise
+        except BaseException as error:
+            if method.kind is Kind.EVENTUALLY and (assertion := failed_assertion(error)):
+                raise DefiniteError(NOT_YET, assertion) from None
             raise
         try:
             return as_json(result)

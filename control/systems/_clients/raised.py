@@ -29,12 +29,15 @@ def failed_assertion(error: BaseException) -> str | None:
     """Return `FILE:LINE: WORDS` if the error is a failed assertion in the user's own code."""
     if isinstance(error, RelayedError):
         return error.assertion
-    if not isinstance(error, AssertionError):
+    if isinstance(error, BaseExceptionGroup):  # from a task group, for example
+        return next(filter(None, map(failed_assertion, error.exceptions)), None)
+    if not isinstance(error, AssertionError) and not _is_pytest_failure(error):
         return None
     frames = [*traceback.walk_tb(error.__traceback__)]
-    frame, line = next(each for each in reversed(frames) if not _asserts_for_caller(each[0]))
-    if not _is_users(frame):
+    callers = [each for each in frames if not _asserts_for_caller(each[0])]
+    if not callers or not _is_users(callers[-1][0]):
         return None
+    frame, line = callers[-1]
     file = frame.f_code.co_filename
     words = words_of(error, frame, line)
     return f"{_shown(Path(file))}:{line}: {words[:_WORDS_CHARS_MAX]}"
@@ -58,6 +61,11 @@ def name_of(error: BaseException) -> str:
     kind = type(error)
     is_vague = kind.__name__.lower() == "error"
     return f"{kind.__module__}.{kind.__name__}" if is_vague else kind.__name__
+
+
+def _is_pytest_failure(error: BaseException) -> bool:
+    """Whether it comes from `pytest.fail` or `pytest.raises`, which raise no AssertionError."""
+    return [kind.__name__ for kind in type(error).__mro__[:2]] == ["Failed", "OutcomeException"]
 
 
 def _asserts_for_caller(frame: FrameType) -> bool:

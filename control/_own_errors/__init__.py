@@ -1,0 +1,1 @@
+"""Exceptions in labrys's own code, which must end a run as an error wherever they are raised."""
