@@ -236,6 +236,45 @@ def test_a_line_can_show_a_bug_of_a_process_that_goes_on(crash, twin):
         assert ("harmless_logs" in (found.hint or "")) is (line is crash)
 
 
+@pytest.mark.parametrize(
+    "line",
+    [
+        "a handler for SIGSEGV is installed",
+        "got the configuration; a handler for SIGSEGV is installed",
+        "fatal signals: a handler for SIGSEGV is installed",
+        "signal: SIGSEGV handler installed",
+        "terminated workers are restarted, also after SIGSEGV",
+        "a worker is restarted if it is killed by SIGSEGV",
+    ],
+)
+@pytest.mark.parametrize("marks", [[STARTED], []], ids=["marked", "unmarked"])
+def test_a_process_that_keeps_running_has_not_crashed(line, marks):
+    evidence = Evidence(logs={"n1": [*marks, line, "listening"]})
+    assert LogPatterns().check(SERVED, evidence).verdict is Verdict.VALID
+
+
+@pytest.mark.parametrize(
+    "line", ["caught SIGSEGV", "SIGSEGV: ignored", "handling signal SIGSEGV (11)", "got SIGSEGV"]
+)
+def test_what_a_process_says_about_its_own_segfault_counts_only_if_it_ends(line):
+    assert check(line).verdict is Verdict.VALID
+    assert line in check(line, ended(1)).findings[0].message
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "exited: db (terminated by SIGSEGV; not expected)",
+        "Command 'db' died with <Signals.SIGSEGV: 11>.",
+        "child exited unexpectedly: signal: 11 (SIGSEGV)",
+        "when stopping: worker 7 was killed by signal SIGSEGV",
+        "#  SIGSEGV (0xb) at pc=0x00007f2b6fcd2f94, pid=15242",
+    ],
+)
+def test_the_segfault_of_a_child_counts_although_its_parent_keeps_running(line):
+    assert check(line).verdict is Verdict.INVALID
+
+
 def test_a_line_that_only_mentions_a_crash_is_shown_and_is_not_blamed_for_a_later_end():
     assert check("panic: false").summary.endswith('running after a line such as "panic: false"')
     (finding,) = check("panic: false", "bye", ended(75)).findings

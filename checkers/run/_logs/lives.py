@@ -2,7 +2,8 @@
 
 Some lines prove a bug wherever they appear, because a thread or a child process can die while the
 node keeps running. Others only use the words of a crash, such as `panic: false` in a list of
-settings. Such a mention counts only if a Go stack follows it, or if the process ends as Go does.
+settings, or "a handler for SIGSEGV is installed". A process that keeps running has not crashed, so
+such a mention counts only if a Go stack follows it, or if the process ends soon afterwards.
 """
 
 import re
@@ -38,26 +39,37 @@ _GO_GIVES_UP: Final = ("panic: ", "fatal error: ")
 """A program that recovers from a panic usually logs it after other words."""
 _GO_STACK: Final = re.compile(r"goroutine \d+ .*\[.*\]:$|runtime stack:$")
 _GO_EXIT_CODE: Final = 2
-_MENTION: Final = re.compile(r"^panic: |^fatal error: |\bSegmentation fault\b|\bSIGSEGV\b")
+_MENTION: Final = re.compile(r"^panic: |^fatal error: |\b[Ss]egmentation fault\b|\bSIGSEGV\b")
+_BY_SEGFAULT: Final = (
+    r"(\W|\d|\b(a|the|on|with|by|from|due to|after|pid|signals?|exit|status|code|error|fatal"
+    r"|unexpected|\w+ly)\b){1,24}?(SIGSEGV|segmentation fault)\b(?! handl)"
+)
+"""Completes a verb such as "killed". Any other word in between changes what the line is about."""
+_OWN_SEGFAULT: Final = re.compile(
+    rf"\b(received|caught|got|fatal)\b{_BY_SEGFAULT}|^SIGSEGV: |\bSIGSEGV \((0xb|11)\)",
+    re.IGNORECASE,
+)
+"""Matches what a process says about itself, which is a crash only if the process then ends."""
 _CRASHES: Final = (
     ASSERTION,
     re.compile(r"^Fatal Python error: |^panic: runtime error: "),
     # Shells, and the runtimes of Go and Java.
     re.compile(r"(^|\d |: )Segmentation fault( \(core dumped\)|  |\s*$)"),
-    re.compile(r"^SIGSEGV: |^\[signal SIGSEGV|\bSIGSEGV \((0xb|11)\)"),
+    re.compile(r"^SIGSEGV: segmentation violation|^\[signal SIGSEGV|\bSIGSEGV \(0xb\) at pc="),
     re.compile(r"=== REDIS BUG REPORT START"),
     # PostgreSQL. Signal 9 comes from outside: from the rig, or for the lack of memory.
     re.compile(r"\bPANIC:  |\bwas terminated by signal (?!9\b)"),
     # A child, as its parent tells: SIGILL, SIGABRT, SIGBUS, SIGFPE, SIGSEGV.
     re.compile(r"\b(exited|died|killed|crashed) (on|with|by|from) signal (4|6|7|8|11)\b"),
     re.compile(
-        r"\b(exited|died|killed|crashed|terminated|received|caught|got|was sent|fatal|signal:)"
-        r"\W.{0,40}?\b(SIGSEGV|segmentation fault)\b",
+        rf"\b(exited|died|killed|crashed|terminated|was sent|signal(?=:))\b{_BY_SEGFAULT}",
         re.IGNORECASE,
     ),
     # Sanitizers, and Go's race detector.
     re.compile(r":\d+:\d+: runtime error: |\b(ERROR|WARNING): \w+Sanitizer: |^WARNING: DATA RACE"),
 )
+_CONDITION: Final = re.compile(r"\b(if|when|whenever|unless|in case)\b[^,;:(]*$", re.IGNORECASE)
+"""Matches the start of a clause that describes what could happen, rather than what did."""
 _SIGNS: Final = re.compile("assert|panic|fatal|segmentation|sig|bug report|runtime|sanitizer|race")
 """Each crash and each mention contains one of these, which are much quicker to look for."""
 _ERROR_LINE: Final = re.compile(
@@ -146,7 +158,7 @@ class LogReader:
             starts += is_start
             # Without marks of starts, the next life begins after an end.
             if (is_start and starts > 1) or (life.end is not None and not is_marked):
-                yield self._closed(life, last)
+                yield self._closed(life, last, is_marked=is_marked)
                 life, last = Life(life.number + 1), None
             if is_start:
                 life.start_line = entry.line
@@ -162,7 +174,7 @@ class LogReader:
                 if life.end is None:
                     life.last_lines.append(entry)
                 is_report = self._is_report(entry) or (entry.trace is not None and not is_marked)
-                if is_report or (not is_marked and self._is_mention(entry)):
+                if is_report:
                     self._report(life, entry)
                 elif self._is_mention(entry):
                     life.mention = entry
@@ -174,14 +186,18 @@ class LogReader:
                     self._survive(life, last)
                     last = None if is_report else entry
         life.is_last = True
-        yield self._closed(life, last)
+        yield self._closed(life, last, is_marked=is_marked)
 
     def _is_report(self, entry: Entry) -> bool:
         text = entry.text.strip()
         if entry.trace and not entry.trace.is_unconfirmed and text.startswith(_GO_GIVES_UP):
             return True
-        crashes = (*_CRASHES, *self._crashes) if _SIGNS.search(text.lower()) else self._crashes
-        return _OF_SDK not in text and any(crash.search(text) for crash in crashes)
+        if _OF_SDK in text:
+            return False
+        found = (crash.search(text) for crash in _CRASHES) if _SIGNS.search(text.lower()) else ()
+        return any(crash.search(text) for crash in self._crashes) or any(
+            not _is_hypothetical(match) for match in found if match
+        )
 
     def _is_mention(self, entry: Entry) -> bool:
         text = entry.text.strip()
@@ -213,9 +229,13 @@ class LogReader:
             _survive_error_line(life)
             life.last_error_line = None if is_report or self.is_harmless(entry) else entry
 
-    def _closed(self, life: Life, last: Entry | None) -> Life:
-        """Decide whether the process ended over its `last` trace."""
-        end = life.end
+    def _closed(self, life: Life, last: Entry | None, *, is_marked: bool) -> Life:
+        """Decide whether the process ended over its `last` trace, or over its last mention."""
+        end, mention = life.end, life.mention
+        may_have_ended = not is_marked or (end is not None and mention in life.last_lines)
+        if mention and may_have_ended and _OWN_SEGFAULT.search(mention.text.strip()):
+            self._report(life, mention)
+            life.mention = None
         if end and (end.code in (None, _GO_EXIT_CODE) or end.signal is SIGABRT):
             last = None if last is life.mention else last
             self._confirm_go_crash(life)
@@ -226,6 +246,12 @@ class LogReader:
         if end is None or life.last_error_line not in life.last_lines:
             _survive_error_line(life)
         return life
+
+
+def _is_hypothetical(match: re.Match[str]) -> bool:
+    """Whether a line says what happens if a process is killed, without reporting that one was."""
+    is_about_signal = "SIG" in match[0] or "signal" in match[0]
+    return is_about_signal and _CONDITION.search(match.string, 0, match.start()) is not None
 
 
 def _survive_error_line(life: Life) -> None:
