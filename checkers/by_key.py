@@ -8,6 +8,7 @@ from typing import Any, ClassVar, Final, TypeAlias
 
 import msgspec
 
+from labrys.checkers._support.causes import main_cause
 from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence, Limits
@@ -255,6 +256,7 @@ def combined(
             if verdict is not Verdict.VALID
             else {},
         },
+        cause=main_cause(one.cause for one in worst.values()),
     )
 
 

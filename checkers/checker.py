@@ -10,7 +10,7 @@ import msgspec
 
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import ORDER, UNTIMED, Doubt, History
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import with_op_numbers
 
 T = TypeVar("T")
@@ -110,6 +110,7 @@ def judged(checker: Checker, history: History, evidence: Evidence) -> CheckResul
                 f"{result.verdict} or {other.verdict}: {doubt.reason}",
                 hint=doubt.hint,
                 findings=(*result.findings, *other.findings),
+                cause=Cause.UNSUITABLE,
             )
     needs_time = getattr(checker, "needs_real_time", True)
     if result.verdict is Verdict.VALID and is_untimed and needs_time:
@@ -119,6 +120,7 @@ def judged(checker: Checker, history: History, evidence: Evidence) -> CheckResul
             "unknown",
             hint="choose a level that does not require real-time order, such as "
             "strong-session-serializable",
+            cause=Cause.UNSUITABLE,
         )
     return result
 
@@ -146,6 +148,7 @@ def run_checker(checker: Checker, history: History, evidence: Evidence) -> Check
             verdict=Verdict.UNKNOWN,
             summary="reached the memory limit",
             hint="raise --check-memory (MiB), if the machine has more",
+            cause=Cause.LIMIT,
         )
 
 

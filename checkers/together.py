@@ -5,6 +5,7 @@ from typing import Any
 
 import msgspec
 
+from labrys.checkers._support.causes import at_limit
 from labrys.checkers.budget import BudgetSpent
 from labrys.checkers.verdict import CheckResult, Verdict, combine
 
@@ -22,7 +23,7 @@ def those_that_count(parts: Sequence[CheckResult]) -> Sequence[CheckResult]:
 def _stopped(so_far: CheckResult, spent: BudgetSpent) -> CheckResult:
     """Return the answer of a check that reached a limit before its last part."""
     if so_far.verdict in (Verdict.VALID, Verdict.UNKNOWN):
-        return CheckResult(Verdict.UNKNOWN, f"reached {spent.limit}", hint=spent.hint)
+        return at_limit(spent)
     summary = f"{so_far.summary}; the rest was not judged: reached {spent.limit}"
     return msgspec.structs.replace(so_far, summary=summary)
 

@@ -38,6 +38,39 @@ def combine(verdicts: Iterable[Verdict]) -> Verdict:
     return next((verdict for verdict in WORST_FIRST if verdict in seen), Verdict.UNKNOWN)
 
 
+class Cause(StrEnum):
+    """Why a check is `unknown`. The causes that most suggest a bug come first."""
+
+    UNCHECKED_RESPONSES = "unchecked-responses"
+    """A response was unreadable, or the client failed by itself."""
+    NOT_SERVING = "not-serving"
+    """An operation, a key or a node did not work, although no fault explains that."""
+    FLOOD = "flood"
+    """A node wrote so much output that the run was stopped."""
+    INCOMPLETE = "incomplete"
+    """Something that the check needs is missing, such as a final read, a log or a file."""
+    UNSUITABLE = "unsuitable"
+    """The form of the history allows no decision, for example because values repeat."""
+    OTHER = "other"
+    """The checker named no cause."""
+    UNSUPPORTED = "unsupported"
+    """A node crashed after a system call that the simulator does not support."""
+    EXCUSED = "excused"
+    """The cluster did not recover, but a fault or the machine may be to blame."""
+    AMBIGUOUS = "ambiguous"
+    """Operations with unknown outcomes could explain both a right and a wrong result."""
+    LIMIT = "limit"
+    """The check reached its limit of time, memory or search steps."""
+    TOO_LITTLE = "too-little"
+    """Too few operations succeeded."""
+    FAULT_WITHOUT_EFFECT = "fault-without-effect"
+    """A fault never took effect."""
+    NOTHING_TO_COMPARE = "nothing-to-compare"
+    """The set-up gives the checker nothing to compare, for example with a single node."""
+    FOLLOWS_OTHERS = "follows-others"
+    """It only repeats that the run ended early or that another check is `unknown`."""
+
+
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     """One thing that a checker has to say, with the ops that show it."""
 
@@ -72,6 +105,12 @@ class CheckResult(msgspec.Struct, frozen=True, omit_defaults=True):
     """Figures of this checker, as JSON values."""
     saw_too_little: bool = False
     """Whether that is why it is `unknown`, and not a limit or a doubt."""
+    cause: Cause | None = None
+    """Why it is `unknown`; None for any other verdict."""
+
+    def __post_init__(self) -> None:
+        if self.cause is not None and self.verdict is not Verdict.UNKNOWN:
+            msgspec.structs.force_setattr(self, "cause", None)
 
     @property
     def is_vacuous(self) -> bool:
@@ -114,4 +153,5 @@ def vacuous(what: str, data: dict[str, Any] | None = None) -> CheckResult:
         hint=HINTS.get(what, "run longer, raise the rate, or inject fewer faults at once"),
         data=data or {},
         saw_too_little=True,
+        cause=Cause.TOO_LITTLE,
     )

@@ -25,7 +25,7 @@ from labrys.checkers.linearizability.decide import GaveUp, decide
 from labrys.checkers.linearizability.explain import explained
 from labrys.checkers.linearizability.object_history import Subject
 from labrys.checkers.linearizability.search import Stuck, Survived
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import ended
 
 _MISTAKE: Final = "model-mistake"
@@ -65,7 +65,11 @@ class ModelChecker(Linearizable):
             hint = "send fewer calls to each object: lower ops_per_key, or add a `key` parameter"
             return msgspec.structs.replace(_undecided(subject, decided), hint=hint)
         if self._shares_id(subject):  # the promises checker reports that, which is the cause
-            return Judged(Verdict.UNKNOWN, hint="the service gave two objects the same id")
+            return Judged(
+                Verdict.UNKNOWN,
+                hint="the service gave two objects the same id",
+                cause=Cause.UNSUITABLE,
+            )
         mistake = model.mistake or self._misreading(subject, decided)
         if mistake is None:
             model.objects.is_suspicious = True

@@ -31,7 +31,7 @@ from labrys.checkers.proof import ended as fact
 from labrys.checkers.run.errors import _example, _message, error_code
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted, json_text
-from labrys.checkers.verdict import NOTHING_SUCCEEDED, CheckResult, Finding, Verdict, vacuous
+from labrys.checkers.verdict import NOTHING_SUCCEEDED, Cause, CheckResult, Finding, Verdict, vacuous
 from labrys.checkers.wording import ended, key_name, place
 
 EVENTUALLY_WITHIN_S: Final = 10.0
@@ -199,7 +199,7 @@ class _Kept:
         if not self._acknowledged:
             return vacuous(NOTHING_SUCCEEDED)
         if lack := next(self._lacks(), None):
-            return CheckResult(Verdict.UNKNOWN, *lack)
+            return CheckResult(Verdict.UNKNOWN, *lack, cause=Cause.INCOMPLETE)
         objects, answers = len(self._acknowledged), self._answers
         return CheckResult(
             Verdict.VALID, f"{counted(objects, 'object')}, {counted(answers, 'answered call')}"

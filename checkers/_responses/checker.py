@@ -24,7 +24,7 @@ from labrys.checkers.linearizability.decide import GaveUp
 from labrys.checkers.linearizability.search import Stuck
 from labrys.checkers.proof import ended
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import key_name, place
 
 UNTRUE_REFUSAL: Final = "untrue-refusal"
@@ -96,7 +96,9 @@ class Responses(Supplement):
         search = CallSearch(Store(initial, has_one_key=len(keys) == 1), made, budget)
         if isinstance(search.outcome, GaveUp):
             spent, key = search.outcome.spent, key_name(min(keys))
-            report.doubt(f"the calls on {key} are undecided: reached {spent.limit}", spent.hint)
+            report.doubt(
+                f"the calls on {key} are undecided: reached {spent.limit}", spent.hint, Cause.LIMIT
+            )
         elif isinstance(search.outcome, Stuck):
             report.convict(search.explain(search.outcome))
 
@@ -122,7 +124,7 @@ class _Report:
         """How many responses were checked."""
         self._tally = Tally()
         self._hint: str | None = None
-        self._doubt: tuple[str, str] | None = None
+        self._doubt: tuple[str, str, Cause] | None = None
         self._unrecorded: Operation | None = None
 
     def recorded(self, operations: Sequence[Operation]) -> list[Made]:
@@ -153,9 +155,9 @@ class _Report:
             key=operation.key,
         )
 
-    def doubt(self, reason: str, hint: str) -> None:
+    def doubt(self, reason: str, hint: str, cause: Cause) -> None:
         """Note that some calls could not be checked."""
-        self._doubt = self._doubt or (reason, hint)
+        self._doubt = self._doubt or (reason, hint, cause)
 
     def result(self, noun: str) -> CheckResult:
         """Return the result for all keys; `noun` is what was counted."""
@@ -169,7 +171,8 @@ class _Report:
             return CheckResult(Verdict.INVALID, summary, self._hint, findings, data)
         if self.count and self._unrecorded is not None:
             reason = f"the calls of op {self._unrecorded.call} were not recorded"
-            self.doubt(reason, "let the run finish, and do not change its files")
+            self.doubt(reason, "let the run finish, and do not change its files", Cause.INCOMPLETE)
         if self._doubt is not None:
-            return CheckResult(Verdict.UNKNOWN, *self._doubt, data=data)
+            reason, hint, cause = self._doubt
+            return CheckResult(Verdict.UNKNOWN, reason, hint, data=data, cause=cause)
         return CheckResult(Verdict.VALID, f"{counted(self.count, noun)} checked", data=data)

@@ -17,7 +17,7 @@ from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import began, ended
 from labrys.checkers.text import as_key, told
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import (
     answered,
     before_it_began,
@@ -141,6 +141,7 @@ class TotalQueue(ByKey):
                 "not_drained": len(open_ended),
                 LOST_AT: tally.moments.get("lost", []),
             },
+            cause=Cause.INCOMPLETE,
         )
 
 

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from labrys.checkers import kinds
+from labrys.checkers._support.causes import at_limit
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Limits
 from labrys.checkers.etcd._files import has_field
@@ -14,7 +15,7 @@ from labrys.checkers.etcd.revisions import Call, Revisions
 from labrys.checkers.etcd.store import Wrong
 from labrys.checkers.etcd.watches import Watches
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Finding, Verdict, vacuous
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, vacuous
 
 NAME: Final = "revisions"
 """Under which the result stands."""
@@ -45,9 +46,11 @@ def check_report(folder: Path, limits: Limits) -> CheckResult:
             findings=(Finding(f"{wrong}.", data=position, kind=kinds.NO_ORDER),),
         )
     except Undecided as undecided:
-        return CheckResult(Verdict.UNKNOWN, str(undecided), hint=undecided.hint)
+        return CheckResult(
+            Verdict.UNKNOWN, str(undecided), hint=undecided.hint, cause=Cause.UNSUITABLE
+        )
     except BudgetSpent as spent:
-        return CheckResult(Verdict.UNKNOWN, f"reached {spent.limit}", hint=spent.hint)
+        return at_limit(spent)
     if not revisions.has_read and not watches.events:
         return vacuous("no read succeeded")
     return CheckResult(Verdict.VALID, f"linearizable: {_summary(revisions, watches, len(found))}")

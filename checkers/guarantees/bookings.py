@@ -20,7 +20,7 @@ from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import began, ended
 from labrys.checkers.run.errors import error_code
 from labrys.checkers.text import as_key, told
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import (
     answered,
     before_it_began,
@@ -86,6 +86,7 @@ class Bookings(ByKey):
                     f"{told(as_key(one.invoke.value))} is requested twice: it is unknown which of "
                     "them was read",
                     hint="make the workload give each booking an id of its own",
+                    cause=Cause.UNSUITABLE,
                 )
         certain = {
             key: _booking(one, one) for key, one in paced(books.items(), tally.budget) if one.is_ok

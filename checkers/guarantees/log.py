@@ -31,7 +31,7 @@ from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact, began, ended
 from labrys.checkers.text import as_key, told
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import (
     answered,
     before_it_began,
@@ -178,6 +178,7 @@ class Log(ByKey):
                         f"{told(as_key(send.invoke.value))} is sent twice (by op {other.call} and "
                         f"op {send.call}): it is unknown which of them was read",
                         hint="make the workload send distinct values",
+                        cause=Cause.UNSUITABLE,
                     )
         messages = _told_of(operations, sends, tally)
         reads = paced((o for o in _answers(operations) if o.f == "read" and o.value), tally.budget)
@@ -220,6 +221,7 @@ def _result(
             **{kind.replace("-", "_"): tally.counts[kind] for kind in KINDS},
             LOST_AT: tally.moments.get("lost", []),
         },
+        cause=Cause.INCOMPLETE,
     )
 
 

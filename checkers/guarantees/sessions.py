@@ -23,7 +23,7 @@ from labrys.checkers.history import Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact
 from labrys.checkers.text import as_key, told
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import (
     answered,
     client,
@@ -106,6 +106,7 @@ class Sessions(ByKey):
                     f"{told(version)} is written twice (again by op {operation.call}): it is "
                     "unknown which of the two writes a read saw",
                     hint="make the workload write distinct values",
+                    cause=Cause.UNSUITABLE,
                 )
             versions[version] = len(versions)
             writers.append(operation.call)

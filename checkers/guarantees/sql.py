@@ -24,7 +24,7 @@ from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import ended
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import answered, shortened, shown
 
 _REPLAYED_MAX: Final = 20_000
@@ -77,12 +77,14 @@ class Sql(ByKey):
                     Verdict.UNKNOWN,
                     f"SQLite gave up on {error}",
                     hint="use cheaper statements, or smaller tables",
+                    cause=Cause.UNSUITABLE,
                 )
             except sqlite3.Error as error:
                 return CheckResult(
                     Verdict.UNKNOWN,
                     f"SQLite cannot roll back to try a change whose outcome is unknown: {error}",
                     hint="use statements that neither begin nor end a transaction",
+                    cause=Cause.UNSUITABLE,
                 )
         if reached is None:
             return CheckResult(
@@ -90,6 +92,7 @@ class Sql(ByKey):
                 f"{len(replay.unknown)} changes have an unknown outcome, which are too many to "
                 "try in every order",
                 hint="use fewer statements for each table",
+                cause=Cause.UNSUITABLE,
             )
         count, changes = reached.answers, replay.changes(reached)
         if reached.place < len(replay.steps):

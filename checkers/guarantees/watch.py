@@ -28,7 +28,7 @@ from labrys.checkers.history import FINAL, FOREVER, History, Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import began, ended
 from labrys.checkers.text import as_key, json_text, told
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import began_at, by, client, ended_at
 
 UNEXPECTED: Final = "unexpected"
@@ -141,6 +141,7 @@ class Watch(ByKey):
             summary=f"{len(behind)} watchers did not catch up after recovery: process "
             f"{last.process} did not receive its own write of {_written(last)} (op {last.call})",
             hint="check whether the last watch requests of that process got any response",
+            cause=Cause.NOT_SERVING,
         )
 
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
@@ -154,6 +155,7 @@ class Watch(ByKey):
                         f"{told(value)} is written twice (by op {other.call} and op {write.call}): "
                         "it is unknown which of them a watcher received",
                         hint="make the workload write distinct values",
+                        cause=Cause.UNSUITABLE,
                     )
         answers = [_answer(one) for one in _ok(operations) if one.f == "watch"]
         order = _Order(writers, tally)
@@ -206,6 +208,7 @@ def _result(
             "held": [name for name, kind in BROKEN.items() if kind not in counts],
             **{kind.replace("-", "_"): tally.counts[kind] for kind in KINDS},
         },
+        cause=Cause.INCOMPLETE,
     )
 
 

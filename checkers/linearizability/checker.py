@@ -7,6 +7,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers._support.causes import main_cause
 from labrys.checkers._support.final_phases import FINAL_WRITES
 from labrys.checkers._support.own_model import GuardedModel, ModelError, guarded
 from labrys.checkers.budget import Budget, BudgetSpent, _Overdue
@@ -27,7 +28,7 @@ from labrys.checkers.models.model import Model
 from labrys.checkers.models.versioned import assert_unversioned
 from labrys.checkers.text import json_text
 from labrys.checkers.together import _stopped, hints, summed, those_that_count
-from labrys.checkers.verdict import CheckResult, Finding, Verdict, combine, vacuous
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, combine, vacuous
 
 _EXPLAINED_MAX: Final = 10
 """How many invalid keys are explained at length; the others are named."""
@@ -50,6 +51,8 @@ class Judged(msgspec.Struct, frozen=True):
     hint: str | None = None
     blind_after: int | None = None
     """The event after which a valid history shows nothing."""
+    cause: Cause | None = None
+    """Why the verdict is `unknown`."""
 
 
 class Linearizable:
@@ -159,6 +162,7 @@ class Linearizable:
             hint=hints(one.hint for one in judged),
             findings=_explained(findings),
             data=figures,
+            cause=main_cause(one.cause for one in judged),
         )
 
     @staticmethod
@@ -195,6 +199,7 @@ class Linearizable:
             hint=hints(part.hint for part in worst),
             findings=_explained(findings),
             data=figures,
+            cause=main_cause(part.cause for part in worst),
         )
 
     def _judge_object(self, subject: Subject, budget: Budget) -> Judged:
@@ -262,7 +267,7 @@ def _unless_in_doubt(subject: Subject, stuck: Stuck, finding: Finding) -> Judged
         return Judged(Verdict.INVALID, finding)
     message = f"{subject.name()} is undecided: {doubt.message}"
     undecided = Finding(message, ops=finding.ops, key=subject.key, kind="undecided")
-    return Judged(Verdict.UNKNOWN, undecided, doubt.advice)
+    return Judged(Verdict.UNKNOWN, undecided, doubt.advice, cause=Cause.AMBIGUOUS)
 
 
 def _convicted(subject: Subject, violation: Violation, budget: Budget) -> Judged:
@@ -340,7 +345,7 @@ def _undecided(subject: Subject, gave_up: GaveUp) -> Judged:
         data={"key": subject.key, "event": gave_up.event, "limit": gave_up.spent.limit},
         kind="undecided",
     )
-    return Judged(Verdict.UNKNOWN, finding, gave_up.spent.hint)
+    return Judged(Verdict.UNKNOWN, finding, gave_up.spent.hint, cause=Cause.LIMIT)
 
 
 def _blind(subject: Subject, spare: Sequence[int]) -> Judged:
@@ -370,6 +375,7 @@ def _blind(subject: Subject, spare: Sequence[int]) -> Judged:
         Verdict.UNKNOWN,
         finding,
         "write distinct values, or use more keys and fewer operations on each",
+        cause=Cause.AMBIGUOUS,
     )
 
 

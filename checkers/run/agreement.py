@@ -8,7 +8,7 @@ from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.proof import of_node
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
 
 @reads_run
@@ -66,6 +66,7 @@ class Agreement:
                 "no node reported its state at the end",
                 hint="let the run finish: node states are collected after recovery",
                 data=data,
+                cause=Cause.INCOMPLETE,
             )
         applied = max(by_index)
         rest = [node for node, state in states.items() if state is None or state[0] != applied]
@@ -75,6 +76,7 @@ class Agreement:
                 f"not comparable at the end: {', '.join(rest) or 'one node alone'}",
                 hint="see the logs of these nodes: they did not answer, or lag behind",
                 data=data,
+                cause=Cause.INCOMPLETE if rest else Cause.NOTHING_TO_COMPARE,
             )
         return CheckResult(
             Verdict.VALID, f"{len(told)} nodes have identical state at index {applied}", data=data

@@ -11,7 +11,7 @@ from labrys.checkers.history import FINAL, HEAL, MAIN, Operation, Phases
 from labrys.checkers.run.errors import _example, error_code, was_answered
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import began_at, on_node
 
 _SECOND_NS: Final = 1_000_000_000
@@ -226,6 +226,7 @@ class _Availability:
                 findings=findings,
                 data=data,
                 saw_too_little=True,
+                cause=Cause.INCOMPLETE,
             )
         if self._healed_ns is None:
             return CheckResult(Verdict.VALID, summary, findings=findings, data=data)
@@ -244,6 +245,7 @@ class _Availability:
                 findings=(*in_vain, *findings),
                 data=data,
                 saw_too_little=True,
+                cause=Cause.NOT_SERVING,
             )
         data["recovery_s"] = (self._recovered_ns - self._healed_ns) / _SECOND_NS
         unread = [key for key in self._asked if key not in self._read_again]

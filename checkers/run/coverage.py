@@ -8,7 +8,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.run.errors import _is_mistake
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
 _OF_LEADER: Final = frozenset({"leader", "minority-with-leader", "minority-without-leader"})
 _GUESSED: Final = "fastest acknowledgements"
@@ -22,6 +22,7 @@ class FaultCoverage:
     """Checks that every requested kind of fault took effect. If not, the verdict is unknown."""
 
     name = "coverage"
+    _can_convict = False
 
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """Compare the planned kinds with the ledger in `evidence`."""
@@ -60,6 +61,7 @@ class FaultCoverage:
                 findings=missing,
                 data=data,
                 saw_too_little=True,
+                cause=Cause.FAULT_WITHOUT_EFFECT,
             )
         if not evidence.planned_faults:
             return CheckResult(Verdict.VALID, "no faults were planned", data=data)

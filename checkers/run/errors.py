@@ -14,7 +14,7 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.run._facts.calm import Calm
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import ended, place
 
 ANSWERS: Final = frozenset({"mismatch", "not-found", "held", "fenced", "conflict"})
@@ -62,6 +62,7 @@ class UnhandledErrors(Measuring):
     """
 
     name = "errors"
+    _can_convict = False
     _harmless: Collection[str] = ()
 
     def __init__(self, _harmless: Collection[str] = ()) -> None:
@@ -148,6 +149,7 @@ class _Errors:
             hint="this is a bug in labrys; please report it" if code == OWN_ERROR else hint,
             findings=tuple(each for each in listed.findings if each.data["code"] == code),
             data={**listed.data, "unchecked": self._unchecked},
+            cause=Cause.UNCHECKED_RESPONSES,
         )
 
     def _listed(self) -> CheckResult:

@@ -23,6 +23,7 @@ from labrys.checkers.history import DEAD, FINAL, HEAL, MAIN, Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.run import liveness
 from labrys.checkers.run._facts.after_heal import AfterHeal, Declared
+from labrys.checkers.run._facts.evidence_cause import evidence_cause
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.errors import _BAD_COMPLETION, _example, error_code
 from labrys.checkers.run.logs import LogPatterns
@@ -305,4 +306,5 @@ def _result(items: dict[str, Any]) -> CheckResult:
         hint=hint,
         data=items,
         saw_too_little=missing != ["checkers"],
+        cause=evidence_cause(items),
     )

@@ -37,6 +37,7 @@ class Exercise(Measuring):
     """
 
     name = "exercise"
+    _can_convict = False
 
     def __init__(self, model: object, functions: Collection[str], offers: Collection[str]) -> None:
         """The workload has this model and these functions; `offers` is that of the system."""

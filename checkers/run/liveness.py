@@ -4,7 +4,7 @@ That nothing happened is no proof by itself: a fault may have stayed in force, o
 have had no time. So the run looks at these, and a cluster is convicted only if no doubt is left.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -13,12 +13,13 @@ from labrys.checkers import kinds
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.checkers.history import MAIN, Operation, Phases
+from labrys.checkers.history import HEAL, MAIN, Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.notes import Note, with_notes
+from labrys.checkers.run._logs.excuses import Outage, for_outage
 from labrys.checkers.run._stalls import Stall, Stalls
 from labrys.checkers.run.measure import Measure, Measuring
-from labrys.checkers.verdict import CheckResult, Finding, Verdict, combine
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, combine
 
 NAME: Final = "liveness"
 _STALL_S: Final = 5.0
@@ -40,6 +41,10 @@ class NotRecovered(msgspec.Struct, frozen=True):
     """The last lines of these nodes, for people."""
     waits: dict[str, tuple[str, ...]] = {}
     """Of each of them whose process lives: its threads and connections, for people."""
+    lost: tuple[str, ...] = ()
+    """Damaged nodes that were down too, but were not waited for."""
+    has_client_failed: bool = False
+    """Whether one of the doubts is that the client failed by itself."""
 
     @property
     def problems(self) -> str:
@@ -66,11 +71,14 @@ class Liveness(Measuring):
         progress_within_s: float | None = None,
         not_recovered: NotRecovered | None = None,
         _roles: Sequence[Sequence[str]] = (),
+        _needs: Mapping[str, Collection[str]] = {},
     ) -> None:
         """Clients that wait for answers begin an operation at least every `pause_max_s`.
 
-        `_roles` has the nodes of each role: progress needs a majority of every one.
+        `_roles` has the nodes of each role: progress needs a majority of every one. `_needs` has,
+        for each node, the nodes of other roles that it may depend on.
         """
+        self._needs = _needs
         self.roles = _roles
         self.nodes = nodes
         self.is_read = is_read
@@ -80,13 +88,15 @@ class Liveness(Measuring):
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """See `Measuring`."""
-        return _Progress(self, evidence.faults)
+        return _Progress(self, evidence.faults, phases)
 
 
 class _Progress:
-    def __init__(self, test: Liveness, faults: Sequence[FaultEvent]) -> None:
+    def __init__(self, test: Liveness, faults: Sequence[FaultEvent], phases: Phases) -> None:
         self._test = test
         self._faults = faults
+        self._last_write_ns: dict[str, int] = {}
+        self._phases = phases
         least_s = min(_STALL_S, test.progress_within_s or _STALL_S)
         limits_ns = round(least_s * _SECOND_NS), round(test.pause_max_s * _SECOND_NS)
         self._of_all = Stalls(test.nodes, faults, *limits_ns, roles=test.roles)
@@ -95,12 +105,15 @@ class _Progress:
     def see(self, operation: Operation, phase: str) -> None:
         if phase == MAIN:
             self._of_all.see(operation)
-            if not self._test.is_read(operation.invoke):
+            invoke = operation.invoke
+            if not self._test.is_read(invoke):
                 self._of_writes.see(operation)
+                if operation.is_ok and invoke.node is not None:
+                    self._last_write_ns[invoke.node] = invoke.time
 
     def result(self) -> CheckResult:
         stuck = self._test.not_recovered
-        parts = [] if stuck is None else [judge_recovery(stuck, self._faults)]
+        parts = [] if stuck is None else [judge_recovery(stuck, self._faults, self._outage(stuck))]
         if (progress := self._progress()) is not None:
             parts.append(progress)
         if not parts:
@@ -112,6 +125,14 @@ class _Progress:
             hint=next(part.hint for part in parts if part.verdict is verdict),
             findings=tuple(f for part in parts if part.verdict is verdict for f in part.findings),
             data={name: fact for part in parts for name, fact in part.data.items()},
+            cause=parts[0].cause,
+        )
+
+    def _outage(self, stuck: NotRecovered) -> Outage:
+        return _outage_of(stuck, self._faults, self._phases.began_ns.get(HEAL, 0))._replace(
+            roles=self._test.roles or [self._test.nodes],
+            needs=self._test._needs,
+            last_write_ns=self._last_write_ns,
         )
 
     def _progress(self) -> CheckResult | None:
@@ -168,11 +189,19 @@ def is_down_by_itself(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> bool
     return len(stuck.nodes.keys() - {node for event in left for node in event.targets}) > unnamed
 
 
-def judge_recovery(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> CheckResult:
+def judge_recovery(
+    stuck: NotRecovered, faults: Sequence[FaultEvent], _outage: Outage | None = None
+) -> CheckResult:
     """Convict a cluster that has not recovered, unless there is a doubt."""
     says = f"{', '.join(stuck.nodes)} did not recover within {stuck.waited_s:.0f} s after the heal"
     logs = stuck.logs.replace("\n  ", "\n")
-    doubts = [*dict.fromkeys([*_doubts(stuck, faults), *stuck.doubts])]
+    left = (
+        f"a {event.kind} fault was not undone"
+        for event in _in_force(faults)
+        if event.kind != _MEMBERSHIP or not is_down_by_itself(stuck, faults)
+    )
+    excuses = for_outage(_outage or _outage_of(stuck, faults), faults)
+    doubts = [*dict.fromkeys([*left, *excuses, *stuck.doubts])]
     data = {"not_recovered": list(stuck.nodes), "doubts": doubts}
     notes = [Note(f"What {node} waits for", lines) for node, lines in stuck.waits.items()]
     if doubts:
@@ -184,6 +213,7 @@ def judge_recovery(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> CheckRe
             f"invalid; {_NEEDS_LONGER}",
             findings=(with_notes(finding, notes),),
             data=data,
+            cause=Cause.UNCHECKED_RESPONSES if stuck.has_client_failed else Cause.EXCUSED,
         )
     but = " except a membership change that the cluster refuses" * bool(_in_force(faults))
     finding = Finding(
@@ -201,21 +231,7 @@ def _in_force(faults: Sequence[FaultEvent]) -> list[FaultEvent]:
     return [one for one in faults if one.stage is FaultStage.PLANNED and one.id not in undone]
 
 
-def _doubts(stuck: NotRecovered, faults: Sequence[FaultEvent]) -> Iterator[str]:
-    """Yield what the ledger has in the database's favour."""
-    undone = {event.id for event in faults if event.stage is FaultStage.UNDONE}
-    for event in faults:
-        facts = [seen for seen in event.observed.values() if isinstance(seen, dict)]
-        if event.stage is FaultStage.PLANNED and event.id not in undone:
-            if event.kind != _MEMBERSHIP or not is_down_by_itself(stuck, faults):
-                yield f"a {event.kind} fault was not undone"
-        elif event.kind == "corrupt" and event.bit:
-            yield "files were damaged"
-        elif event.kind == "disk" and any(seen.get("failed") for seen in facts):
-            yield "a disk returned errors, after which a database may need manual recovery"
-        elif event.kind == "power" and (
-            event.plan.get("unsynced") == "holes" or event.plan.get("lie")
-        ):
-            yield "a power failure destroyed data that even a correct database cannot protect"
-        elif event.kind == "clock" and event.plan.get("mode") in ("jump", "strobe"):
-            yield "clocks were set back, and a database may wait for them to catch up"
+def _outage_of(stuck: NotRecovered, faults: Sequence[FaultEvent], heal_ns: int = 0) -> Outage:
+    """Return the outage. The wait began when the heal had undone the last fault."""
+    healed_ns = max([heal_ns, *(event.time for event in faults)])
+    return Outage(stuck.nodes, healed_ns + round(stuck.waited_s * _SECOND_NS), stuck.lost)

@@ -26,7 +26,7 @@ from labrys.checkers.run._logs.marks import STARTED as STARTED
 from labrys.checkers.run._logs.marks import without_time as without_time
 from labrys.checkers.run._logs.traces import Entry
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import shortened
 
 _ALWAYS_BUGS: Final = (SIGSEGV, SIGBUS, SIGFPE)
@@ -255,6 +255,7 @@ class _Tally:
             hint=self._hint(),
             findings=tuple(one for told in self._findings.values() for one in told),
             data=data,
+            cause=Cause.UNSUPPORTED,
         )
 
     def _summary(self, survived: Sequence[Mapping[str, Any]]) -> str:

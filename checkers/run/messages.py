@@ -18,7 +18,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import MAIN, Operation, Phases
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
 NO_MESSAGE: Final = "labrys: no message, line "
 FLOOD: Final = "labrys: flood: "
@@ -84,6 +84,7 @@ class _PerOperation:
                 Verdict.INVALID if findings else Verdict.UNKNOWN,
                 "not counted: the node logs do not end with the message counts",
                 findings=tuple(findings),
+                cause=Cause.INCOMPLETE,
             )
         data: dict[str, Any] = {
             name: sum(getattr(each, name) for each in counts) for name in Counts.__struct_fields__
@@ -104,10 +105,12 @@ class _PerOperation:
             return CheckResult(Verdict.INVALID, summary, hinted, tuple(findings), data)
         if flood := next((each.flood for each in read if each.flood), None):
             says = f"the run was stopped: {flood}"
-            return CheckResult(Verdict.UNKNOWN, says, FLOOD_HINT, data=data)
+            return CheckResult(Verdict.UNKNOWN, says, FLOOD_HINT, data=data, cause=Cause.FLOOD)
         if self._per_op_max is not None and per_op is None:
             why = f"{summary}; no operation to count them by"
-            return CheckResult(Verdict.UNKNOWN, why, data=data, saw_too_little=True)
+            return CheckResult(
+                Verdict.UNKNOWN, why, data=data, saw_too_little=True, cause=Cause.TOO_LITTLE
+            )
         return CheckResult(Verdict.VALID, summary, data=data)
 
 

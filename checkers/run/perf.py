@@ -29,6 +29,7 @@ class Perf(Measuring):
     """
 
     name = "perf"
+    _can_convict = False
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Measure how long the clients' operations took."""

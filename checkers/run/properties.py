@@ -21,7 +21,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.proof import logged
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
 VARIABLE: Final = "ANTITHESIS_SDK_LOCAL_OUTPUT"
 """The variable that names the file."""
@@ -98,6 +98,7 @@ class Properties:
             else None,
             findings=(*broken.values(), *doubtful)[:_TOLD_MAX],
             data={"held": held, "broken": [*broken], "missed": missed, "unreadable": unreadable},
+            cause=Cause.INCOMPLETE,
         )
 
 

@@ -22,7 +22,7 @@ from labrys.checkers.proof import Fact, logged
 from labrys.checkers.run._logs.raftkv_lines import raftkv_says
 from labrys.checkers.run.logs import STARTED, without_time
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
 Events = Callable[[str], Mapping[str, str | int] | None]
 """Returns what a line says: `role` (leader, ...), `term`, `commit`; None: nothing."""
@@ -86,6 +86,7 @@ class RaftLog:
                 if self._events is None
                 else "the system's events() method found no Raft term in any log line",
                 data=data,
+                cause=Cause.NOTHING_TO_COMPARE,
             )
         terms = len(seen.leaders)
         told = [f"one leader in {'the only term' if terms == 1 else f'each of {terms} terms'}"]

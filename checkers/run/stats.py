@@ -18,6 +18,7 @@ from labrys.checkers.verdict import (
     HINTS,
     NOTHING_SUCCEEDED,
     NOTHING_TRIED,
+    Cause,
     CheckResult,
     Finding,
     Verdict,
@@ -41,6 +42,7 @@ class Stats(Measuring):
     """
 
     name = "stats"
+    _can_convict = False
 
     def __init__(
         self,
@@ -154,6 +156,7 @@ class _Counts:
             findings=tuple(Finding(what, kind="too-few") for what in missing),
             data=data,
             saw_too_little=True,
+            cause=Cause.NOT_SERVING if broken else Cause.TOO_LITTLE,
         )
 
     def _unexercised(self, reported: Collection[str]) -> Iterator[tuple[str, str]]:

@@ -7,6 +7,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from labrys.checkers._support.causes import at_limit
 from labrys.checkers._support.pace import unlimited
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import combined, of_key
@@ -226,7 +227,7 @@ class Transactions:
 
     def _undecided(self, spent: BudgetSpent, committed: int) -> CheckResult:
         summary = f"undecided: reached {spent.limit}; {committed} transactions"
-        return CheckResult(Verdict.UNKNOWN, summary, hint=spent.hint, data=self._figures(committed))
+        return at_limit(spent, summary, self._figures(committed))
 
     def _conclude(self, graph: Graph, inquiry: _Inquiry, findings: list[Finding]) -> CheckResult:
         levels = inquiry.levels

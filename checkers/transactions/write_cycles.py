@@ -9,6 +9,7 @@ there these edges are wr edges, whose cycles they forbid anyway.
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from labrys.checkers._support.causes import at_limit
 from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence
@@ -34,7 +35,7 @@ class WriteCycles:
             graph = _graph(history, budget)
             cycles = _Precedence(graph, "read-uncommitted", budget).cycles()
         except BudgetSpent as spent:
-            return CheckResult(Verdict.UNKNOWN, f"reached {spent.limit}", hint=spent.hint)
+            return at_limit(spent)
         edges = counted(sum(map(len, graph.successors)), "write")
         return CheckResult(
             Verdict.INVALID if cycles else Verdict.VALID,

@@ -13,7 +13,7 @@ from types import FrameType
 from typing import Final
 
 from labrys.checkers.budget import _Overdue
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 
 _GRACE_S: Final = 0.5
 """For a checker to stop by itself, and once more to tell a violation without its explanation."""
@@ -59,4 +59,5 @@ def out_of_time(seconds: float) -> CheckResult:
         Verdict.UNKNOWN,
         f"reached {seconds:g} s of checking",
         hint="raise --check-timeout (seconds)",
+        cause=Cause.LIMIT,
     )

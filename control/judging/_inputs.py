@@ -15,7 +15,7 @@ import msgspec
 from labrys.checkers.budget import _Overdue
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.history import History
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.control.errors import UsageError
 from labrys.control.given_file import given_file, rereadable
 from labrys.control.judging import judge, memory
@@ -33,7 +33,10 @@ def within_limits(path: str, reading: Reading, check: Callable[[], Checked]) -> 
         with judge.no_collection():
             return check()
     except memory.OutOfMemory as error:
-        name, result = "memory", CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint)
+        name, result = (
+            "memory",
+            CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint, cause=Cause.LIMIT),
+        )
     except _Overdue:
         name, result = "time", out_of_time(reading.seconds)
     return Checked(path, result.verdict, {}, {name: result})

@@ -16,7 +16,7 @@ from labrys.checkers.checker import Limits
 from labrys.checkers.history import HistoryError
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.text import counted, json_text
-from labrys.checkers.verdict import CheckResult, Verdict, combine
+from labrys.checkers.verdict import Cause, CheckResult, Verdict, combine
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.given_file import given_file
 from labrys.control.judging import _inputs, judge, memory
@@ -268,6 +268,7 @@ def _judged_again(
             Verdict.UNKNOWN,
             f"{CALLS} is missing",
             hint="restore the missing file, or copy the complete run directory",
+            cause=Cause.INCOMPLETE,
         )
     if results.ended_at_violation:
         return judge.ended_early(checkers, main, was_read="final_s" in results.timings)

@@ -232,6 +232,7 @@ def _of_whole_run(
     """Return the checkers of liveness and of the evidence."""
     from labrys.checkers.run.evidence import Collector, Recorded
     from labrys.checkers.run.liveness import Liveness
+    from labrys.control.systems._roles.stack import nodes_needed
 
     spec, is_read = scenario.spec, scenario.workload.has_no_effect
     liveness = Liveness(
@@ -241,6 +242,7 @@ def _of_whole_run(
         progress_within_s=spec.progress_within or scenario.system.progress_within_s,
         not_recovered=not_recovered,
         _roles=[*by_role(spec.node_names).values()],
+        _needs=nodes_needed(scenario.system, spec.node_names),
     )
     after_heal = is_read if not is_scripted or FINAL in history.phases.began_ns else None
     nodes = scenario.client_nodes

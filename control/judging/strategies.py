@@ -28,7 +28,7 @@ from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.live._large.pairing import numbered
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.models import MODELS
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.control.forking import apart
 from labrys.control.judging import memory
 from labrys.control.judging._large.in_columns import _InColumns
@@ -222,7 +222,7 @@ def _judge_apart(checker: Checker, path: Path, evidence: Evidence) -> CheckResul
                 memory.assert_fits(path)
                 return run_checker(checker, read_with_calls(path), alone)
         except memory.OutOfMemory as error:
-            return CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint)
+            return CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint, cause=Cause.LIMIT)
 
     try:
         return apart(judge_here)
@@ -231,7 +231,7 @@ def _judge_apart(checker: Checker, path: Path, evidence: Evidence) -> CheckResul
             "shorten the run, or use a machine that has as much free memory as --check-memory "
             "allows"
         )
-        return CheckResult(Verdict.UNKNOWN, str(error), hint=hint)
+        return CheckResult(Verdict.UNKNOWN, str(error), hint=hint, cause=Cause.LIMIT)
 
 
 class _OfRunByKey(msgspec.Struct, frozen=True):

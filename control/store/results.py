@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from labrys.checkers.verdict import CheckResult, Verdict, conclude_verdict
-from labrys.control.store._earlier import migrated
+from labrys.control.store._earlier import migrated, migrated_outage
 
 if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
@@ -57,8 +57,11 @@ class Results(msgspec.Struct, frozen=True):
     """Of a cluster that stayed down after the heal: what the liveness checker is given."""
 
     def __post_init__(self) -> None:
-        checkers = {name: migrated(result) for name, result in self.checkers.items()}
+        checkers = {name: migrated(result, name) for name, result in self.checkers.items()}
         msgspec.structs.force_setattr(self, "checkers", checkers)
+        if self.not_recovered is not None:
+            stuck = migrated_outage(self.not_recovered, checkers.get("liveness"))
+            msgspec.structs.force_setattr(self, "not_recovered", stuck)
 
     @classmethod
     def of(

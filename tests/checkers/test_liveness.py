@@ -9,7 +9,7 @@ from tests.checkers.played_run import NODES, SECOND, Played, is_read
 from labrys.checkers.history import History
 from labrys.checkers.run._stalls import Stalls
 from labrys.checkers.run.liveness import Liveness, NotRecovered
-from labrys.checkers.verdict import Verdict
+from labrys.checkers.verdict import Cause, Verdict
 
 
 def judged(run, **more):
@@ -122,6 +122,74 @@ def test_a_cluster_has_to_recover_from_what_any_database_can_survive(kind, more,
     result = judged(Played().fault(kind, ["n2"], 1, 2, **more), not_recovered=STUCK)
     assert result.verdict is (Verdict.UNKNOWN if is_excused else Verdict.INVALID)
     assert result.findings[0].kind == "not-recovered"
+
+
+STORAGE_FAULTS = [
+    ("corrupt", {}),
+    ("disk", {"observed": {"n3": {"failed": 1}}}),
+    ("power", {"plan": {"unsynced": "holes"}}),
+]
+LONG_JUMP = ("clock", {"plan": {"mode": "jump", "jump_ms": -3_600_000}})
+
+
+def outage(*nodes, **more):
+    return NotRecovered(dict.fromkeys(nodes, "no answer"), 35.0, **more)
+
+
+@pytest.mark.parametrize(("kind", "more"), [*STORAGE_FAULTS, LONG_JUMP])
+def test_a_fault_excuses_a_peer_only_if_the_node_that_it_hit_is_down_too(kind, more):
+    run = Played().fault(kind, ["n3"], 1, 2, **more)
+    assert judged(run, not_recovered=outage("n1")).verdict is Verdict.INVALID
+    assert judged(run, not_recovered=outage("n1", "n3")).cause is Cause.EXCUSED
+    assert judged(run, not_recovered=outage("n1", lost=("n3",))).cause is Cause.EXCUSED
+
+
+def test_data_that_a_majority_has_lost_excuses_the_rest():
+    run = Played().fault("corrupt", ["n2", "n3"], 1, 2)
+    assert judged(run, not_recovered=outage("n1")).cause is Cause.EXCUSED
+
+
+@pytest.mark.parametrize(("kind", "more"), [*STORAGE_FAULTS, LONG_JUMP])
+def test_a_fault_excuses_only_the_roles_that_need_the_node_that_it_hit(kind, more):
+    run = Played().fault(kind, ["n3"], 1, 2, **more)
+    roles = {"_roles": [["n1"], ["n2"], ["n3"]], "_needs": {"n1": ["n2", "n3"], "n3": ["n2"]}}
+    assert judged(run, not_recovered=outage("n1"), **roles).cause is Cause.EXCUSED
+    assert judged(run, not_recovered=outage("n1", "n2", "n3"), **roles).verdict is Verdict.INVALID
+
+
+@pytest.mark.parametrize(
+    ("plan", "verdict"),
+    [
+        ({"mode": "jump", "jump_ms": -1_000}, Verdict.INVALID),
+        ({"mode": "strobe", "strobe_ms": 4_000}, Verdict.INVALID),
+        ({"mode": "jump", "jump_ms": -60_000}, Verdict.UNKNOWN),
+        ({"mode": "jump", "jump_ms": 60_000}, Verdict.UNKNOWN),
+    ],
+)
+def test_a_clock_jump_is_an_excuse_only_until_the_clock_has_caught_up(plan, verdict):
+    run = Played().fault("clock", ["n2"], 1, 2, plan=plan)
+    assert judged(run, not_recovered=STUCK).verdict is verdict
+    run.fault("kill", ["n2"], 50, 51)
+    assert judged(run, not_recovered=STUCK).verdict is Verdict.INVALID
+
+
+@pytest.mark.parametrize(
+    ("mode", "second", "verdict"),
+    [
+        ("eio", 5, Verdict.UNKNOWN),
+        ("eio", 15, Verdict.INVALID),
+        ("lost-flush", 15, Verdict.UNKNOWN),
+    ],
+)
+def test_disk_errors_are_no_excuse_once_the_node_has_written_again(mode, second, verdict):
+    run = Played().fault("disk", ["n1"], 1, 2, plan={"mode": mode}, observed={"n1": {"failed": 1}})
+    run.now = second * SECOND
+    assert judged(run.op("write"), not_recovered=outage("n1")).verdict is verdict
+
+
+def test_a_failure_of_the_client_is_a_different_cause_than_an_excuse():
+    stuck = outage("n1", doubts=("anything",), has_client_failed=True)
+    assert judged(Played(), not_recovered=stuck).cause is Cause.UNCHECKED_RESPONSES
 
 
 def test_a_fault_that_stays_or_a_doubt_about_the_machines_convicts_nobody():

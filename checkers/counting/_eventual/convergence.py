@@ -10,6 +10,7 @@ from collections.abc import Hashable, Sequence
 from typing import Final, Protocol
 
 from labrys.checkers import kinds
+from labrys.checkers._support.causes import main_cause
 from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import LOST_AT, UNJUDGED, Tally, seen_since_changed
@@ -17,7 +18,7 @@ from labrys.checkers.counting._eventual.final_reads import FinalReads, final_rea
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.proof import ended
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Verdict, combine
+from labrys.checkers.verdict import Cause, CheckResult, Verdict, combine
 from labrys.checkers.wording import answered, shown
 
 REPAIRABLE: Final = frozenset({kinds.LOST, kinds.DIVERGENCE})
@@ -105,6 +106,7 @@ def with_end(during: CheckResult, end: CheckResult) -> CheckResult:
         hint=parts[0].hint,
         findings=tuple(one for part in parts if part.verdict is verdict for one in part.findings),
         data=data,
+        cause=main_cause(part.cause for part in parts),
     )
 
 
@@ -215,4 +217,4 @@ def _nodes(operations: Sequence[Operation]) -> set[str]:
 
 
 def _unknown(summary: str, hint: str) -> CheckResult:
-    return CheckResult(Verdict.UNKNOWN, summary, hint=hint)
+    return CheckResult(Verdict.UNKNOWN, summary, hint=hint, cause=Cause.INCOMPLETE)

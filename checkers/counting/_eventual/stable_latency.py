@@ -8,6 +8,7 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers._support.causes import at_limit
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence
 from labrys.checkers.counting.set_full import _Element, _introduced, _proof, _settled
@@ -37,7 +38,7 @@ class StableLatency(msgspec.Struct, frozen=True):
         try:
             elements = _settled(history.operations, Budget(evidence.limits))
         except BudgetSpent as spent:
-            return CheckResult(Verdict.UNKNOWN, f"reached {spent.limit}", hint=spent.hint)
+            return at_limit(spent)
         limits = {"median": (0.5, self.median_ms), "maximum": (1, self.max_ms)}
         if not elements:
             none = "no element became stable (present in all later reads)"

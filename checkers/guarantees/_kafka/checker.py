@@ -37,7 +37,7 @@ from labrys.checkers.history import FOREVER, HistoryError, Operation
 from labrys.checkers.models.model import known_function
 from labrys.checkers.proof import began, ended
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import answered
 
 GAPS: Final = {
@@ -109,6 +109,7 @@ def judge(
                 f"{send.name} is sent twice (by op {other.by.call} and op {send.by.call}): it "
                 "is unknown which of them was polled",
                 hint="make the workload send distinct values to each key",
+                cause=Cause.UNSUITABLE,
             )
     logs = Logs(done, sends, tally, level)
     has_notes = has_notes or any(steps.rebalanced for steps in done)
@@ -294,4 +295,5 @@ def _result(tally: Tally, done: Sequence[Steps], logs: Logs, shown: _Polls) -> C
                 "unread": [len(unread), len(sent)],
             },
         },
+        cause=Cause.UNSUITABLE if shown.doubtful else Cause.INCOMPLETE,
     )

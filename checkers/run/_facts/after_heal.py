@@ -140,6 +140,9 @@ class AfterHeal:
         """The keys that may have been changed, in order; None is an object without a key."""
         self._worked: set[str] = set()
         """The functions that succeeded in the main phase."""
+        self._tried: set[str] = set()
+        self._outage: set[str] = set()
+        """The errors of the operations in the main phase since the last answered one."""
         self._of_all, self._of_writes = _Service(), _Service()
         self._failed_in_main: Counter[str] = Counter()
         self._reads, self._rereads = _Reads(is_read), _Reads(is_read)
@@ -175,14 +178,19 @@ class AfterHeal:
         is_change = is_write and not operation.is_fail
         if is_change and (self._promise is None or self._promise.calls_for_check(operation)):
             self.written[invoke.key] = None
+        self._tried.add(invoke.f)
         if is_ok:
             self._worked.add(invoke.f)
         if node is None or completion is None:
             return
         is_served, is_at_first = was_answered(operation), completion.time < self._first_fault_ns
         self._of_all.see(node, completion, is_served=is_served, is_at_first=is_at_first)
-        if not is_served:
+        if is_served:
+            self._outage.clear()
+        else:
             self._failed_in_main[node] += 1
+            if invoke.f in self._worked:
+                self._outage.add(error_code(completion))
         if invoke.f == "cas":
             self._see_cas(node, operation)
         # A read-only replica may report a mismatch, or that a queue is empty.
@@ -272,11 +280,19 @@ class AfterHeal:
         return {node: self._failed[node].last for node in sorted(self._failed.keys() - well)}
 
     def has_stopped_serving(self) -> bool:
-        """Whether every node fails after the heal, in operations that succeeded before."""
+        """Whether every node fails after the heal, in operations that succeeded before.
+
+        An operation that runs only after the heal may never have worked. Its failures count if they
+        continue an outage from the main phase, with the same error or with timeouts.
+        """
         if self._refused_by_node and not self.writable:
             return True
         failed = {failures.last.f for failures in self._failed.values()}
-        return not self.answering and not failed.isdisjoint(self._worked)
+        continues_outage = bool(self._outage and failed - self._tried) and any(
+            code in self._outage or "timeout" in code.lower()
+            for code in _codes(self._failed.values())
+        )
+        return not self.answering and (continues_outage or not failed.isdisjoint(self._worked))
 
     def mistake(self) -> str | None:
         """Say so if the client failed by itself after the heal, or could not take the answers."""

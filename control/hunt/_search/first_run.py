@@ -10,8 +10,8 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.run.messages import FLOOD_HINT
 from labrys.checkers.run.stats import Stats
+from labrys.checkers.verdict import Cause, CheckResult
 from labrys.control.spec.spec import Spec, resolve
 
 FIRST_RUN: Final = -1
@@ -37,10 +37,10 @@ def first_spec(spec: Spec, nodes: int) -> Spec:
     return resolve(fields | sizes | {"faults": [], "fault_rounds": 1, "time_limit": _TIME_LIMIT_S})
 
 
-def does_not_serve(checkers: Mapping[str, Any]) -> bool:
-    """Whether these results show a flood, or an operation that always fails without a fault."""
-    is_flooded = any(check.get("hint") == FLOOD_HINT for check in checkers.values())
-    return is_flooded or "never_works" in checkers.get(Stats.name, {}).get("data", {})
+def does_not_serve(unknown: Mapping[str, CheckResult]) -> bool:
+    """Whether these checks show a flood, or an operation that always fails without a fault."""
+    never_works = Stats.name in unknown and unknown[Stats.name].cause is Cause.NOT_SERVING
+    return never_works or any(check.cause is Cause.FLOOD for check in unknown.values())
 
 
 def _without_limits(fields: Mapping[str, Any]) -> dict[str, Any]:

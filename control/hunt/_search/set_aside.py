@@ -11,7 +11,6 @@ from labrys.control.judging._failures.names import ERROR, in_plain_words
 from labrys.control.judging.judge import checkers_of
 from labrys.control.spec.spec import Spec
 
-_NEVER_INVALID: Final = {"stats", "coverage", "availability", "errors", "perf", "exercise"}
 _OF_NODES: Final = ("logs", "properties", "agreement")
 _KINDS: Final[Mapping[str, Collection[str]]] = {
     "linearizable": (
@@ -31,7 +30,7 @@ def assert_can_match(names: Iterable[str], specs: Iterable[Spec]) -> None:
     """Raise UsageError for a name that no failure of these tests can have."""
     checkers = {ERROR, "liveness"}
     for spec in specs:
-        checkers |= {checker.name for checker in checkers_of(spec)} - _NEVER_INVALID
+        checkers |= {one.name for one in checkers_of(spec) if getattr(one, "_can_convict", True)}
         checkers.update(() if spec.no_invariants else _OF_NODES)
     for name in names:
         where = f"--set-aside {name}"

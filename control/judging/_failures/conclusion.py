@@ -167,7 +167,7 @@ def _why_undecided(
         yield from (line for line in [*lines, *_hints(check)] if line not in said)
         said.update(_hints(check))
     errors = checkers.get("errors")
-    if errors is not None and errors.verdict is Verdict.VALID and errors.summary != "no errors":
+    if errors is not None and errors.verdict is Verdict.VALID and errors.data.get("kinds"):
         yield f"  errors: {one_line(errors.summary)}"
     valid = (check for check in checkers.values() if check.verdict is Verdict.VALID)
     yield from (line for line in _hints(*valid) if line not in said)

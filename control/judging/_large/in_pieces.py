@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from labrys.checkers import kinds
+from labrys.checkers._support.causes import at_limit
 from labrys.checkers.budget import Budget, BudgetSpent, _Overdue
 from labrys.checkers.checker import DataChecker, Evidence, run_checker
 from labrys.checkers.formats._streaming.validation import Conduct
@@ -59,7 +60,7 @@ class _InPieces(msgspec.Struct, frozen=True):
                     budget.poll()
             except BudgetSpent as spent:
                 summary = f"reached {spent.limit} after {stream.operations:,} operations"
-                return CheckResult(Verdict.UNKNOWN, summary, hint=spent.hint)
+                return at_limit(spent, summary)
         return _without_violation(stream)
 
     def explained(

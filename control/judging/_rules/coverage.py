@@ -13,7 +13,7 @@ from labrys.checkers.fault import FaultEvent
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.messages import Messages
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.control.judging._rules.facts import Facts, Results
 from labrys.control.nemesis._timing.events import asked
 from labrys.control.nemesis.nemesis import _KINDS, Faults
@@ -86,6 +86,7 @@ def _with_events(
         findings=tuple(_never(kind, event, waits[kind, event]) for kind, event in missing),
         data=coverage.data,
         saw_too_little=True,
+        cause=Cause.FAULT_WITHOUT_EFFECT,
     )
 
 

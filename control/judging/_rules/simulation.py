@@ -10,7 +10,7 @@ from labrys.checkers.run._logs.marks import INEXACT, TOO_EARLY, UNKNOWN_CALL, wi
 from labrys.checkers.run.availability import Availability
 from labrys.checkers.run.logs import _AFTER_UNKNOWN_CALLS, LogPatterns
 from labrys.checkers.run.messages import FLOOD, FLOOD_HINT, Messages
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.judging._rules.facts import Facts, Results
 
@@ -31,7 +31,7 @@ def excuse_unknown_calls(results: Results, facts: Facts) -> Results:
         "does not support"
     )
     excused = msgspec.structs.replace(
-        liveness, verdict=Verdict.UNKNOWN, summary=summary, findings=()
+        liveness, verdict=Verdict.UNKNOWN, summary=summary, findings=(), cause=Cause.UNSUPPORTED
     )
     return results | {_liveness.NAME: excused}
 
@@ -44,7 +44,7 @@ def name_flood(results: Results, facts: Facts) -> Results:
     if (line := next(lines, None)) is None:
         return results
     says = f"the run was stopped: {line.partition(FLOOD)[2].strip()}"
-    flood = CheckResult(Verdict.UNKNOWN, says, FLOOD_HINT)
+    flood = CheckResult(Verdict.UNKNOWN, says, FLOOD_HINT, cause=Cause.FLOOD)
     if Availability.name in results and results[Availability.name].verdict is Verdict.INVALID:
         results = results | {Availability.name: flood}
     return results if Messages.name in results else results | {FLOODED: flood}

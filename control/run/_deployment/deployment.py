@@ -16,7 +16,7 @@ from labrys.control._own_errors.watch import ErrorWatch
 from labrys.control.clients.guarded import assert_has
 from labrys.control.environments.base import on_nodes
 from labrys.control.heal.leftovers import remove_leftovers
-from labrys.control.nemesis.ledger import Ledger
+from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.run._deployment.probing import HarmedError, accepted_by_system
 from labrys.control.run._deployment.recovery import Recovery
@@ -139,7 +139,7 @@ class Deployment:
 
     def recovery(self) -> Recovery:
         """Begin a recovery. Call it when the faults have just been undone."""
-        return Recovery(self.stage, self._give_up)
+        return Recovery(self.stage, self._give_up, read_ledger(self._directory.ledger))
 
     def end_states(self, timeout_s: float) -> dict[str, dict[str, Any] | None]:
         """Return what each node holds once the cluster is at rest."""

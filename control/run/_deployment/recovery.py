@@ -1,8 +1,11 @@
 """Waits for a cluster after the heal, and notes what is needed to judge one that stays down."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
+from typing import Final
 
+from labrys.checkers.fault import FaultEvent
+from labrys.checkers.run._logs.excuses import clocks_caught_up_ns
 from labrys.checkers.run.liveness import NotRecovered
 from labrys.control.environments.base import on_nodes
 from labrys.control.environments.process import State
@@ -11,6 +14,11 @@ from labrys.control.run._diagnostics.doubts import Ticker, doubts_of_nodes
 from labrys.control.run._diagnostics.waits import waits_of
 from labrys.control.run.stage import Stage
 from labrys.control.systems._roles.stack import parts_of
+
+_CATCH_UP_MAX_S: Final = 120.0
+"""The longest wait for clocks. After a larger jump, a failure to recover is excused instead."""
+_MARGIN_S: Final = 2.0
+"""How much longer the wait lasts, because the checker can only estimate when it began."""
 
 
 def refusal_of(heal: Callable[[], object]) -> ExceptionGroup[Exception] | None:
@@ -27,8 +35,11 @@ def refusal_of(heal: Callable[[], object]) -> ExceptionGroup[Exception] | None:
 class Recovery:
     """The recovery of one cluster."""
 
-    def __init__(self, stage: Stage, give_up: Callable[[], bool]) -> None:
+    def __init__(
+        self, stage: Stage, give_up: Callable[[], bool], faults: Sequence[FaultEvent] = ()
+    ) -> None:
         self._stage = stage
+        self._caught_up_ns = clocks_caught_up_ns(faults)
         self._system = system = stage.system
         self._is_real = stage.is_real
         self._give_up = give_up
@@ -42,6 +53,14 @@ class Recovery:
     def watched(self) -> AbstractContextManager[None]:
         """Return the context of a wait for the cluster: the machine has to have time in it."""
         return self._ticker.running() if self._is_real else nullcontext()
+
+    def patience_s(self, usual_s: float) -> float:
+        """Return how long to wait: `usual_s`, or until clocks that were set back have caught up.
+
+        Only after that time can a cluster that does not serve be told from one that is waiting.
+        """
+        left_s = (self._caught_up_ns - self._stage.clock_ns()) / 1e9 + _MARGIN_S
+        return max(usual_s, left_s) if left_s <= _CATCH_UP_MAX_S else usual_s
 
     def await_healthy(self, heal: Callable[[], object], first_s: float, then_s: float) -> bool:
         """Wait until the cluster is healthy; False after a `failure` or an interruption.
@@ -82,7 +101,7 @@ class Recovery:
                 refusal = refusal_of(heal)
                 if not is_well:
                     self._start_dead(then_s)
-                is_well = system.await_healthy(then_s, give_up=self._give_up)
+                is_well = system.await_healthy(self.patience_s(then_s), give_up=self._give_up)
         except _NotHealthyError as error:
             self.has_failed(error.nodes, logs=error.logs)
             self.refusal = refusal
@@ -92,21 +111,32 @@ class Recovery:
         return is_well
 
     def has_failed(self, nodes: Mapping[str, str], *, logs: str = "", doubt: str = "") -> None:
-        """Note what is wrong with these nodes, and whether the machines may be the cause."""
+        """Note what is wrong with these nodes, and whether the machines may be the cause.
+
+        `doubt` says how the client failed by itself, if it did.
+        """
         waited_s = round(self._system.monotonic_s() - self._healed_s, 3)
         # Before the doubts, whose connections would be among those of the nodes.
         waits = waits_of(self._system, nodes, is_real=self._is_real)
         doubts = [doubt] if doubt else []
         if self._is_real:
             doubts += [*self._ticker.doubts(), *doubts_of_nodes(self._system)]
-        self.failure = NotRecovered(dict(nodes), waited_s, tuple(doubts), logs, waits)
+        self.failure = NotRecovered(
+            dict(nodes),
+            waited_s,
+            tuple(doubts),
+            logs,
+            waits,
+            lost=tuple(sorted(self._system.lost)),
+            has_client_failed=bool(doubt),
+        )
 
     def _start_dead(self, timeout_s: float) -> None:
         """Start each role when the one before is healthy: it may not start without that."""
         *needed, last = parts_of(self._system)
         for part in needed:
             on_nodes(part.nodes, self._start_if_dead)
-            part.await_healthy(timeout_s, give_up=self._give_up)
+            part.await_healthy(self.patience_s(timeout_s), give_up=self._give_up)
         on_nodes(last.nodes, self._start_if_dead)
 
     def _start_if_dead(self, node: str) -> None:

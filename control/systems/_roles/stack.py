@@ -243,6 +243,25 @@ def classes_of(system: type[ProcessSystem]) -> Mapping[str, type[ProcessSystem]]
     return {system.serving: system.classes[system.serving], **system.classes}
 
 
+def nodes_needed(system: type[ProcessSystem], nodes: Sequence[str]) -> dict[str, list[str]]:
+    """Return, for each node, the nodes of other roles that it may depend on.
+
+    A role may need those that start before it, and the role that serves clients may need any.
+    """
+    if not issubclass(system, Stack):
+        return {}
+    order = [*system.classes]
+
+    def may_need(role: str, other: str) -> bool:
+        is_earlier = order.index(other) < order.index(role)
+        return is_earlier or (role == system.serving and other != role)
+
+    return {
+        node: [other for other in nodes if may_need(role_of(node), role_of(other))]
+        for node in nodes
+    }
+
+
 def without_data(system: type) -> dict[str, str]:
     """Return the roles that have no `data_dir`, if another has one, with words for that."""
     bare = [role for role, its in classes_of(system).items() if not issubclass(its, KeepsData)]

@@ -173,3 +173,10 @@ def test_on_real_nodes_a_finding_ends_the_other_runs_and_is_all_that_stays(
     found, last = map(json.loads, capsys.readouterr().out.splitlines())
     assert (code, found["seed"], found["is_repeatable"], last["done"]) == (1, 1, None, 1)
     assert [*map(str, tmp_path.glob("*/*Z-*"))] == [found["path"]]
+
+
+def test_failure_of_the_availability_checker_can_be_set_aside() -> None:
+    spec = resolve(SMALL | {"availability": 0.999})
+    assert_can_match(["availability:unavailable"], [spec])
+    with pytest.raises(UsageError, match="unknown checker"):
+        assert_can_match(["perf"], [spec])

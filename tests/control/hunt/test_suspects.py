@@ -9,10 +9,11 @@ from typing import Any
 import msgspec
 import pytest
 
-from labrys.checkers.verdict import CheckResult, Finding, Verdict, vacuous
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, vacuous
 from labrys.control.hunt import command
 from labrys.control.hunt._search.suspects import suspect_checks
 from labrys.control.hunt._workers import real_pool
+from labrys.control.hunt.tally import Tally
 from labrys.control.hunt.trial import Hunted, Trial
 from labrys.control.judging._deadline import out_of_time
 from labrys.control.run.attempt import Ended
@@ -62,6 +63,30 @@ def test_reason_counts_unless_it_is_known_to_be_harmless(
     checkers: dict[str, CheckResult], suspects: list[str]
 ) -> None:
     assert [*suspect_checks(results(**checkers))] == suspects
+
+
+@pytest.mark.parametrize("cause", Cause)
+def test_wording_does_not_decide_whether_a_check_is_suspect(cause):
+    plain = CheckResult(Verdict.UNKNOWN, "words", cause=cause)
+    misleading = CheckResult(Verdict.UNKNOWN, "one node alone", "raise --moves", cause=cause)
+    found = [
+        [*suspect_checks(results(main=one, evidence=evidence()))] for one in (plain, misleading)
+    ]
+    is_suspect = [*Cause].index(cause) <= [*Cause].index(Cause.EXCUSED)
+    assert found == [["main"] * is_suspect] * 2
+
+
+def test_hunt_counts_the_seeds_that_it_excused_for_not_recovering(tmp_path):
+    excused = CheckResult(Verdict.UNKNOWN, "n1 did not recover", cause=Cause.EXCUSED)
+    tally = Tally(2)
+    tally.add(ended_on_real_nodes(tmp_path, 1, coverage=unknown()))
+    tally.add(ended_on_real_nodes(tmp_path, 2, stats=unknown(), liveness=excused))
+    assert (tally.facts()["excused"], tally.facts()["suspect"]) == (1, 0)
+    assert [*tally._excused_lines()] == [
+        "excused: in 1 of 2 seeds the system did not recover, but a fault or the machine may be to "
+        "blame",
+        "  seed 2: liveness: n1 did not recover",
+    ]
 
 
 def ended_on_real_nodes(folder: Path, seed: int, **checkers: CheckResult) -> Hunted:
