@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, TypeAlias, Type
 
 import msgspec
 
+from labrys.control._host.cores import usable_cores
 from labrys.control.errors import InternalError, MachineError
 from labrys.control.interruption import Interruption
 
@@ -84,7 +85,7 @@ def spread(function: Callable[[int], _R], count: int) -> Iterator[_R]:
     Closing the iterator stops the remaining calls. Raises MemoryError if the kernel kills one of
     the processes, and MachineError if one dies in another way.
     """
-    cores = min(len(os.sched_getaffinity(0)), count)
+    cores = min(usable_cores(), count)
     if cores < 2 or _shares_cores:
         yield from map(function, range(count))
         return
@@ -121,8 +122,12 @@ def forking() -> Iterator[None]:
 
 
 def end_with_parent(number: signal.Signals) -> None:
-    """Have this process get a signal when its parent ends, for whatever reason."""
-    _prctl(_PR_SET_PDEATHSIG, number)
+    """Have this process get a signal when its parent ends, for whatever reason.
+
+    Only Linux can do that. Elsewhere a worker ends when it finds its pipe closed.
+    """
+    with suppress(AttributeError):  # the C library has no prctl
+        _prctl(_PR_SET_PDEATHSIG, number)
 
 
 # ---- workers -------------------------------------------------------------------------------------
@@ -137,7 +142,7 @@ class _Pool(Generic[_A, _R]):
         assert jobs > 0, f"{jobs} workers can do nothing"
         self._work = work
         self._jobs = jobs
-        self._on_own_cores = on_own_cores and jobs > 1
+        self._on_own_cores = on_own_cores and jobs > 1 and hasattr(os, "sched_setaffinity")
         self._workers: dict[int, _Child] = {}
         """By their slots, from 0 to `jobs` - 1."""
 

@@ -1,11 +1,11 @@
 """Options that several commands have, each declared once."""
 
-import os
 import re
 from pathlib import Path
 
 import click
 
+from labrys.control._host.cores import usable_cores
 from labrys.control.commands import completion
 
 RUNS_DIR = click.option(
@@ -59,7 +59,7 @@ class RunCommand(click.Command):
 
 def core_count() -> int:
     """Return how many cores this process may use: the default of `--jobs`."""
-    return len(os.sched_getaffinity(0))
+    return usable_cores()
 
 
 def parse_hosts(text: str | None) -> list[str]:

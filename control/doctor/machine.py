@@ -11,6 +11,7 @@ from pathlib import Path
 import click
 import msgspec
 
+from labrys.control._host.cores import usable_cores
 from labrys.control.choices import check_choice
 from labrys.control.environments import registry as environments
 from labrys.control.environments._backends.table import DOCKER, LOCAL, NETNS, SIM, SSH, backend_of
@@ -180,8 +181,7 @@ def _search() -> Fact:
 
 
 def _cores() -> Fact:
-    cores = len(os.sched_getaffinity(0))
-    return Fact(name="cores", ok=True, found=f"{cores}, load {os.getloadavg()[0]:.1f}")
+    return Fact(name="cores", ok=True, found=f"{usable_cores()}, load {os.getloadavg()[0]:.1f}")
 
 
 def _runs_dir(runs_dir: Path) -> Fact:

@@ -105,8 +105,8 @@ def _is_open_for_writing(path: Path) -> bool:
 
 
 def _descriptors() -> Iterator[str]:
-    """Yield the open files of all processes."""
-    for process in os.listdir("/proc"):
+    """Yield the open files of all processes; nothing on a system without /proc."""
+    for process in os.listdir("/proc") if os.path.isdir("/proc") else ():
         if process.isdecimal():
             with suppress(OSError):  # it has ended, or it is somebody else's
                 for name in os.listdir(f"/proc/{process}/fd"):

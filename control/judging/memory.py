@@ -3,11 +3,14 @@
 A timer looks at the size of the process and raises `OutOfMemory` at the limit. The kernel's limit
 lies a little higher, and only stops what takes much at once. If it refused a small object, Python
 could not even handle the error: it tries for ever, and no signal reaches it.
+
+Without /proc, as on macOS, the timer looks at the peak size, and there is no kernel limit.
 """
 
 import os
 import resource
 import signal
+import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -29,8 +32,9 @@ _RESERVE_MIB: Final = 32
 """More than small objects can take between two looks."""
 
 
+_STATM: Final = Path("/proc/self/statm")
 _SIZE, _RESIDENT, _DATA = 0, 1, 5
-"""Fields of /proc/self/statm."""
+"""Fields of that file."""
 _CGROUP_LIMITS: Final = (
     "/sys/fs/cgroup/memory.max",
     "/sys/fs/cgroup/memory/memory.limit_in_bytes",
@@ -62,7 +66,8 @@ def limited(memory_mib: int) -> Iterator[None]:
     ceiling = _statm(_DATA) + allowed_mib * MIB
     before = resource.getrlimit(resource.RLIMIT_DATA)
     try:
-        resource.setrlimit(resource.RLIMIT_DATA, (ceiling + reserve_mib * MIB, before[1]))
+        if _STATM.exists():
+            resource.setrlimit(resource.RLIMIT_DATA, (ceiling + reserve_mib * MIB, before[1]))
         with _Watch(ceiling, reason, hint).installed():
             yield
     except MemoryError as error:
@@ -138,15 +143,22 @@ def _resident_mib(moment: int) -> float:
 
 
 def _statm(field: int) -> int:
-    """Return a field of /proc/self/statm in bytes."""
-    pages = Path("/proc/self/statm").read_text().split()[field]
+    """Return a field of /proc/self/statm in bytes, or else the peak resident size."""
+    try:
+        pages = _STATM.read_text().split()[field]
+    except OSError:
+        unit_bytes = 1 if sys.platform == "darwin" else 1024
+        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * unit_bytes
     return int(pages) * os.sysconf("SC_PAGE_SIZE")
 
 
 def _free_mib() -> int:
     """Return how much memory is left for this process, on this machine or in this container."""
-    lines = Path("/proc/meminfo").read_text().splitlines()
-    free = next(int(line.split()[1]) << 10 for line in lines if line.startswith("MemAvailable:"))
+    try:
+        lines = Path("/proc/meminfo").read_text().splitlines()
+        free = next(int(one.split()[1]) << 10 for one in lines if one.startswith("MemAvailable:"))
+    except OSError:
+        free = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     for limit in _CGROUP_LIMITS:
         with suppress(OSError, ValueError):  # there is no such file, or no limit in it
             free = min(free, int(Path(limit).read_text()))

@@ -169,7 +169,10 @@ def _kept(
     try:
         fill_once(folder, cache() / "locks" / f"{kind}-{folder.name}", fill)
     except OSError as error:
-        raise MachineError(f"{', '.join(names)}: cannot store them in {folder}: {error}") from error
+        raise MachineError(
+            f"{', '.join(names)}: cannot store them in {folder}: {error}; set XDG_CACHE_HOME to a "
+            "folder that you can write to"
+        ) from error
     return folder
 
 

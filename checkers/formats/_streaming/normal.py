@@ -13,7 +13,13 @@ from typing import IO, Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.formats._streaming.spool import OnDisk, append, in_batches, scratch_file
+from labrys.checkers.formats._streaming.spool import (
+    OnDisk,
+    append,
+    in_batches,
+    path_of,
+    scratch_file,
+)
 from labrys.checkers.formats._streaming.store import Entry, Store
 from labrys.checkers.formats._streaming.validation import Conduct
 from labrys.checkers.formats.event_lines import EventFile
@@ -116,8 +122,7 @@ def _rewritten(events: EventFile, store: Store, file: IO[bytes]) -> Normal:
     encode = msgspec.json.Encoder().encode_lines
     for batch in in_batches(_as_happened(order.entries, conduct.happened), _BATCH):
         append(file, encode(batch))
-    path = f"/proc/self/fd/{file.fileno()}"
-    return Normal(EventFile(path, keyed=False), readings, order.clients, doubts)
+    return Normal(EventFile(path_of(file), keyed=False), readings, order.clients, doubts)
 
 
 def _conduct_of(entries: Iterable[Entry], *, monotonic: bool) -> Conduct:

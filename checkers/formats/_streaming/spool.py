@@ -18,23 +18,33 @@ T = TypeVar("T")
 Place: TypeAlias = tuple[int, int]
 """Where something begins in a file, and how long it is."""
 
+_OWN_FILES: Final = Path("/proc/self/fd")
 _BATCH: Final = 256
 _SORTED_AT_ONCE: Final = 20_000
 
 
 @contextmanager
 def scratch_file(folder: Path | None = None) -> Iterator[IO[bytes]]:
-    """Open a file without a name, in `folder` if that can be written to. Raises Unfit."""
+    """Open a temporary file, in `folder` if that can be written to. Raises Unfit.
+
+    It has no name, so that nothing is left after a kill, unless `path_of` would need one.
+    """
     import tempfile  # Imported here, because it would slow the check of a small file.
 
+    make: Any = tempfile.TemporaryFile if _OWN_FILES.is_dir() else tempfile.NamedTemporaryFile
     file = None
     for place in dict.fromkeys((folder, None)):
         with suppress(OSError):
-            file = file or tempfile.TemporaryFile(dir=place, buffering=0)  # noqa: SIM115 - below
+            file = file or make(dir=place, buffering=0)
     if file is None:
         raise Unfit("cannot create a temporary file: set TMPDIR to a writable directory")
     with file:
         yield file
+
+
+def path_of(file: IO[bytes]) -> str:
+    """Return a path by which a scratch file can be opened again."""
+    return file.name if isinstance(file.name, str) else str(_OWN_FILES / str(file.fileno()))
 
 
 def append(file: IO[bytes], data: bytes) -> Place:

@@ -71,7 +71,8 @@ def kernel() -> Path:
         return cached("kernel", sources + " ".join(_FLAGS).encode(), _compiled)
     except OSError as error:
         raise MachineError(
-            f"cannot store the compiled simulator in {packages.cache()}: {error}"
+            f"cannot store the compiled simulator in {packages.cache()}: {error.strerror}; set "
+            "XDG_CACHE_HOME to a folder that you can write to"
         ) from error
 
 

@@ -35,6 +35,11 @@ def obstacle() -> str | None:
         return _tried()
     except MachineError as error:
         return str(error)
+    except PermissionError as error:
+        return (
+            f"it cannot be started: {error}; set XDG_CACHE_HOME to a folder from which you can run "
+            "programs"
+        )
     except OSError as error:
         return f"it cannot be built or started: {error}"
 

@@ -1,12 +1,13 @@
 """Chooses what runs a program: the Python guest where it can, otherwise the native kernel."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, NoReturn, Protocol
 
 from labrys.control.environments.supervisor import Launch
-from labrys.control.errors import MachineError
+from labrys.control.errors import ClusterError, MachineError
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.own.process import OwnProcess
 from labrys.control.systems._programs.start_command import python_call
@@ -81,6 +82,17 @@ class Guests:
     ) -> None:
         machine.start(args, environ, partial(_WatchedProcess, self))
 
+    @contextmanager
+    def _refusing(self) -> Iterator[None]:
+        """Note that the Python guest refuses a program, and why the native kernel cannot help."""
+        self._was_refused = True
+        try:
+            yield
+        except ClusterError as error:
+            if self.native is not None and (obstacle := self.native.obstacle()):
+                error.add_note(f"system-call simulation might run it, but not here: {obstacle}")
+            raise
+
     def _has_native(self) -> bool:
         return self.native is not None and self.native.obstacle() is None
 
@@ -110,9 +122,9 @@ class _WatchedProcess(OwnProcess):
                 "(--native)"
             )
             return
-        self._guests._was_refused = True
-        super()._on_escape(what, lines)
+        with self._guests._refusing():
+            super()._on_escape(what, lines)
 
     def _report_busy(self) -> NoReturn:
-        self._guests._was_refused = True
-        super()._report_busy()
+        with self._guests._refusing():
+            super()._report_busy()

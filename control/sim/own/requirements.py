@@ -5,10 +5,12 @@ import platform
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
 
+from labrys.control.environments.namespaces import mend
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import MachineError
 from labrys.control.nemesis import shim
@@ -33,29 +35,34 @@ FIXED_ADDRESSES: Final = ("setarch", "-R")
 
 
 def obstacle() -> str | None:
-    """Return why programs cannot be simulated on this machine, with the fix, or None."""
+    """Return all reasons why programs cannot be simulated here, each with its fix, or None."""
     if sys.version_info[:2] > NEWEST:
         version = ".".join(map(str, NEWEST))
         return f"it needs Python {version} or older, not {platform.python_version()}"
-    missing = [tool for tool in _TOOLS if shutil.which(tool, path=search_path()) is None]
-    if missing:
-        return f"not installed: {', '.join(missing)} (apt install util-linux)"
+    return ". Also, ".join(_obstacles()) or None
+
+
+def _obstacles() -> Iterator[str]:
     if not os.access(MEMORY, os.W_OK):
-        return f"cannot write to {MEMORY}"
+        yield f"cannot write to {MEMORY}; mount a writable tmpfs there"
     try:
         library()
     except MachineError as error:
-        return str(error)
-    for what, command in (
-        ("private mounts are not allowed", isolated(os.geteuid() == 0)),
-        ("address randomization cannot be disabled (a container needs --privileged)",
-         FIXED_ADDRESSES),
-    ):  # fmt: skip
-        argv = [*command, "true"]
-        done = subprocess.run(argv, capture_output=True, timeout=_TIMEOUT_S, check=False)
-        if done.returncode:
-            return f"{what}: {' '.join(argv)}: {done.stderr.decode(errors='replace').strip()}"
-    return None
+        yield str(error)
+    if missing := [tool for tool in _TOOLS if shutil.which(tool, path=search_path()) is None]:
+        yield f"not installed: {', '.join(missing)} (apt install util-linux)"
+        return
+    if refusal := _refusal_of(isolated(os.geteuid() == 0)):
+        yield f"user namespaces with private mounts are not allowed ({refusal}){mend()}"
+    if refusal := _refusal_of(FIXED_ADDRESSES):
+        yield f"address randomization cannot be disabled ({refusal}); containers need --privileged"
+
+
+def _refusal_of(command: Sequence[str]) -> str | None:
+    """Return the error of a command that runs another program, if it cannot do that here."""
+    done = subprocess.run([*command, "true"], capture_output=True, timeout=_TIMEOUT_S, check=False)
+    said = done.stderr.decode(errors="replace").strip()
+    return (said or f"{command[0]}: exit code {done.returncode}") if done.returncode else None
 
 
 def library() -> bytes:

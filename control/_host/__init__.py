@@ -1,0 +1,1 @@
+"""Facts about the machine that runs labrys, which need not be Linux."""
