@@ -1,5 +1,5 @@
-# `make demo` runs the main job. `make check`, `make test` and `make nightly` run the three tiers of
-# tests; see tests/README.md. `make docs` builds the manual as a website.
+# `make demo` runs the main job. `make check`, `make test`, `make integration` and `make nightly` run
+# the tiers of tests; see tests/README.md. `make docs` builds the manual as a website.
 
 PYTHON ?= python3
 VENV   := .venv
@@ -12,7 +12,7 @@ KERNEL := control/sim/_native/kernel
 
 LOWEST := $(VENV)/lowest
 # Tests that use the dependencies: the viewer, drivers, SSH, specs, stored runs and the node.
-LOWEST_TESTS ?= --tier test tests/control/viewer tests/control/systems/builtin \
+LOWEST_TESTS ?= --tier test --tier integration tests/control/viewer tests/control/systems/builtin \
 	tests/control/systems/test_json_client.py tests/control/environments/ssh tests/control/spec \
 	tests/control/run/test_run_command.py tests/released tests/checkers/test_formats.py \
 	tests/checkers/test_history.py tests/node/test_http.py tests/node/test_storage.py \
@@ -36,23 +36,27 @@ unexport PYTHONDONTWRITEBYTECODE
 ifneq ($(origin PYTHON),file)
 ifneq ($(shell $(PYTHON) -V),$(shell $(BIN)/python -V 2>&1))
 ANEW := --clear
-.PHONY: $(VENV)/stamp
+.PHONY: $(VENV)/test-stamp $(VENV)/stamp
 endif
 endif
 
-.PHONY: demo check test collected lint lint-kernel types layers quick nightly lowest docs \
-	chromium compose clean
+.PHONY: demo check test integration collected lint lint-kernel types layers quick nightly lowest \
+	docs tools chromium compose clean
 
-# Remade whenever the dependencies or the extension change; an interrupted installation leaves no stamp.
-$(VENV)/stamp: pyproject.toml setup.py checkers/linearizability/_kernel.c
+# `test-stamp` stands for the test dependencies, and `stamp` for the development tools too. They are
+# remade whenever the dependencies or the extension change; an interrupted installation leaves no stamp.
+$(VENV)/test-stamp: EXTRA = test
+$(VENV)/stamp: EXTRA = dev
+$(VENV)/test-stamp $(VENV)/stamp: pyproject.toml setup.py checkers/linearizability/_kernel.c
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "labrys needs Python 3.11 or newer: make PYTHON=/path/to/python3.11" >&2; exit 2; }
 	$(PYTHON) -m venv $(ANEW) $(VENV)
-	$(BIN)/pip install --quiet --disable-pip-version-check --editable '.[dev]'
-	touch $@
+	$(BIN)/pip install --quiet --disable-pip-version-check --no-cache-dir --no-compile \
+		--editable '.[$(EXTRA)]'
+	touch $@ $(VENV)/test-stamp
 
 # 30 s of partitions and kills against five nodes: in namespaces where they are allowed, else in
 # Docker, else simulated.
-demo: $(VENV)/stamp
+demo: $(VENV)/test-stamp
 	@set -e; env='$(ENV)'; \
 	if [ "$$env" = auto-demo ]; then \
 		if $(BIN)/labrys doctor --quiet netns; then env=netns; \
@@ -65,13 +69,21 @@ demo: $(VENV)/stamp
 check: $(VENV)/stamp
 	+$(call together,quick types lint layers)
 
-test: $(VENV)/stamp
-	+$(call together,types chromium compose collected docs lint layers)
+# These tests hardly wait, so one worker per core is enough. What labrys compiles stays in $(VENV).
+test quick: WORKERS = $(CORES)
+test: export XDG_CACHE_HOME = $(abspath $(VENV))/cache
+test: $(VENV)/test-stamp
 	$(call tests,--tier test)
 
+integration: $(VENV)/stamp
+	+$(call together,types collected docs lint layers)
+	$(call tests,--tier integration)
+
+# The second step repeats the property tests of the other tiers with new examples.
 nightly: $(VENV)/stamp
-	+$(call together,chromium compose collected)
-	$(call tests,--tier nightly --timeout 900)
+	+$(call together,collected)
+	$(call tests,--tier nightly --hypothesis-profile nightly --timeout 900)
+	$(call tests,--tier test --tier integration -m hypothesis --hypothesis-profile nightly)
 	+$(call together,lowest)
 
 # Runs tests in a separate environment with the lowest version of each dependency that pyproject.toml
@@ -87,8 +99,7 @@ lowest: $(VENV)/stamp
 docs: $(VENV)/stamp
 	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build --strict
 
-# The tests of `make check`. They hardly wait, so one worker per core is enough.
-quick: WORKERS = $(CORES)
+# The tests of `make check`.
 quick: $(VENV)/stamp
 	$(call tests,--tier check)
 
@@ -119,12 +130,14 @@ types: $(VENV)/stamp
 layers: $(VENV)/stamp
 	cd typings && ../$(BIN)/lint-imports ../.importlinter --cache-dir ../.import_linter_cache
 
-# The browser tests draw with a Chromium. In CI and in containers, where root may, it is installed;
-# without one they skip, or fail where CI=true.
+# Installs the programs that some integration tests need. No other target installs outside $(VENV).
+tools: chromium compose
+
+# The browser tests need Chromium. Only root can install it.
 chromium:
 	@if command -v chromium-headless-shell || command -v chromium || command -v chromium-browser || command -v google-chrome; then :; \
 	elif [ "$$(id -u)" = 0 ] && command -v apt-get; then \
-		echo "make: no Chromium for the browser tests; installing Debian's, for make runs as root" >&2; \
+		echo "make: no Chromium for the browser tests; installing Debian's" >&2; \
 		{ apt-get update -qq && for package in chromium-headless-shell chromium; do \
 			DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends \
 				$$package fonts-dejavu-core && break; done; } >&2 || \
@@ -133,7 +146,7 @@ chromium:
 	fi >/dev/null
 
 # The tests of compose files need Compose v2. If the machine has none, that of conda-forge is put into
-# the cache of labrys, and a link to it into $(VENV); without it they skip, or fail where CI=true.
+# the cache of labrys, and a link to it into $(VENV).
 compose: $(VENV)/stamp
 	@$(BIN)/python -m tests.containers.compose_command
 

@@ -2,25 +2,37 @@
 
 import gc
 import signal
+from collections import Counter
 from collections.abc import Callable, Generator, Iterator
-from functools import cache
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
-from tests import tiers
+from tests import needs, tiers
 from tests.containers import compose_command
 from tests.containers.sharing import SharedEngine
 from tests.control.viewer.viewer_runs import Runs
 from tests.fork_server import ForkServers, pin_seeds, warm_up
 from tests.matrix.table import printed
+from tests.process_guard import ProcessGuard
 
-from labrys.control.environments import netns
-
-# A test asserts no time, and a busy machine is no bug.
-settings.register_profile("labrys", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+# A test asserts no time, and a busy machine is not a bug. Only `make nightly` draws new examples.
+_PATIENT = {"deadline": None, "suppress_health_check": [HealthCheck.too_slow]}
+settings.register_profile("nightly", derandomize=False, print_blob=True, **_PATIENT)
+settings.register_profile("labrys", derandomize=True, **_PATIENT)
 settings.load_profile("labrys")
 compose_command.put_on_path()
+
+_TESTS = Path(__file__).parent
+_INTEGRATION_FOLDERS = {
+    _TESTS / "browser": "browser",
+    _TESTS / "containers": "docker",
+    _TESTS / "control/sim/linux": "simulator",
+    _TESTS / "control/sim/native": "native",
+    _TESTS / "control/sim/own": "simulator",
+}
+"""Every test in these folders is marked `integration`, with this requirement."""
+_guard = ProcessGuard()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -48,8 +60,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Select and order the tests by their recorded costs, and let workers share Docker."""
-    config.pluginmanager.register(tiers.Tiers(config, Path(__file__).with_name("durations.json")))
+    """Select and order the tests by cost, watch for processes, and let workers share Docker."""
+    config.pluginmanager.register(tiers.Tiers(config, _TESTS / "durations.json"))
+    config.pluginmanager.register(_guard)
     of_all_workers = Path(config.option.basetemp).parent if hasattr(config, "workerinput") else None
     config.pluginmanager.register(SharedEngine(of_all_workers))
 
@@ -69,27 +82,32 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Mark the tests of whole folders."""
+    for folder in _INTEGRATION_FOLDERS.keys() & item.path.parents:
+        item.add_marker(pytest.mark.integration(needs=_INTEGRATION_FOLDERS[folder]))
+
+
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Print the cells of the matrix that ran."""
+    """Print the cells of the matrix that ran, and how many tests were skipped for each reason."""
     reports = [*terminalreporter.getreports("passed"), *terminalreporter.getreports("failed")]
     cells = [cell for each in reports for name, cell in each.user_properties if name == "matrix"]
     if cells:
         terminalreporter.section("the matrix")
         for line in printed({tuple(cell): outcome for *cell, outcome in cells}):
             terminalreporter.line(line)
+    if skipped := Counter(each.longrepr[2] for each in terminalreporter.getreports("skipped")):
+        terminalreporter.section("skipped tests by reason")
+        for reason, count in skipped.most_common():
+            terminalreporter.line(f"{count:7}  {reason.removeprefix('Skipped: ')}")
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Skip what needs network namespaces where there are none, and undo what Hypothesis leaves."""
+    """Skip a test whose requirements are missing, and undo what Hypothesis leaves."""
     gc.callbacks.clear()  # they would swallow what a signal raises at a limit of time or memory
     pin_seeds(item.path.name)  # for the fixtures that the tests of a module share
-    if item.get_closest_marker("netns") and (reason := _no_namespaces()):
-        pytest.skip(reason)
-
-
-@cache
-def _no_namespaces() -> str | None:
-    return netns.probe()
+    needs.require(*needs.of(item))
 
 
 _SHARES = {"first": (0, 10), "more": (10, 20), "first and more": (0, 20), "others": (20, 100)}
@@ -132,7 +150,8 @@ def signals_end_a_process() -> Iterator[None]:
 
 @pytest.fixture(scope="session")
 def fork_servers(signals_end_a_process: None) -> Iterator[ForkServers]:
-    warm_up()  # for the runs that this process forks
+    with _guard.allowed():
+        warm_up()  # for the runs that this process forks
     with ForkServers().installed() as servers:
         yield servers
 

@@ -64,6 +64,7 @@ class ForkServers:
             call = signature.bind(process, *args, **kwargs).arguments
             if not (self.is_enabled and self._serves(call)):
                 return execute(process, *args, **kwargs)
+            sys.audit("subprocess.Popen", call["args"][0], call["args"], call["cwd"], call["env"])
             process.pid = self._fork(call)
             process._child_created = True
             pipes = ("p2cread", "p2cwrite", "c2pread", "c2pwrite", "errread", "errwrite")

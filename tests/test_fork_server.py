@@ -1,9 +1,11 @@
 """Commands that the tests fork draw repeatable seeds."""
 
+import pytest
 from tests.control.suite.suite_command import SHORT, Suite
 from tests.fork_server import pin_seeds
 
 
+@pytest.mark.integration
 def test_drawn_seeds_differ_between_commands_and_repeat_with_the_test(tmp_path):
     suite = Suite(tmp_path, SHORT + "matrix: {faults: [none]}")
 

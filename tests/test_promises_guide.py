@@ -31,6 +31,8 @@ def without_numbers(text: str) -> str:
     return re.sub(r"\[[\d, ]*\]|\d[\d.]*\d|\d", "#", re.sub(" +", " ", text))
 
 
+@pytest.mark.smoke
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize(
     "is_whole", [pytest.param(False, id="quick"), pytest.param(True, marks=pytest.mark.nightly)]
 )

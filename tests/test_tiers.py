@@ -8,10 +8,10 @@ from pathlib import Path
 from hypothesis import given
 from hypothesis import strategies as st
 from tests import tiers
-from tests.tiers import BUDGET_S, Case, Cost, tiers_of
+from tests.tiers import BUDGET_S, QUICK_S, Case, Cost, tiers_of
 
 CASES = st.builds(Case, st.sampled_from("ab"), st.from_regex(r"[fg]\[\d\]", fullmatch=True))
-MARKS = st.sets(st.sampled_from(["always", "nightly", "docker"]))
+MARKS = st.sets(st.sampled_from(["always", "nightly", "integration", "smoke"]))
 COSTS = st.builds(Cost, st.floats(0.05, 2), st.floats(0, 20))
 
 _CONFTEST = """
@@ -35,6 +35,13 @@ def test_sizes(size): pass
 
 def test_new(): pass
 
+@pytest.mark.integration
+def test_process(): pass
+
+@pytest.mark.smoke
+@pytest.mark.integration
+def test_smoke(): pass
+
 @pytest.mark.nightly
 def test_long(): pass
 
@@ -45,7 +52,7 @@ _RECORD = {"test_sizes[1]": [BUDGET_S, 1], "test_sizes[2]": [9, 9], "test_gone":
 
 
 @given(st.dictionaries(CASES, MARKS), st.dictionaries(CASES, COSTS))
-def test_every_function_runs_in_make_test_unless_it_is_marked_nightly(marks, costs):
+def test_every_function_runs_by_day_unless_it_is_marked_nightly(marks, costs):
     chosen = tiers_of(marks, costs)
 
     def functions(cases):
@@ -55,8 +62,15 @@ def test_every_function_runs_in_make_test_unless_it_is_marked_nightly(marks, cos
     by_day = [case for case in marks if "nightly" not in marks[case]]
     assert functions(case for case in marks if chosen[case] != "nightly") == functions(by_day)
     for case in by_day:
-        assert (chosen[case] == "check") is (case not in costs and "docker" not in marks[case])
+        is_marked = bool(marks[case] & {"integration", "smoke"})
+        assert (chosen[case] == "check") is (case not in costs and not is_marked)
         assert chosen[case] != "nightly" or (case in costs and "always" not in marks[case])
+        if "smoke" in marks[case]:
+            assert chosen[case] == "test"
+        elif "integration" in marks[case] or costs.get(case, Cost()).cpu_s >= QUICK_S:
+            assert chosen[case] in ("integration", "nightly")
+        else:
+            assert chosen[case] != "integration"
 
 
 def test_the_cheapest_cases_of_a_function_run_up_to_its_budget():
@@ -72,18 +86,23 @@ def test_noise_does_not_change_the_record():
     assert tiers.merged(recorded, measured) == {a: Cost(1, 2), b: Cost(2.3, 2), d: Cost(1, 2)}
 
 
-def test_make_test_and_make_nightly_together_run_every_case_once(tmp_path):
+@pytest.mark.integration
+def test_the_tiers_together_run_every_case_once(tmp_path):
     def names(*words):
         lines = run_pytest(tmp_path, "--collect-only", "-k", "not shares", *words).splitlines()
         return sorted(line.partition("::test_")[2] for line in lines if "::" in line)
 
     assert names("--tier", "check") == ["new", "sizes[3]"]
-    assert names("--tier", "test") == ["new", "sizes[1]", "sizes[3]"]
+    assert names("--tier", "test") == ["new", "sizes[3]", "smoke"]
+    assert names("--tier", "integration") == ["process", "sizes[1]"]
+    by_day = ["new", "process", "sizes[1]", "sizes[3]", "smoke"]
+    assert names("--tier", "test", "--tier", "integration") == by_day
     assert names("--tier", "nightly") == ["long", "sizes[2]"]
-    assert names() == ["new", "sizes[1]", "sizes[2]", "sizes[3]"]
+    assert names() == ["new", "process", "sizes[1]", "sizes[2]", "sizes[3]", "smoke"]
     assert names("test_it.py::test_long") == ["long"]
 
 
+@pytest.mark.integration
 def test_workers_record_what_they_ran_and_forget_what_is_gone(tmp_path):
     workers = ("-p", "xdist", "-n", "1", "--dist", "loadgroup")
     said = run_pytest(tmp_path, *workers, "--record-durations", "-k", "shares")

@@ -13,6 +13,8 @@ from tests.whole_runs import LABRYS
 
 from labrys.control.commands.new import write
 
+pytestmark = pytest.mark.integration
+
 ROOT = Path(__file__).parent.parent
 SOURCE = ROOT / "docs" / "tutorial.py"
 

@@ -3,10 +3,11 @@
 `durations.json` holds the CPU and wall seconds of every case that is not cheap. A case that is not
 in it, such as a new one, counts as cheap. The tiers follow from that file and from a few marks:
 
-- `check` has the cheap cases that need no namespaces, Docker or browser.
-- `test` has all cheap cases, and the cheapest other cases of each function up to a budget, but at
-  least one. The marks `always` and `nightly` overrule the budget.
-- `nightly` has exactly what `test` leaves out.
+- `nightly` has the cases with that mark, and the costly cases beyond each function's budget. One
+  case of each function is always within the budget, and so are those marked `always` or `smoke`.
+- `test` has the cases marked `smoke`, and the quick cases that are not marked `integration`.
+- `integration` has all other cases.
+- `check` is the part of `test` that is cheap and not marked `integration`.
 """
 
 import json
@@ -22,10 +23,13 @@ import pytest
 
 CHEAP_S = 0.05
 """A case that weighs less is cheap."""
+QUICK_S = 0.25
+"""A case that needs fewer CPU seconds is quick enough for `make test`."""
 BUDGET_S = 0.3
-"""What the other cases of one function may weigh together in `make test`."""
-TIERS = ("check", "test", "nightly", "all")
-_NEEDS = {"netns", "docker", "browser"}
+"""What the cases of one function that are not cheap may weigh together outside `make nightly`."""
+TIERS = ("check", "test", "integration", "nightly")
+TIER = pytest.StashKey[str]()
+"""The first tier that runs an item."""
 _LONGEST_NAME = 150
 _TEARDOWN = "end of the file"
 
@@ -56,15 +60,20 @@ def tiers_of(marks: Mapping[Case, set[str]], costs: Mapping[Case, Cost]) -> dict
     spent: dict[tuple[str, str], float] = defaultdict(float)
     for case in sorted(marks, key=lambda case: (costs.get(case, Cost()).weight, case)):
         function = case.file, case.name.partition("[")[0]
-        if "nightly" in marks[case]:
-            tiers[case] = "nightly"
-        elif case not in costs:
-            tiers[case] = "test" if marks[case] & _NEEDS else "check"
-        else:
+        fits = "nightly" not in marks[case]
+        if fits and case in costs:
             is_first = not spent[function]
             spent[function] += costs[case].weight
-            fits = is_first or spent[function] <= BUDGET_S
-            tiers[case] = "test" if fits or "always" in marks[case] else "nightly"
+            is_exempt = bool(marks[case] & {"always", "smoke"})
+            fits = is_first or is_exempt or spent[function] <= BUDGET_S
+        if not fits:
+            tiers[case] = "nightly"
+        elif "smoke" in marks[case]:
+            tiers[case] = "test"
+        elif "integration" in marks[case] or costs.get(case, Cost()).cpu_s >= QUICK_S:
+            tiers[case] = "integration"
+        else:
+            tiers[case] = "test" if case in costs else "check"
     return tiers
 
 
@@ -101,8 +110,9 @@ def add_options(parser: pytest.Parser) -> None:
     """Add `--tier` and `--record-durations`."""
     parser.addoption(
         "--tier",
-        choices=TIERS,
-        help="run the cases of `make check`, `make test` or `make nightly`, or all cases "
+        action="append",
+        choices=(*TIERS, "all"),
+        help="run the cases of the make target with this name, or all cases; may be repeated "
         "(default: all but those marked nightly, unless you name a test or give -m)",
     )
     parser.addoption(
@@ -136,7 +146,10 @@ class Tiers:
         if not self._names_tests:
             files = {case.file for case in marks}
             self._gone = {case for case in self._recorded if case.file in files} - marks.keys()
-        wanted = self._wanted(marks)
+        tiers = tiers_of(marks, self._recorded)
+        for item, case in cases.items():
+            item.stash[TIER] = tiers[case]
+        wanted = self._wanted(marks, tiers)
         left_out = [item for item in items if cases[item] not in wanted]
         self._config.hook.pytest_deselected(items=left_out)
         items[:] = [item for item in items if cases[item] in wanted]
@@ -145,14 +158,14 @@ class Tiers:
             wall_s[_group(item)] += self._recorded.get(cases[item], Cost()).wall_s
         items.sort(key=lambda item: -wall_s[_group(item)])
 
-    def _wanted(self, marks: Mapping[Case, set[str]]) -> set[Case]:
-        tier = self._config.getoption("--tier")
-        if tier is None and not self._names_tests and not self._config.getoption("markexpr"):
+    def _wanted(self, marks: Mapping[Case, set[str]], tiers: Mapping[Case, str]) -> set[Case]:
+        asked = self._config.getoption("--tier")
+        if asked is None and not self._names_tests and not self._config.getoption("markexpr"):
             return {case for case in marks if "nightly" not in marks[case]}
-        if tier in (None, "all"):
+        if asked is None or "all" in asked:
             return set(marks)
-        included = ("check", "test") if tier == "test" else (tier,)
-        return {case for case, of in tiers_of(marks, self._recorded).items() if of in included}
+        included = {*asked, "check"} if "test" in asked else asked
+        return {case for case, tier in tiers.items() if tier in included}
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_setup(self) -> Generator[None]:

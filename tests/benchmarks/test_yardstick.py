@@ -12,6 +12,8 @@ from benchmarks.yardstick._hunts import Result
 from benchmarks.yardstick._labrys import Hunt, Labrys, Seed, Shrunk
 from benchmarks.yardstick._stores import bugs_of, stores
 
+pytestmark = pytest.mark.integration
+
 ROOT = Path(__file__).parents[2]
 STORES = ROOT / "benchmarks" / "yardstick"
 ONE_BUG = ("--store", "raft", "--bug", "ack-before-flush")

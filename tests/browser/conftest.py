@@ -1,25 +1,15 @@
-"""Pages in a real browser: skipped without one, except in CI, where that is a failure."""
+"""Pages in a real browser."""
 
-import os
 from collections.abc import Iterator
-from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
 from playwright.sync_api import Browser, BrowserContext, Dialog, Page, expect
-from tests.browser.chromium import ABSENT, chromium, find_chromium
+from tests.browser.chromium import chromium
 from tests.browser.private_network import private_network
 
 WAIT_MS = 60_000
 """For whatever a test waits for; a busy machine may need it, a test that passes does not."""
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark everything here as needing a browser."""
-    for item in items:
-        if Path(__file__).parent in item.path.parents:
-            item.add_marker(pytest.mark.browser)
-            item.add_marker(pytest.mark.timeout(300))
 
 
 @pytest.fixture(scope="module")
@@ -28,10 +18,6 @@ def browser() -> Iterator[Browser]:
 
     Not of the session: tests that run an event loop of their own could not run beside it.
     """
-    if find_chromium() is None:
-        if os.environ.get("CI") == "true":
-            pytest.fail(ABSENT)
-        pytest.skip(ABSENT)
     expect.set_options(timeout=WAIT_MS)
     with private_network(), chromium() as started:
         yield started

@@ -8,6 +8,8 @@ import pytest
 from tests.challenges.table import CASES, Case, run
 from tests.whole_runs import labrys
 
+pytestmark = pytest.mark.integration
+
 SIMULATED = ("--env", "sim", "--seed", "1")
 SHORT = {
     "3c-right": "--time-limit 6 --nemesis-interval 1",

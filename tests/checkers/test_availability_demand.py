@@ -47,6 +47,7 @@ def test_final_reads_and_operations_without_an_end_do_not_count() -> None:
     assert judged(1, main="ok ok open", final="fail ok").verdict is Verdict.VALID
 
 
+@pytest.mark.integration
 def test_the_flag_convicts_a_run_and_its_check(tmp_path) -> None:
     test = "test --env sim --nodes 3 --workload set --faults kill:all --time-limit 4 --rate 20"
     test += f" --fault-interval 1 --seed 1 --availability total --runs-dir {tmp_path}"

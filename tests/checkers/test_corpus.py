@@ -12,6 +12,8 @@ from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence
 from labrys.checkers.formats.read import detect, read_any
 
+pytestmark = pytest.mark.integration(needs="corpus")
+
 _MODELS = {
     "register": "register",
     "cas-register": "cas-register",
@@ -43,7 +45,7 @@ def _entries() -> list[tuple[str, dict[str, Any]]]:
     ]
 
 
-@pytest.mark.skipif(not EXPECTED.exists(), reason=f"no corpus at {FOLDER} (LABRYS_SHARED)")
+@pytest.mark.smoke  # so that `make test` reports a missing corpus
 def test_the_corpus_is_there_and_not_empty() -> None:
     assert len(_entries()) >= 100
 

@@ -157,7 +157,7 @@ def test_random_keyed_histories_come_back_with_their_verdict(tmp_path: Path) -> 
     assert verdicts == {Verdict.VALID, Verdict.INVALID}
 
 
-@pytest.mark.skipif(not EXPECTED.exists(), reason=f"no corpus at {FOLDER} (LABRYS_SHARED)")
+@pytest.mark.integration(needs="corpus")
 def test_the_corpus_comes_back_unchanged(tmp_path: Path) -> None:
     for name, entry in json.loads(EXPECTED.read_text()).items():
         keyed = "kv" in entry["model"]

@@ -215,6 +215,7 @@ def test_columns_are_checked_before_they_are_used() -> None:
             kernel.native.find_order(*COLUMNS[:6], 0, 100, int, after)
 
 
+@pytest.mark.integration
 def test_environment_turns_the_kernel_off() -> None:
     code = "from labrys.checkers.linearizability.kernel import native; print(native)"
     done = subprocess.run(

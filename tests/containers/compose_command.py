@@ -1,10 +1,10 @@
-"""The Compose that the tests use: version 2, which `make compose` installs by running this file."""
+"""The Compose that the tests use: version 2, which `make tools` installs by running this file."""
 
 import os
 import sys
 from pathlib import Path
 
-import pytest
+from tests import needs
 
 from labrys.control.environments.docker import compose
 from labrys.control.errors import MachineError
@@ -23,19 +23,13 @@ def put_on_path() -> None:
 
 def needed() -> list[str]:
     """Return the command of Compose. Without it a test is skipped, except in CI, where it fails."""
-    if not _is_there():
-        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)("needs `make compose`")
+    needs.require("compose")
     return [*(compose.command() or ())]
-
-
-def _is_there() -> bool:
-    words = compose.command()
-    return words is not None and not compose._is_old(words)
 
 
 def _install() -> None:
     put_on_path()
-    if not _is_there():
+    if needs.obstacle("compose"):
         folder = packages.conda(_PACKAGE, "or install the plugin `docker compose`")
         _LINK.parent.mkdir(exist_ok=True)
         _LINK.unlink(missing_ok=True)

@@ -1,4 +1,4 @@
-"""Containers for tests: skipped without an engine, except in CI, where that is a failure."""
+"""The images and containers that these tests share."""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -13,10 +13,9 @@ MakeEnvironment = Callable[..., DockerEnvironment]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark everything here as needing Docker, with time for making a base image first."""
+    """Give every test here enough time to build a base image first."""
     for item in items:
         if Path(__file__).parent in item.path.parents:
-            item.add_marker(pytest.mark.docker)
             item.add_marker(pytest.mark.timeout(1800))
 
 

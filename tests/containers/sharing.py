@@ -12,8 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-
-from labrys.control.environments.docker import environment
+from tests import needs
 
 
 class SharedEngine:
@@ -30,7 +29,7 @@ class SharedEngine:
         self, item: pytest.Item, nextitem: pytest.Item | None
     ) -> Generator[None, Any, Any]:
         """Wait for the engine before the test's timeout starts."""
-        if not self._is_alone and (_heals(item) or item.get_closest_marker("docker")):
+        if not self._is_alone and (_heals(item) or "docker" in needs.of(item)):
             self._lock(fcntl.LOCK_EX if _heals(item) else fcntl.LOCK_SH)
         try:
             return (yield)
@@ -49,11 +48,15 @@ class SharedEngine:
             self._held.callback(fcntl.flock, engine, fcntl.LOCK_UN)  # a fork may keep it open
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any, Any]:
+    def pytest_runtest_makereport(
+        self, item: pytest.Item, call: pytest.CallInfo[None]
+    ) -> Generator[None, Any, Any]:
         """Fail a container test that is skipped although Docker answers."""
         report = yield
         is_skipped = report.skipped and not hasattr(report, "wasxfail")
-        if is_skipped and item.get_closest_marker("docker") and environment.probe() is None:
+        if not is_skipped or (call.excinfo and call.excinfo.errisinstance(needs.KnownLack)):
+            return report
+        if "docker" in needs.of(item) and needs.obstacle("docker") is None:
             report.outcome = "failed"
             report.longrepr = f"Docker answers, so this test must run. {report.longrepr[2]}"
         return report

@@ -8,8 +8,6 @@ from pathlib import Path
 import pytest
 from tests.control.nemesis.clocks.scenario import SCENARIO, assert_bites_and_heals
 
-from labrys.control.nemesis import shim
-
 _CODE = """
 import json, sys, time
 from pathlib import Path
@@ -30,7 +28,7 @@ finally:
 
 
 @pytest.mark.nightly
-@pytest.mark.skipif(shim.compiler() is None, reason="no C compiler")
+@pytest.mark.integration(needs="compiler")
 def test_clocks_bite_and_heal_in_containers(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-c", _CODE, str(tmp_path), SCENARIO],

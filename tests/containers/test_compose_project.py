@@ -36,7 +36,7 @@ def test_an_image_is_a_cluster(store: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.nightly
-@pytest.mark.skipif(shim.compiler() is None, reason="no C compiler")
+@pytest.mark.integration(needs="compiler")
 def test_power_failures_lose_what_a_database_in_an_image_never_flushed(
     store: str, tmp_path: Path
 ) -> None:

@@ -30,6 +30,8 @@ from labrys.control.forking import (
 from labrys.control.temporary import temporary_folder
 from labrys.moved._former.control_hunt_pool import as_they_end, in_order
 
+pytestmark = pytest.mark.integration
+
 
 def test_only_the_warning_of_a_fork_is_silenced() -> None:
     with forking():

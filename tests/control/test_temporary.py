@@ -46,6 +46,7 @@ def test_a_folder_that_is_not_locked_yet_is_not_taken_for_left(tmp_path, monkeyp
         assert folder.is_dir()
 
 
+@pytest.mark.integration
 def test_workers_of_a_killed_hunt_end(tmp_path):
     words = ("hunt", "--seeds", "100000", "--jobs", "2", "--time-limit", "5", "--seed", "1")
     hunt = subprocess.Popen(

@@ -11,8 +11,6 @@ from tests.containers.own_cluster import docker as docker_command
 from tests.containers.sshd import Hosts
 
 from labrys.control.environments.docker.environment import DockerEnvironment
-from labrys.control.sim._native import requirements as _requirements
-from labrys.control.sim.own import requirements
 
 HERE = Path(__file__).parent
 NODES = ("n1", "n2", "n3")
@@ -38,15 +36,11 @@ def in_local():
 
 @pytest.fixture
 def in_sim():
-    if reason := requirements.obstacle():
-        pytest.skip(reason)
     return {"env": "sim"}
 
 
 @pytest.fixture
 def in_native(in_sim):
-    if reason := _requirements.obstacle():
-        pytest.skip(reason)
     return {**in_sim, "cores": 2}  # which puts the nodes on the native kernel
 
 

@@ -94,7 +94,7 @@ SAMPLE = {
     ("unreadable key", "sim", "test"),
     ("own checker", "sim", "test"),
 }
-"""The cells of `make test`."""
+"""The cells of `make test` and `make integration`."""
 
 
 def refusal(row, place, start):
@@ -148,7 +148,8 @@ def marks_of(place):
         "sim_image": "docker",
         "sim_compose": "compose",
     }.get(place, place)
-    marks = [pytest.mark.xdist_group(f"matrix in {lane}")]
-    if lane in ("docker", "compose"):
-        return [*marks, pytest.mark.docker, pytest.mark.timeout(1800)]  # it may build the image
-    return [*marks, pytest.mark.netns] if place == "netns" else marks
+    needs = {LOCAL: (), "sim": "simulator", "compose": "docker"}.get(lane, lane)
+    marks = [pytest.mark.xdist_group(f"matrix in {lane}"), pytest.mark.integration(needs=needs)]
+    if needs == "docker":
+        marks.append(pytest.mark.timeout(1800))  # it may build the image
+    return marks

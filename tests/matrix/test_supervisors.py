@@ -21,6 +21,7 @@ def test_a_program_of_the_user(store_fields, tmp_path):
     assert first_lines_of_a_new_life(store_fields, tmp_path) == ("n1 has 0 lists",)
 
 
+@pytest.mark.integration
 def test_the_simulated_engine_of_raftkv(tmp_path):
     lines = first_lines_of_a_new_life({"env": "sim", "nodes": 3}, tmp_path)
     assert sum("event=start" in line for line in lines) == 1

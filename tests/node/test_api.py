@@ -11,6 +11,8 @@ from tests.node.servers import Server, cluster, leader_of, wait_for
 
 from labrys.node.api import BATCH_COUNT_MAX, DEPTH_MAX
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(scope="module")
 def three(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Server]]:

@@ -70,6 +70,7 @@ def test_gorafts_form() -> None:
     assert settings.data == Path("labrys-node-2")
 
 
+@pytest.mark.integration
 def test_a_cluster_in_gorafts_form_forms(tmp_path: Path) -> None:
     ports = free_ports(6)
     members = ";".join(f"{number},:{port}" for number, port in enumerate(ports[:3], 1))
@@ -135,12 +136,14 @@ def test_every_bug_is_listed_when_none_is_near() -> None:
     assert "did you mean" not in str(caught.value)
 
 
+@pytest.mark.integration
 def test_usage_exits_2_with_one_line() -> None:
     result = run("--frob")
     assert result.returncode == 2
     assert one_line(result)
 
 
+@pytest.mark.integration
 def test_help_shows_examples_and_bugs() -> None:
     result = run("--help")
     assert result.returncode == 0
@@ -148,6 +151,7 @@ def test_help_shows_examples_and_bugs() -> None:
     assert all(name in result.stdout for name in BUGS)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("flag", ["--http", "--listen"])
 def test_a_port_in_use_exits_4_and_names_it(tmp_path: Path, flag: str) -> None:
     (free,) = free_ports(1)
@@ -165,6 +169,7 @@ def test_a_port_in_use_exits_4_and_names_it(tmp_path: Path, flag: str) -> None:
     assert flag in one_line(result)
 
 
+@pytest.mark.integration
 def test_a_data_directory_that_cannot_be_made_exits_4(tmp_path: Path) -> None:
     tmp_path.joinpath("file").write_text("")
     result = run("--id", "n1", "--peers", "n1=127.0.0.1:1", "--http", "127.0.0.1:0",
@@ -173,6 +178,7 @@ def test_a_data_directory_that_cannot_be_made_exits_4(tmp_path: Path) -> None:
     assert str(tmp_path / "file" / "d") in one_line(result)
 
 
+@pytest.mark.integration
 def test_a_damaged_log_exits_4_with_file_and_offset(tmp_path: Path) -> None:
     with cluster(tmp_path, 1) as (server,):
         server.call("PUT", "/v1/kv/k", {"value": 1})
@@ -187,6 +193,7 @@ def test_a_damaged_log_exits_4_with_file_and_offset(tmp_path: Path) -> None:
     assert "is damaged at byte" in one_line(result)
 
 
+@pytest.mark.integration
 def test_a_second_node_on_the_same_data_exits_4(tmp_path: Path) -> None:
     with cluster(tmp_path, 1) as (server,):
         result = run(*server.argv[3:])
@@ -194,6 +201,7 @@ def test_a_second_node_on_the_same_data_exits_4(tmp_path: Path) -> None:
     assert "in use by another node" in one_line(result)
 
 
+@pytest.mark.integration
 def test_a_torn_tail_is_cut_and_told(tmp_path: Path) -> None:
     with cluster(tmp_path, 1) as (server,):
         server.call("PUT", "/v1/kv/k", {"value": 1})
@@ -206,6 +214,7 @@ def test_a_torn_tail_is_cut_and_told(tmp_path: Path) -> None:
         assert "event=recovered cut_bytes=3" in server.log.read_text()
 
 
+@pytest.mark.integration
 def test_a_log_that_cannot_be_written_stops_nothing(tmp_path: Path) -> None:
     with cluster(tmp_path, 1) as (server,):
         server.kill()
@@ -217,6 +226,7 @@ def test_a_log_that_cannot_be_written_stops_nothing(tmp_path: Path) -> None:
             assert server.process.wait(10) == 0
 
 
+@pytest.mark.integration
 def test_a_failed_write_stops_a_node_that_cannot_even_say_so(tmp_path: Path) -> None:
     with cluster(tmp_path, 1) as (server,):
         server.kill()
@@ -229,6 +239,7 @@ def test_a_failed_write_stops_a_node_that_cannot_even_say_so(tmp_path: Path) -> 
             assert server.process.wait(10) == 4
 
 
+@pytest.mark.integration
 def test_the_request_timeout_holds_beside_a_long_election_timeout(tmp_path: Path) -> None:
     """A leader played by hand takes a forwarded request and never answers."""
     peer, mine, http_port = free_ports(3)
@@ -252,6 +263,7 @@ def test_the_request_timeout_holds_beside_a_long_election_timeout(tmp_path: Path
             server.kill()
 
 
+@pytest.mark.integration
 def test_a_faulty_variant_that_cut_what_it_applied_does_not_spin(tmp_path: Path) -> None:
     """It has applied more than its log holds, and must wait for new entries without a busy loop."""
     peer, mine, http_port = free_ports(3)
@@ -301,6 +313,7 @@ def test_the_node_imports_only_what_its_machines_have() -> None:
     }
 
 
+@pytest.mark.integration
 def test_an_internal_error_stops_the_node_loudly(tmp_path: Path) -> None:
     """A correct cluster cannot show this one, so a second leader is played by hand."""
     peer, mine, http = free_ports(3)

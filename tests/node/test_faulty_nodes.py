@@ -25,6 +25,7 @@ def test_a_faulty_node_comes_back_in_the_simulation(bug):
             assert not any(word in log for word in CRASHED), log
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("bug", ["lose-tail", "snapshot-torn", "stale-read"])
 def test_a_faulty_node_comes_back_as_a_process(tmp_path, bug):
     with cluster(tmp_path, 3, "--bug", bug) as servers:

@@ -61,6 +61,7 @@ def raw(server: Server, data: bytes) -> bytes:
     return received
 
 
+@pytest.mark.integration
 def test_put_get_delete(alone: Server) -> None:
     value = {"a": [1, 2.5, None, True, "ü"]}
     status, body = alone.call("PUT", "/v1/kv/pgd", {"value": value})
@@ -72,6 +73,7 @@ def test_put_get_delete(alone: Server) -> None:
     assert error_of(alone.call("DELETE", "/v1/kv/pgd")) == (404, "not-found", True)
 
 
+@pytest.mark.integration
 def test_cas_tells_the_actual_value(alone: Server) -> None:
     alone.call("PUT", "/v1/kv/cas", {"value": 1})
     assert alone.call("POST", "/v1/kv/cas/cas", {"expect": 1, "value": 2})[0] == 200
@@ -82,6 +84,7 @@ def test_cas_tells_the_actual_value(alone: Server) -> None:
     assert error_of(answer) == (404, "not-found", True)
 
 
+@pytest.mark.integration
 def test_append(alone: Server) -> None:
     alone.call("POST", "/v1/kv/app/append", {"value": 1})
     alone.call("POST", "/v1/kv/app/append", {"value": "x"})
@@ -91,12 +94,14 @@ def test_append(alone: Server) -> None:
     assert error_of(answer) == (409, "wrong-type", True)
 
 
+@pytest.mark.integration
 def test_keys_are_percent_decoded(alone: Server) -> None:
     assert alone.call("PUT", "/v1/kv/a%2Fcas%20%C3%BC", {"value": 5})[0] == 200
     assert alone.call("GET", "/v1/kv/a%2Fcas%20%C3%BC")[1]["value"] == 5
     assert error_of(alone.call("GET", "/v1/kv/a"))[1] == "not-found"
 
 
+@pytest.mark.integration
 def test_status_and_health(alone: Server) -> None:
     status = alone.status()
     assert (status["id"], status["role"], status["leader"]) == ("n1", "leader", "n1")
@@ -106,6 +111,7 @@ def test_status_and_health(alone: Server) -> None:
     assert alone.call("GET", "/healthz")[1]["ready"] is True
 
 
+@pytest.mark.integration
 def test_gorafts_urls(alone: Server) -> None:
     assert alone.call("GET", "/set?key=g&value=some%20text")[0] == 200
     link = http.client.HTTPConnection("127.0.0.1", alone.http_port, timeout=10)
@@ -118,6 +124,7 @@ def test_gorafts_urls(alone: Server) -> None:
     assert error_of(alone.call("GET", "/set?key=%FF&value=1")) == (400, "bad-request", True)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("method", "path", "body", "status", "code"),
     [
@@ -142,6 +149,7 @@ def test_bad_requests_have_no_effect_and_say_so(
     assert alone.status()["last_index"] == before
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "body",
     [
@@ -165,6 +173,7 @@ def test_poisonous_values_are_refused_before_the_log(alone: Server, body: bytes)
     assert alone.status()["last_index"] == before
 
 
+@pytest.mark.integration
 def test_a_body_too_large_is_refused(alone: Server) -> None:
     head = b"PUT /v1/kv/k HTTP/1.1\r\nHost: n1\r\nContent-Length: 3000000\r\n\r\n"
     with socket.create_connection(("127.0.0.1", alone.http_port), timeout=10) as link:
@@ -174,6 +183,7 @@ def test_a_body_too_large_is_refused(alone: Server) -> None:
     assert alone.is_ready()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "data",
     [
@@ -188,6 +198,7 @@ def test_what_is_not_http_ends_the_connection(alone: Server, data: bytes) -> Non
     assert alone.is_ready()
 
 
+@pytest.mark.integration
 def test_an_upgrade_is_not_taken_up(alone: Server) -> None:
     offer = b"Connection: Upgrade\r\nUpgrade: websocket\r\n"
     data = b"GET /healthz HTTP/1.1\r\nHost: n1\r\n" + offer + b"\r\n\x81\x05"
@@ -195,11 +206,13 @@ def test_an_upgrade_is_not_taken_up(alone: Server) -> None:
     assert alone.is_ready()
 
 
+@pytest.mark.integration
 def test_an_endless_header_is_refused(alone: Server) -> None:
     data = b"GET /healthz HTTP/1.1\r\nHost: n1\r\nA: " + b"x" * 100_000 + b"\r\n\r\n"
     assert b"HTTP/1.1 431 " in raw(alone, data)
 
 
+@pytest.mark.integration
 def test_a_header_that_never_ends_is_refused_before_it_fills_the_memory(alone: Server) -> None:
     with socket.create_connection(("127.0.0.1", alone.http_port), timeout=10) as link:
         link.sendall(b"GET /healthz HTTP/1.1\r\nHost: n1\r\nA: ")
@@ -211,6 +224,7 @@ def test_a_header_that_never_ends_is_refused_before_it_fills_the_memory(alone: S
     assert alone.is_ready()
 
 
+@pytest.mark.integration
 def test_a_header_that_comes_byte_by_byte_is_served(alone: Server) -> None:
     with socket.create_connection(("127.0.0.1", alone.http_port), timeout=10) as link:
         link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -377,6 +391,7 @@ def test_when_all_are_busy_one_more_is_told_so() -> None:
     asyncio.run(script())
 
 
+@pytest.mark.integration
 def test_pipelined_requests_are_answered_in_order(alone: Server) -> None:
     bodies = [json.dumps({"value": n}).encode() for n in range(50)]
     data = b"".join(
@@ -390,6 +405,7 @@ def test_pipelined_requests_are_answered_in_order(alone: Server) -> None:
     assert values == list(range(50))
 
 
+@pytest.mark.integration
 def test_a_connection_serves_many_requests(alone: Server) -> None:
     with closing(http.client.HTTPConnection("127.0.0.1", alone.http_port, timeout=10)) as link:
         for _ in range(20):
@@ -400,6 +416,7 @@ def test_a_connection_serves_many_requests(alone: Server) -> None:
             assert link.sock is not None, "the node closed a connection that was to be kept"
 
 
+@pytest.mark.integration
 def test_every_node_serves_reads_and_writes(three: list[Server]) -> None:
     for number, writer in enumerate(three):
         assert writer.ask("PUT", "/v1/kv/any", {"value": number})[0] == 200
@@ -407,6 +424,7 @@ def test_every_node_serves_reads_and_writes(three: list[Server]) -> None:
             assert reader.ask("GET", "/v1/kv/any")[1]["value"] == number
 
 
+@pytest.mark.integration
 def test_errors_pass_through_a_follower_unchanged(three: list[Server]) -> None:
     leader = leader_of(three)
     follower = next(server for server in three if server is not leader)
@@ -416,6 +434,7 @@ def test_errors_pass_through_a_follower_unchanged(three: list[Server]) -> None:
     assert error_of(answer) == (409, "mismatch", True)
 
 
+@pytest.mark.integration
 def test_nodes_agree_on_what_was_applied(three: list[Server]) -> None:
     three[0].ask("PUT", "/v1/kv/agree", {"value": 1})
 
@@ -426,6 +445,7 @@ def test_nodes_agree_on_what_was_applied(three: list[Server]) -> None:
     assert sum(server.status()["role"] == "leader" for server in three) == 1
 
 
+@pytest.mark.integration
 def test_a_killed_leader_is_replaced_and_nothing_is_lost(tmp_path: Path) -> None:
     with cluster(tmp_path, 3) as servers:
         leader = leader_of(servers)
@@ -444,6 +464,7 @@ def test_a_killed_leader_is_replaced_and_nothing_is_lost(tmp_path: Path) -> None
             assert not any(w in log for w in ("Traceback", "AssertionError", "panic")), log
 
 
+@pytest.mark.integration
 def test_a_leader_that_was_paused_answers_nothing_that_is_out_of_date(tmp_path: Path) -> None:
     """What it finds when it goes on: old replies of its followers, and clients that trust it."""
     with cluster(tmp_path, 3) as servers:
@@ -477,6 +498,7 @@ def test_a_leader_that_was_paused_answers_nothing_that_is_out_of_date(tmp_path: 
             assert late == 404, f"it took back a write that happened: {said}"
 
 
+@pytest.mark.integration
 def test_without_a_majority_requests_fail_definitely(tmp_path: Path) -> None:
     with cluster(tmp_path, 3) as servers:
         survivor, *others = servers
@@ -492,6 +514,7 @@ def test_without_a_majority_requests_fail_definitely(tmp_path: Path) -> None:
         assert error_of(survivor.call("GET", "/v1/kv/k?consistency=stale"))[1] == "not-found"
 
 
+@pytest.mark.integration
 def test_everything_survives_killing_all_nodes(tmp_path: Path) -> None:
     with cluster(tmp_path, 3) as servers:
         for number in range(10):
@@ -505,6 +528,7 @@ def test_everything_survives_killing_all_nodes(tmp_path: Path) -> None:
             assert server.ask("GET", "/v1/kv/k9")[1]["value"] == 9
 
 
+@pytest.mark.integration
 def test_a_failed_write_stops_the_node_before_it_answers(tmp_path: Path) -> None:
     with cluster(tmp_path, 1) as (server,):
         server.kill()
@@ -538,6 +562,7 @@ def _write_until_it_stops(server: Server) -> int:
     raise AssertionError("the node never noticed that its disk is full")
 
 
+@pytest.mark.integration
 def test_sigterm_is_an_orderly_stop(tmp_path: Path) -> None:
     with cluster(tmp_path, 1) as (server,):
         assert server.process is not None
@@ -551,6 +576,7 @@ def test_sigterm_is_an_orderly_stop(tmp_path: Path) -> None:
 PUT = b"Host: n1\r\nContent-Length: 11\r\n"
 
 
+@pytest.mark.integration
 def test_the_body_of_a_request_that_offers_an_upgrade_is_read(alone: Server) -> None:
     offer = b"Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\n"
     one = b"PUT /v1/kv/h2c HTTP/1.1\r\n" + PUT + offer + b'\r\n{"value":1}'
@@ -594,6 +620,7 @@ def test_headers_are_as_the_standard_has_them(request_head: bytes, answer: bytes
     asyncio.run(script())
 
 
+@pytest.mark.integration
 def test_what_follows_the_last_request_is_ignored(alone: Server) -> None:
     last = b"PUT /v1/kv/last HTTP/1.1\r\nConnection: close\r\n" + PUT + b'\r\n{"value":1}'
     answer = raw(alone, last + b"PUT /v1/kv/last HTTP/1.1\r\n" + PUT + b'\r\n{"value":2}')
@@ -601,6 +628,7 @@ def test_what_follows_the_last_request_is_ignored(alone: Server) -> None:
     assert alone.call("GET", "/v1/kv/last")[1]["value"] == 1
 
 
+@pytest.mark.integration
 def test_a_head_is_answered_without_the_body(alone: Server) -> None:
     answer = raw(alone, b"HEAD /healthz HTTP/1.1\r\nHost: n1\r\n\r\n")
     head, _, body = answer.partition(b"\r\n\r\n")
@@ -623,6 +651,7 @@ def test_a_client_is_asked_for_its_body_after_the_answers_to_earlier_requests() 
     asyncio.run(script())
 
 
+@pytest.mark.integration
 def test_a_mistyped_query_parameter_is_refused(alone: Server) -> None:
     status, body = alone.call("GET", "/v1/kv/k?consistncy=stale")
     assert (status, body["error"]) == (400, "bad-request")

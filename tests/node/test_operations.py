@@ -12,6 +12,8 @@ from tests.node.servers import Server, cluster, free_ports, leader_of, wait_for
 
 from labrys.node.audit import AUDIT_EVERY
 
+pytestmark = pytest.mark.integration
+
 
 def put_many(server: Server, count: int, prefix: str = "k") -> None:
     """That many entries, in batches, each sent until it is acknowledged."""

@@ -32,6 +32,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
         yield servers[0]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "data",
     [

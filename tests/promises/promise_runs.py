@@ -4,13 +4,10 @@ import json
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import pytest
 from benchmarks.services import FOLDER
+from tests import needs
 from tests.control.systems.needs import needs_package_of
 from tests.whole_runs import labrys
-
-from labrys.control.sim._native import requirements as native
-from labrys.control.sim.own import requirements as guest
 
 
 class Run(NamedTuple):
@@ -22,8 +19,7 @@ class Run(NamedTuple):
 
 def needs_simulation_of(service: str) -> None:
     """Skip the test if this machine cannot simulate the service."""
-    if reason := guest.obstacle() or (service == "wallet" and native.obstacle()):
-        pytest.skip(reason)
+    needs.require("native" if service == "wallet" else "simulator")
     if service == "wallet":
         needs_package_of("postgres")
         needs_package_of("redis")

@@ -10,6 +10,8 @@ import pytest
 from benchmarks.services import SERVICES, bugs_of, promise_lines
 from tests.promises.promise_runs import run_service
 
+pytestmark = pytest.mark.integration
+
 
 class Case(NamedTuple):
     operations: list[dict[str, Any]]

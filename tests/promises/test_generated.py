@@ -10,6 +10,8 @@ from tests.containers import compose_command, images
 from tests.promises.promise_runs import needs_simulation_of, run_service
 from tests.whole_runs import labrys
 
+pytestmark = pytest.mark.integration
+
 KILL = {"at_s": 1.5, "hold_s": 0.05, "kind": "kill"}
 SHORT = {"time_limit": 2, "rate": 30, "concurrency": 3}
 
@@ -71,7 +73,7 @@ def test_the_default_hunt_finds_a_bug(service, bug, tmp_path):
     assert done.returncode == 1, done.stdout + done.stderr
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 @pytest.mark.parametrize(
     ("bug", "verdict"),
     [("recount", "invalid"), pytest.param("none", "valid", marks=pytest.mark.nightly)],
@@ -98,7 +100,7 @@ def wallet_images(tmp_path_factory):
 
 
 @pytest.mark.nightly
-@pytest.mark.docker
+@pytest.mark.integration(needs="docker")
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize(
     ("bug", "verdict"), [("lock", "invalid"), ("retry", "invalid"), ("none", "valid")]

@@ -14,6 +14,7 @@ RELEASED = [
 ]
 
 
+@pytest.mark.integration
 @pytest.mark.always
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")

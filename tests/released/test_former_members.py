@@ -7,7 +7,6 @@ from tests.control.sim.own.simulated_program import SimulatedProgram
 from tests.control.sim.sim_rig import running
 
 from labrys.checkers.linearizability.headline import Headline
-from labrys.control.sim.own import requirements
 from labrys.control.sim.raftkv.link import Link
 from labrys.control.sim.slow_link import Line
 from labrys.node.raft.messages import encode_message
@@ -38,9 +37,8 @@ def test_the_simulation_of_raftkv_is_called_as_in_the_first_release(monkeypatch)
         assert rig.system.state("n1") == "dead"
 
 
+@pytest.mark.integration(needs="simulator")
 def test_the_sockets_of_a_program_are_reached_by_its_machine(tmp_path):
-    if reason := requirements.obstacle():
-        pytest.skip(reason)
     program = "import socket; s = socket.socket(2, 2); s.bind(('', 9)); print(s.recv(9))"
     with SimulatedProgram(tmp_path, program) as simulated:
         simulated.start()

@@ -17,7 +17,6 @@ from tests.released.test_names import members, parsed
 
 from labrys import system as for_users
 from labrys.control.commands.cli import main
-from labrys.control.sim.own import requirements
 from labrys.control.systems._clients.http_answer import Answer
 from labrys.control.systems.own_file import _unused_command
 from labrys.control.systems.registry import find_system
@@ -262,9 +261,8 @@ class Alone(Base):
     ("system", "shape", "command"),
     [("Alone", "class", "hunt"), ("WithRoles", "instance", "test")],
 )
+@pytest.mark.integration(needs="simulator")
 def test_a_system_with_all_these_names_is_simulated(system, shape, command, tmp_path, monkeypatch):
-    if reason := requirements.obstacle():
-        pytest.skip(reason)
     names = [*SYSTEM_NAMES, "file", "serving", "source", "_is_built_in", "_start_clients"]
     definition = "; ".join(f"{name} = {{'own': {name!r}}}" for name in names)
     if shape == "instance":

@@ -17,6 +17,7 @@ from labrys.moved import _former
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 
 
+@pytest.mark.integration
 def test_a_module_that_moved_is_the_same_module_and_says_where_it_is():
     code = """
 import warnings

@@ -137,6 +137,7 @@ def test_a_simulated_run_is_replayed(labrys):
     assert lost(shape(results_of("results/from-spec/latest")), shape(results_of(again))) == []
 
 
+@pytest.mark.integration
 @only(SECOND)
 def test_a_simulated_system_of_ones_own_is_replayed(labrys, stored):
     spec = Path("results/own/latest/test.yaml")
@@ -153,6 +154,7 @@ def test_a_shrunk_spec_still_fails(labrys):
     assert results_of("runs/latest")["checkers"]["linearizable"]["verdict"] == "invalid"
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("release", [SECOND, THIRD])
 def test_a_cluster_stores_the_fields_that_it_did(stored):
     with cluster(nodes=3, env="sim", seed=1, runs_dir="new") as nodes:
@@ -201,6 +203,7 @@ def test_the_messages_of_a_maelstrom_run_are_drawn(labrys):
     assert "Text number 7" in Path("results/maelstrom-echo/latest/diagram.html").read_text()
 
 
+@pytest.mark.integration
 @only(THIRD)
 def test_a_run_is_replayed_from_its_sources_without_its_project(labrys):
     for name in ("mydb.py", "mydb_service.py"):
@@ -223,6 +226,7 @@ def test_the_viewer_shows_runs_and_suites(stored):
     assert page.status_code == 200
 
 
+@pytest.mark.integration
 @pytest.mark.always
 def test_the_files_that_a_user_writes_are_read(labrys):
     code, said = labrys("test", "spec.yaml", "--runs-dir", "new")
@@ -246,6 +250,7 @@ def test_a_recorded_history_is_judged(labrys):
     assert code == 0, said
 
 
+@pytest.mark.integration
 def test_a_node_has_the_data_of_its_snapshot_and_log(stored, release):
     peer, http = free_ports(2)
     server = Server("n1", f"n1=127.0.0.1:{peer}", http, stored)
@@ -265,6 +270,7 @@ def test_a_node_has_the_data_of_its_snapshot_and_log(stored, release):
         server.kill()
 
 
+@pytest.mark.integration
 @pytest.mark.always
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_a_system_of_ones_own_is_tested(stored, monkeypatch):

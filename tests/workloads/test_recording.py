@@ -132,6 +132,7 @@ def recorded(folder, *, wrong_sum):
     return folder / "history.jsonl"
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("long_bytes", [None, 10**9, 0], ids=["short", "portions", "one key"])
 @pytest.mark.parametrize("verdict", [Verdict.VALID, Verdict.INVALID])
 def test_stored_calls_are_checked(tmp_path, monkeypatch, long_bytes, verdict):
@@ -210,6 +211,7 @@ def test_bank_is_checked_at_the_level_that_the_system_declares(fields, checker):
     assert type(scenario.workload.also_checked(scenario.options)[-1]).__name__ == checker
 
 
+@pytest.mark.integration
 def test_run_whose_calls_are_gone_is_not_valid(tmp_path):
     spec = {"env": "sim", "seed": 1, "nodes": 3, "workload": "counter", "faults": []}
     outcome = run_test(

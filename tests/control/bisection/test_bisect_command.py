@@ -23,6 +23,8 @@ from labrys.control.spec.spec import Spec, resolve
 from labrys.control.systems import packages
 from labrys.control.systems.builtin.pysyncobj import PySyncObj
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def bisect(tmp_path, monkeypatch, capsys):

@@ -75,6 +75,7 @@ STALE = [
 ]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("words", "expected"),
     [
@@ -132,7 +133,7 @@ def test_misspelt_key_of_a_spec_is_named_with_its_line(labrys: Labrys) -> None:
     assert "spec.yaml:2: unknown key 'node'; did you mean 'nodes'?" in said.err
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 def test_unwritable_runs_directory_is_a_machine_error(tmp_path: Path) -> None:
     # In a process of its own, for a test in namespaces leaves the world of its caller for good.
     (tmp_path / "file").write_text("in the way")
@@ -244,6 +245,7 @@ def test_torn_last_line_is_tolerated(labrys: Labrys) -> None:
     assert labrys("check", str(path), "--model", "register").code == 0
 
 
+@pytest.mark.integration
 @pytest.mark.always
 @pytest.mark.parametrize(
     ("modules", "heavy"),
@@ -266,6 +268,7 @@ def test_starts_without_the_heavy_imports(modules: str, heavy: set[str]) -> None
     assert done.stdout.strip() == "[]"
 
 
+@pytest.mark.integration
 def test_doctor_does_not_promise_a_test_that_could_not_write_its_run(labrys: Labrys) -> None:
     Path("file").write_text("in the way")
     said = labrys("doctor", "--runs-dir", "file/runs")

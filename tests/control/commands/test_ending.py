@@ -7,9 +7,7 @@ import pytest
 from tests.control.process_table import Endless, family
 from tests.whole_runs import eventually
 
-from labrys.control.sim.own import requirements
-
-pytestmark = pytest.mark.fresh_interpreter
+pytestmark = [pytest.mark.integration, pytest.mark.fresh_interpreter]
 
 SYSTEM = """
 from labrys.control.systems import packages
@@ -25,7 +23,7 @@ class MyDb(ProcessSystem):
     def releases(cls): return ["1", "2"]
 """
 OWN = ("--system", "./mydb.py", "--env", "sim", "--faults", "none")
-simulates = pytest.mark.skipif(requirements.obstacle() is not None, reason="simulates no program")
+simulates = pytest.mark.integration(needs="simulator")
 
 
 def endless_tool(folder, name):
@@ -78,7 +76,7 @@ def test_a_download(tmp_path, words):
     assert not list((tmp_path / "labrys/packages/conda").iterdir())
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 def test_a_trial_of_namespaces(tmp_path):
     with Endless(tmp_path, "doctor", "netns", PATH=endless_tool(tmp_path, "ip")) as doctor:
         doctor.await_file("begun")

@@ -10,9 +10,10 @@ from tests.whole_runs import WholeRun
 from labrys.control.commands import new_ci
 from labrys.control.commands.cli import cli
 from labrys.control.environments.docker import compose, from_image
-from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
 from labrys.control.suite.cells import read_suite
+
+pytestmark = pytest.mark.integration
 
 MARKED, KEY_VALUE = "shop-client", "register"
 POSTGRES = {"image": "postgres:16"}
@@ -92,7 +93,7 @@ def test_the_clients_go_to_the_application_and_not_to_its_database_or_worker(new
     assert "6379" not in Path("shop.py").read_text()
 
 
-@pytest.mark.skipif(requirements.obstacle() is not None, reason="simulates no program")
+@pytest.mark.integration(needs="simulator")
 def test_a_service_that_listens_only_on_loopback_is_told_where_to_listen(new, tmp_path):
     new("--app")
     service = tmp_path / "shop_service.py"

@@ -22,6 +22,8 @@ from labrys.control.commands.new_ci import FILES
 from labrys.control.environments.docker import compose, from_image
 from labrys.control.suite.cells import read_suite
 
+pytestmark = pytest.mark.integration
+
 ROOT = Path(__file__).parents[3]
 WORKFLOWS = ROOT / ".github/workflows"
 DATA_DIR = "def data_dir(self, node): return self.home(node) + '/data'"

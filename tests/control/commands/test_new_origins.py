@@ -14,6 +14,8 @@ from labrys.control.commands import new_ci
 from labrys.control.commands._drivers import drivers_of
 from labrys.control.commands._origins import Origin, origin_of
 
+pytestmark = pytest.mark.integration
+
 GIT = {"vcs_info": {"vcs": "git", "commit_id": "abc"}}
 
 

@@ -76,6 +76,7 @@ def test_a_tool_beside_a_database_is_no_application(written):
     assert "--services" in written({"ui": {"image": "ui", "depends_on": ["db"]}, "db": database})
 
 
+@pytest.mark.integration
 def test_the_nightly_suite_of_an_application_has_its_roles(written, tmp_path):
     written({"app": APP | {"depends_on": ["db"], "scale": 2}, "db": {"image": "postgres"}})
     write_job("gitlab", "shop", tmp_path, compose=[tmp_path / "compose.yaml"])

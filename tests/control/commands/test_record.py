@@ -196,6 +196,7 @@ def test_a_full_disk_leaves_whole_lines(path: Path, monkeypatch: pytest.MonkeyPa
     assert labrys.checkers.read(path).operations
 
 
+@pytest.mark.integration
 def test_what_was_recorded_outlives_a_kill(path: Path) -> None:
     program = (
         "import sys\n"
@@ -277,6 +278,7 @@ def test_the_command_puts_it_into_a_project_and_replaces_an_older_version(tmp_pa
         assert place.read_text() == Path(record.__file__).read_text()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("prepared", ["a file of somebody else's", "no folder"])
 def test_the_command_refuses(tmp_path: Path, prepared: str) -> None:
     folder = tmp_path if prepared == "a file of somebody else's" else tmp_path / "nowhere"
@@ -289,6 +291,7 @@ def test_the_command_refuses(tmp_path: Path, prepared: str) -> None:
     assert (tmp_path / "labrys_record.py").read_text() == "print('mine')\n"
 
 
+@pytest.mark.integration
 def test_the_example_runs_and_is_in_the_page(tmp_path: Path) -> None:
     example = EXAMPLES / "test_record.py"
     assert example.read_text() in (EXAMPLES.parent / "record.md").read_text()

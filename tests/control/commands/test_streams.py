@@ -14,7 +14,7 @@ from tests.control.report.report_runs import make_run
 from labrys import control
 from labrys.control.commands.streams import disarmed
 
-pytestmark = pytest.mark.fresh_interpreter  # it sets up the standard streams and flushes them
+pytestmark = [pytest.mark.integration, pytest.mark.fresh_interpreter]
 
 LABRYS = str(Path(sys.executable).with_name("labrys"))
 FULL = "labrys: error: standard output: cannot be written: No space left on device\n"

@@ -18,8 +18,7 @@ from labrys.control.nemesis.nemesis import PACKAGES, needs_of, parse_faults
 from labrys.control.nemesis.storage.disk import Disk, DiskOptions
 from labrys.control.nemesis.storage.power import Power, PowerOptions
 
-_REASON = layer.obstacle("netns")
-real = [pytest.mark.netns, pytest.mark.skipif(_REASON is not None, reason=str(_REASON))]
+real = [pytest.mark.integration(needs=("netns", "fuse"))]
 
 
 def test_plans_come_from_the_seed_alone_and_every_mode_has_its_turn() -> None:

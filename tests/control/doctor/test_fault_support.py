@@ -7,7 +7,6 @@ import pytest
 from tests.control.nemesis.nemesis_fakes import LimitedEnvironment
 from tests.whole_runs import labrys
 
-from labrys.control.disks import layer
 from labrys.control.doctor import fault_support
 from labrys.control.doctor.fault_support import Row
 from labrys.control.environments import registry as environments
@@ -21,8 +20,6 @@ from labrys.control.nemesis.storage.disk import Disk
 from labrys.control.nemesis.storage.power import Power
 from labrys.control.sim.faults.registry import SIM_FAULTS
 from labrys.control.sim.raftkv.stage import SIM_PACKAGES
-
-_REASON = layer.obstacle("netns")
 
 
 class Tried(LimitedEnvironment):
@@ -100,8 +97,7 @@ def test_the_simulation_needs_no_trying(capsys: pytest.CaptureFixture[str]) -> N
     assert not any("iptables" in line for line in lines if line.split()[0] in SIM_FAULTS)
 
 
-@pytest.mark.netns
-@pytest.mark.skipif(_REASON is not None, reason=str(_REASON))
+@pytest.mark.integration(needs=("netns", "fuse"))
 def test_namespaces_can_do_every_fault_but_run_out_of_memory() -> None:
     done = labrys("doctor", "netns", "--faults", "--json")
     rows = [msgspec.json.decode(line, type=Row) for line in done.stdout.splitlines()]
@@ -113,6 +109,7 @@ def test_namespaces_can_do_every_fault_but_run_out_of_memory() -> None:
     assert "use --env docker, or --faults kill" in str(cannot["oom"])
 
 
+@pytest.mark.integration
 def test_words_that_do_not_go_together_are_refused(tmp_path: Path) -> None:
     assert labrys("doctor", "--faults", "--quiet").returncode == 2
     unknown = labrys("doctor", "moon", "--faults")

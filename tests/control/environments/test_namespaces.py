@@ -43,7 +43,7 @@ def _running(mark: str) -> list[int]:
     return found
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 class TestInside:
     def test_network_run_and_processes_are_private(self, tmp_path: Path) -> None:
         out = run_inside(
@@ -105,7 +105,7 @@ say(Path(f"/proc/{orphan}").exists())
         assert (done.stdout, done.stderr) == ("before after\n", "")
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 class TestEnd:
     @pytest.mark.parametrize("code", [0, 1, 4, 130])
     def test_exit_code_is_the_controllers(self, tmp_path: Path, code: int) -> None:
@@ -223,7 +223,7 @@ class TestRefusals:
     def test_a_container_is_told_which_options_to_start_it_with(self) -> None:
         assert "seccomp=unconfined" in namespaces.mend({"/.dockerenv": ""}.get)
 
-    @pytest.mark.netns
+    @pytest.mark.integration(needs="netns")
     def test_an_attempt_reports_what_went_wrong_inside(self) -> None:
         def fail() -> None:
             raise MachineError("no such luck")
@@ -231,12 +231,12 @@ class TestRefusals:
         assert namespaces.attempt(fail, timeout_s=10) == "no such luck"
         assert not namespaces.entered()
 
-    @pytest.mark.netns
+    @pytest.mark.integration(needs="netns")
     def test_an_attempt_that_dies_without_a_word_has_not_succeeded(self) -> None:
         said = namespaces.attempt(lambda: os.kill(os.getpid(), signal.SIGKILL), timeout_s=10)
         assert said == "the child process exited with code 137 without any output"
 
-    @pytest.mark.netns
+    @pytest.mark.integration(needs="netns")
     def test_an_attempt_that_hangs_is_ended(self) -> None:
         said = namespaces.attempt(lambda: time.sleep(60), timeout_s=0.2)
         assert said == "no answer within 0.2 s"

@@ -40,7 +40,7 @@ def ask(env, node):
 """
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 class TestNodes:
     def test_five_nodes_reach_each_other_and_the_controller_reaches_all(
         self, tmp_path: Path
@@ -109,7 +109,7 @@ else:
         assert right_out.splitlines() == ["up", "n1 n2 ['n1', 'n2', 'right']", "n1 n2"]
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 class TestScripts:
     def test_run_returns_code_output_and_errors_apart(self, tmp_path: Path) -> None:
         code = """
@@ -160,7 +160,7 @@ env.collect_logs("n1", Path(RUN_DIR, "copy"))
         assert (tmp_path / "copy" / "log").read_text() == "line\n"
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 class TestDestroy:
     def test_nothing_is_left_and_the_same_nodes_can_be_made_again(self, tmp_path: Path) -> None:
         code = """

@@ -20,6 +20,8 @@ from labrys.control.environments.supervisor import Launch, supervisor_of
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.process.slower import Slower
 
+pytestmark = pytest.mark.integration
+
 SHELLS = [shell for shell in ("/bin/dash", "/bin/bash") if shutil.which(shell)]
 
 

@@ -15,6 +15,8 @@ from labrys.control.environments.base import output
 from labrys.control.environments.scripts import Ended, run_script
 from labrys.control.errors import ClusterError
 
+pytestmark = pytest.mark.integration
+
 
 def test_code_output_and_errors_come_apart() -> None:
     assert run_script("echo out; echo err >&2; exit 3", 10) == Ended(3, "out\n", "err\n")

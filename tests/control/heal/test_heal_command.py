@@ -12,6 +12,8 @@ from labrys.control.nemesis.ledger import Ledger, in_force, read_ledger
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory, create_run
 
+pytestmark = pytest.mark.integration
+
 
 def dead_run(runs_dir: Path, env: str) -> RunDirectory:
     """A run that was killed in the middle of a fault."""

@@ -19,6 +19,7 @@ _LATE = ("short-isolation", "late-messages", "isolation-during-change", "isolati
 """Aims whose rarest state takes many seeds."""
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "name",
     [pytest.param(name, marks=pytest.mark.nightly if name in _LATE else ()) for name in AIMS],

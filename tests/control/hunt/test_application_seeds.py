@@ -2,9 +2,12 @@
 
 from pathlib import Path
 
+import pytest
 from tests.control.hunt.test_small_seeds import seeds
 
 from labrys.control.sim._native import requirements
+
+pytestmark = pytest.mark.integration
 
 SERVICES = Path(__file__).parents[2] / "promises" / "services"
 CARDS, WALLET = str(SERVICES / "cards.py"), str(SERVICES / "wallet.py")

@@ -22,6 +22,8 @@ from labrys.control.hunt import dask_pool
 from labrys.control.hunt.trial import Trial
 from labrys.control.spec.spec import resolve
 
+pytestmark = pytest.mark.integration
+
 SHORT = (
     *("--bug", "lose-tail", "--faults", "kill", "--fault-interval", "0.5", "--nodes", "3"),
     *("--rate", "50", "--time-limit", "3", "--seed", "1", "--no-swarm"),

@@ -12,10 +12,9 @@ from labrys.control.interruption import Interruption
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.sim.kernel._programs import log_budget
-from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
 
-pytestmark = pytest.mark.skipif(requirements.obstacle() is not None, reason="simulates no program")
+pytestmark = pytest.mark.integration(needs="simulator")
 KILLS = {"faults": ["kill"], "fault_rounds": 2, "rate": 3, "concurrency": 2}
 
 

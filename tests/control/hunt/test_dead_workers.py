@@ -15,7 +15,8 @@ from labrys.control.errors import MachineError
 from labrys.control.forking import _is_running
 from labrys.control.hunt import command, trial
 from labrys.control.run import lifecycle
-from labrys.control.sim.own import requirements
+
+pytestmark = pytest.mark.integration
 
 SYSTEM = """
 from labrys.system import ProcessSystem
@@ -27,7 +28,7 @@ class MyDb(ProcessSystem):
     def command(self, node): return [self.python(node), "db.py"]
     def client(self, node, access): return None
 """
-simulates = pytest.mark.skipif(requirements.obstacle() is not None, reason="simulates no program")
+simulates = pytest.mark.integration(needs="simulator")
 
 
 @pytest.fixture

@@ -9,10 +9,9 @@ from tests.whole_runs import labrys
 
 from labrys.control.hunt._search.first_run import FIRST_RUN
 from labrys.control.hunt.trial import Trial
-from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
 
-simulates = pytest.mark.skipif(requirements.obstacle() is not None, reason="simulates no program")
+simulates = pytest.mark.integration(needs="simulator")
 SHORT = ("--no-swarm", "--time-limit", "1", "--rate", "20")
 
 

@@ -21,6 +21,8 @@ from labrys.control.spec.spec import resolve
 from labrys.control.store import run_directory
 from labrys.node.probes import Probe
 
+pytestmark = pytest.mark.integration
+
 LABRYS = Path(sys.executable).with_name("labrys")
 SHORT = ("--nodes", "3", "--rate", "50", "--time-limit", "3", "--no-swarm")
 

@@ -10,6 +10,8 @@ from labrys.control.hunt.swarm import vary
 from labrys.control.spec._scenario.timing import is_under_load
 from labrys.control.spec.spec import resolve
 
+pytestmark = pytest.mark.integration
+
 JOURNAL = str(Path(__file__).parents[1] / "sim/maintenance/journal_system.py")
 SERVER = {"system": JOURNAL, "workload": "read-write"}
 

@@ -35,6 +35,7 @@ def test_a_hunt_begins_with_append_and_soon_turns_to_other_workloads(given):
     assert 0.25 < 1 - drawn.count("append") / len(drawn) < 0.6
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("workload", ["queue", "lock"])
 def test_a_seed_leaves_so_few_outcomes_unknown_that_its_check_decides(workload, tmp_path):
     (spec,) = seeds([0], system="raftkv", no_invariants=True, workload=workload)

@@ -17,11 +17,10 @@ from labrys.control.errors import UsageError
 from labrys.control.forking import _children
 from labrys.control.hunt._workers import own_files as choice
 from labrys.control.hunt._workers.own_files import own_files
-from labrys.control.sim._native import requirements
 from labrys.control.sim.own.requirements import isolated
 from labrys.control.spec.spec import resolve
 
-pytestmark = pytest.mark.skipif(requirements.obstacle() is not None, reason="no simulation here")
+pytestmark = pytest.mark.integration(needs="simulator")
 
 SERVICES = Path(__file__).parents[2] / "promises/services"
 NODE = Path(__file__).parents[1] / "messaging/node.py"

@@ -122,6 +122,7 @@ def hunt(
     return [json.loads(line) for line in capsys.readouterr().out.splitlines()]
 
 
+@pytest.mark.integration
 def test_a_known_failure_is_counted_and_decides_nothing(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -139,6 +140,7 @@ def test_a_known_failure_is_counted_and_decides_nothing(
     assert not [*tmp_path.glob("*/*Z-*")]
 
 
+@pytest.mark.integration
 def test_a_known_invariant_does_not_hide_what_clients_see(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -157,7 +159,7 @@ def test_errors_that_are_set_aside_have_tested_nothing() -> None:
     assert (tally.verdict, tally.findings) == (Verdict.UNKNOWN, [])
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 @pytest.mark.nightly
 def test_on_real_nodes_a_finding_ends_the_other_runs_and_is_all_that_stays(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]

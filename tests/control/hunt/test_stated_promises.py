@@ -44,6 +44,7 @@ def test_only_faults_that_it_survives_are_drawn(nodes, tmp_path):
     assert kinds_of(system=system, nodes=nodes, faults=["power"]) == {"power"}
 
 
+@pytest.mark.integration
 def test_each_role_has_to_survive_a_fault(tmp_path):
     members = "survives_faults = ['kill', 'pause']; cache = Role(system=_Cache); app = Role()"
     assert kinds_of(system=system_with(tmp_path, members)) == {"pause"}
@@ -61,6 +62,7 @@ def test_stale_reads_leave_the_workloads_that_can_be_eventual(tmp_path):
     assert {level for _, level in strict} == {"linearizable"}
 
 
+@pytest.mark.integration
 def test_the_first_lines_say_what_is_left_out(tmp_path):
     example = Path(__file__).parents[1] / "sim/events"
     (tmp_path / "notes.py").write_text((example / "notes.py").read_text())

@@ -11,7 +11,6 @@ from labrys.checkers.history import History
 from labrys.checkers.run._logs.marks import STARTED, End
 from labrys.checkers.run.logs import LogPatterns
 from labrys.control.hunt._search.survived import Error, Errors
-from labrys.control.sim.own import requirements
 
 TRACE = ["Traceback (most recent call last):", '  File "db.py", line 7, in put', "KeyError: 1"]
 
@@ -57,9 +56,13 @@ def test_the_errors_of_seeds_are_added_up_and_those_with_a_place_come_first():
     ]
 
 
-@pytest.mark.skipif(requirements.obstacle() is not None, reason="simulates no program")
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize(
-    "env", ["sim", pytest.param("netns", marks=[pytest.mark.netns, pytest.mark.nightly])]
+    "env",
+    [
+        "sim",
+        pytest.param("netns", marks=[pytest.mark.integration(needs="netns"), pytest.mark.nightly]),
+    ],
 )
 def test_a_valid_hunt_tells_them_although_it_keeps_no_run(tmp_path, env):
     done = labrys(

@@ -15,10 +15,14 @@ from labrys.control.commands.cli import main
 from labrys.control.hunt import trial
 from labrys.control.hunt._workers.watch import Watch
 
+pytestmark = pytest.mark.integration
+
 ENDLESS = ("--no-swarm", "--nodes", "1", "--rate", "20", "--time-limit", "80000", "--seed", "1")
 
 
-@pytest.mark.parametrize("env", ["sim", pytest.param("netns", marks=pytest.mark.netns)])
+@pytest.mark.parametrize(
+    "env", ["sim", pytest.param("netns", marks=pytest.mark.integration(needs="netns"))]
+)
 def test_a_seed_that_outlasts_the_time_is_ended_and_leaves_nothing(tmp_path, env):
     words = ("--env", env, "--time-budget", "1s", "--jobs", "1", "--runs-dir", str(tmp_path))
     done = labrys("hunt", *ENDLESS, *words)

@@ -12,6 +12,7 @@ from labrys.control.judging import judge
 from labrys.control.spec.spec import resolve
 
 
+@pytest.mark.integration
 def test_a_history_that_is_too_hard_to_judge_does_not_hold_up_the_others(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

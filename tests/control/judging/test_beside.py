@@ -12,6 +12,8 @@ from labrys.control.judging.live import Beside
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import Recorder, create_run
 
+pytestmark = pytest.mark.integration
+
 
 def record(recorder: Recorder, *steps: tuple[str, Any, Any]) -> None:
     for f, asked, answered in steps:

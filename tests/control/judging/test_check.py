@@ -216,6 +216,7 @@ SKEWED = """\
 """
 
 
+@pytest.mark.integration
 def test_run_is_judged_by_its_own_level_unless_told(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -227,6 +228,7 @@ def test_run_is_judged_by_its_own_level_unless_told(
     assert "transactions (valid): snapshot-isolation" in capsys.readouterr().out
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("workload", "said"),
     [

@@ -104,6 +104,7 @@ def test_an_error_in_joined_files_names_file_and_line(
     assert message in said
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("flags", ["--field call=t", "--op 0=get", "--outcome a=ok", "--join"])
 def test_a_flag_is_refused_where_it_cannot_apply(tmp_path: Path, flags: str) -> None:
     logs = [tmp_path / "one.txt", tmp_path / "other.txt"]

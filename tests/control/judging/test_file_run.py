@@ -231,6 +231,7 @@ def test_reading_ends_at_the_time_limit(tmp_path: Path, monkeypatch: pytest.Monk
         output(history, file, "--check-timeout", 0.01)
 
 
+@pytest.mark.integration
 def test_serve_has_the_report_of_a_file_and_nothing_else(tmp_path: Path) -> None:
     (file := tmp_path / "log.csv").write_text(DATED)
     labrys = Path(sys.executable).with_name("labrys")

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from labrys.checkers.checker import Limits
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
@@ -37,6 +39,7 @@ def test_what_only_one_of_them_sees() -> None:
     assert first_seen_by(without, {"linearizable": INVALID}, STALE, None, Limits()) is None
 
 
+@pytest.mark.integration
 def test_without_invariants_a_run_is_judged_by_what_clients_saw(tmp_path: Path) -> None:
     fields = {
         "env": "sim", "seed": 1, "nodes": 3, "bug": "early-ack", "time_limit": 3.0, "rate": 40.0,

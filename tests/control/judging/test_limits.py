@@ -107,6 +107,7 @@ def grow() -> None:
         chain = chain, number, bytes(400)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("is_forked", [False, True])
 def test_small_objects_are_stopped_before_the_kernel_refuses_one(
     monkeypatch: pytest.MonkeyPatch, is_forked: bool

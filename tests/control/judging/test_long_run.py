@@ -66,6 +66,7 @@ def test_figures_are_those_that_an_earlier_version_computed_from_the_whole(path:
     assert found["availability"]["data"].items() >= recorded["availability"]["data"].items()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("way", ["stream", "portions", "whole"])
 @pytest.mark.parametrize("path", RUNS, ids=lambda path: path.parent.name)
 def test_long_run_is_judged_as_a_short_one(
@@ -136,6 +137,7 @@ def test_quantiles_of_very_many_values_are_nearly_exact() -> None:
         assert 0.998 * value <= rounded.quantiles()[name] <= value
 
 
+@pytest.mark.integration
 def test_violation_in_a_long_run_is_found_and_explained(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -153,6 +155,7 @@ def test_violation_in_a_long_run_is_found_and_explained(
     assert check_paths([str(outcome.run.path)], tmp_path, reading(), as_json=False) == 1
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("is_killed", [False, True])
 def test_what_does_not_fit_into_memory_is_unknown(
     monkeypatch: pytest.MonkeyPatch, is_killed: bool

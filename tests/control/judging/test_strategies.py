@@ -60,6 +60,7 @@ def written(folder: Path, history: History) -> Path:
     return path
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("verdict", VERDICTS, ids=str)
 @pytest.mark.parametrize("model", ABLE)
 def test_all_strategies_agree(tmp_path: Path, model: str, verdict: Verdict) -> None:

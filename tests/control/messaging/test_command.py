@@ -104,6 +104,7 @@ def test_doctor_knows_these_nodes_and_their_faults(labrys):
     )
 
 
+@pytest.mark.integration
 def test_the_job_for_such_a_project_has_no_kills_and_needs_no_docker(labrys):
     Path("labrys.yaml").write_text(f"{{system: maelstrom, system_options: {{bin: {NODE}}}}}")
     code, _, said = labrys("new --ci gitlab")

@@ -12,6 +12,8 @@ from tests.whole_runs import WholeRun, eventually, labrys
 from labrys import cluster
 from labrys.control.store.run_directory import find_run
 
+pytestmark = pytest.mark.integration
+
 NODE = Path(__file__).with_name("node.py")
 PAXOS = Path(__file__).parents[3] / "docs/examples/paxos/main.go"
 TO_ITSELF = json.dumps({"src": "n0", "dest": "n0", "body": {"text": "x" * 50_000}})

@@ -27,7 +27,6 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.schedule import Timetable
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.shrinking.smaller import explicit, with_faults
-from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
 from labrys.workloads import generator as gen
 from labrys.workloads.generator.simulate import simulate
@@ -162,9 +161,8 @@ def events_of(outcome: Outcome) -> list[dict[str, Any]]:
     return [event.at for event in read_ledger(outcome.run.ledger) if event.at]
 
 
+@pytest.mark.integration(needs="simulator")
 def test_faults_meet_requests_and_meet_them_again_from_a_list(tmp_path: Path) -> None:
-    if reason := requirements.obstacle():
-        pytest.skip(reason)
     aimed = {name: {"at": ["request"], "hold_s": 0.1} for name in ("pause", "answers", "kill")}
     outcome = played(resolve({**CARDS, "faults": aimed, "fault_rounds": 3, "rate": 30}), tmp_path)
     assert outcome.results["verdict"] == "valid"

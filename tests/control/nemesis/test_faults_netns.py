@@ -10,7 +10,7 @@ from tests.control.environments.inside import run_inside
 from labrys.control.nemesis.network.partition import SHAPES
 
 pytestmark = [
-    pytest.mark.netns,
+    pytest.mark.integration(needs="netns"),
 ]
 
 _PRELUDE = f"""

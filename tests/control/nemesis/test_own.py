@@ -74,6 +74,7 @@ def test_wrong_fault_is_refused_with_its_line(
         resolve({"system": str(path)})
 
 
+@pytest.mark.integration
 def test_it_is_applied_to_targets_undone_everywhere_and_seen(file: Path, tmp_path: Path) -> None:
     env = LoopbackEnvironment(FIVE, tmp_path, print)
     env.provision()
@@ -119,6 +120,7 @@ def test_what_its_methods_raise_is_told_by_node_and_the_others_are_still_undone(
     assert "n2" in outcome.done
 
 
+@pytest.mark.integration
 def test_heal_undoes_what_a_dead_run_left_on_hosts(file: Path, tmp_path: Path) -> None:
     run = create_run(tmp_path / "runs", resolve({"system": str(file), "faults": ["clear-cache"]}))
     env = LoopbackEnvironment(("n1",), tmp_path, print)

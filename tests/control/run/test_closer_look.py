@@ -10,16 +10,17 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
+from tests import needs
 
 from labrys.control._debugging.command import Wish, look
 from labrys.control.commands.replay import replay
 from labrys.control.errors import UsageError
 from labrys.control.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
-from labrys.control.sim._native import requirements as _requirements
-from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory
+
+pytestmark = pytest.mark.integration
 
 LABRYS = str(Path(sys.executable).with_name("labrys"))
 STORES = Path(__file__).parents[1] / "sim/native/stores"
@@ -94,8 +95,7 @@ def looked(run, **wish):
 
 
 def native(folder, start="./store", **fields):
-    if reason := requirements.obstacle() or _requirements.obstacle():
-        pytest.skip(reason)
+    needs.require("native")
     if shutil.which("gdb") is None:
         pytest.skip("there is no gdb")
     (built := folder / "built").mkdir()
@@ -127,8 +127,7 @@ def stale(tmp_path_factory):
 
 
 def on_the_python_guest(folder, **fields):
-    if reason := requirements.obstacle():
-        pytest.skip(reason)
+    needs.require("simulator")
     shutil.copy(STORES / "stores.py", folder)
     (folder / "node.py").write_text(NODE)
     (folder / "forgetful.py").write_text(SYSTEM)
@@ -179,8 +178,8 @@ def test_raftkv_runs_to_a_breakpoint(stale, monkeypatch, capsys):
 
 @pytest.mark.parametrize("is_native", [False, True])
 def test_each_stack_begins_with_the_programs_own_frame(tmp_path, is_native):
-    if is_native and (reason := _requirements.obstacle()):
-        pytest.skip(reason)
+    if is_native:
+        needs.require("native")
     run = on_the_python_guest(tmp_path, operations=WRITE_THEN_READ, native=is_native)
     told, text = looked(run, until="violation")
     assert re.search(r"\(inside socket.accept\)\n +<module>  node.py:18\n +\.\.\. \d", text)
@@ -286,9 +285,8 @@ def test_gdb_shows_a_thread_and_runs_to_a_breakpoint(tmp_path):
 
 
 @pytest.mark.nightly
+@pytest.mark.integration(needs="native")
 def test_a_stripped_program_in_go_has_its_goroutines(tmp_path):
-    if reason := requirements.obstacle() or _requirements.obstacle():
-        pytest.skip(reason)
     system = Path(__file__).parents[3] / "benchmarks/yardstick/viewstamped/system.py"
     run = stored(tmp_path, system=str(system), nodes=3, time_limit=0.3, concurrency=2, rate=10)
     told, text = looked(run, until="+0.1")

@@ -13,6 +13,8 @@ from labrys.control.judging._failures.names import named_reason
 from labrys.control.report._wording.progress import HEARTBEAT_S, Heartbeat
 from labrys.control.store.results import Results
 
+pytestmark = pytest.mark.integration
+
 SMALL = "test --env sim --nodes 3 --seed 3 --time-limit 2"
 
 

@@ -14,6 +14,8 @@ from labrys.control.run import lifecycle
 from labrys.control.run._diagnostics import doubts, node_probe
 from labrys.workloads import generator
 
+pytestmark = pytest.mark.integration
+
 STORE = """\
 import time
 from labrys.checkers.verdict import CheckResult, Verdict

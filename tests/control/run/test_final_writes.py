@@ -10,6 +10,8 @@ from labrys.control.report.text import reason
 from labrys.control.run import lifecycle
 from labrys.control.spec.spec import resolve
 
+pytestmark = pytest.mark.integration
+
 SYSTEM = {"system": str(Path(__file__).with_name("restarted.py")), "env": "sim", "nodes": 2}
 WRITES = [(0, "a"), (1, "b"), (1, "b")]
 LISTED = {

@@ -18,6 +18,8 @@ from labrys.control.run.replay import as_recorded, compared
 from labrys.control.shrinking.smaller import explicit
 from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
 
+pytestmark = pytest.mark.integration
+
 SMALL = {"env": "sim", "nodes": 3, "rate": 20, "concurrency": 6, "seed": 1}
 IN_ROUNDS = {"faults": ["partition", "kill"], "fault_rounds": 4, "follow_leader": True}
 LEADER_ONLY = str(Path(__file__).with_name("leader_only.py"))

@@ -2,9 +2,11 @@
 
 import json
 
+import pytest
 from tests.whole_runs import labrys
 
 
+@pytest.mark.integration
 def test_a_process_name_from_the_file_leads_to_its_number(tmp_path):
     events = [
         {"process": "reader", "type": type_, "f": "read", "value": None}

@@ -11,6 +11,7 @@ from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import Recorder, create_run
 
 
+@pytest.mark.integration
 def test_show_tells_a_run_that_goes_on_from_one_that_died(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -29,6 +29,7 @@ class Interrupting(list[Any]):
             os.kill(os.getpid(), signal.SIGINT)
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(60)
 def test_a_signal_between_two_steps_of_the_simulation_ends_the_run_in_order(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -41,6 +41,7 @@ def kept(system, run, **more):
     return data_lines(run, "data")
 
 
+@pytest.mark.integration
 def test_whole_files_are_kept_up_to_the_limit_and_the_others_are_named(env, tmp_path):
     data = Path(env.home("n1"), "data")
     (data / "link").symlink_to(tmp_path)
@@ -87,6 +88,7 @@ def test_why_nothing_is_kept_is_said_unless_the_system_wants_none(env, tmp_path,
     assert "ZeroDivisionError" in kept(Store(env), tmp_path)[0]
 
 
+@pytest.mark.integration
 def test_a_copy_that_cannot_be_written_is_no_error(env, tmp_path):
     (tmp_path / "data").mkdir()
     (tmp_path / "data/n1").touch()

@@ -30,6 +30,8 @@ from labrys.control.store.plans import read_plan
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.builtin.raftkv import RaftKv
 
+pytestmark = pytest.mark.integration
+
 READING = parse_reading(
     model=None,
     workload=None,

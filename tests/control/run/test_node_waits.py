@@ -5,6 +5,7 @@ import subprocess
 import sys
 from contextlib import ExitStack
 
+import pytest
 from tests.whole_runs import eventually
 
 from labrys.control.run._diagnostics import node_waits
@@ -22,6 +23,7 @@ first.recv(1)
 """
 
 
+@pytest.mark.integration
 def test_threads_are_grouped_by_their_waits_and_connections_by_their_state():
     with ExitStack() as left:
         child = subprocess.Popen([sys.executable, "-c", HANGS], stdout=subprocess.PIPE)

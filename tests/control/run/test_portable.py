@@ -145,6 +145,7 @@ def repeated(run):
     return recorded_for(run, None, said.append), said
 
 
+@pytest.mark.integration
 @needs_git
 def test_a_run_records_what_it_tested_and_no_secret(project):
     head = commit()
@@ -164,6 +165,7 @@ def test_a_run_records_what_it_tested_and_no_secret(project):
     assert f"\ntested     commit {head[:10]} (dirty: tests/service.py)\n" in run_page(run.path)
 
 
+@pytest.mark.integration
 @needs_git
 def test_runs_do_not_make_a_checkout_dirty_but_an_untracked_system_does(project):
     commit()
@@ -172,6 +174,7 @@ def test_runs_do_not_make_a_checkout_dirty_but_an_untracked_system_does(project)
     assert read_tested(installed(system="tests/new.py").path).dirty_files == ("tests/new.py",)
 
 
+@pytest.mark.integration
 @needs_git
 def test_without_the_command_git_only_the_commit_is_known(project, monkeypatch):
     assert read_tested(installed().path).commit is None
@@ -181,6 +184,7 @@ def test_without_the_command_git_only_the_commit_is_known(project, monkeypatch):
     assert (tested.commit, tested.dirty) == (head, None)
 
 
+@pytest.mark.integration
 @needs_git
 def test_further_seeds_neither_ask_git_nor_read_the_program(project, monkeypatch):
     commit()
@@ -238,6 +242,7 @@ def test_a_test_with_a_cluster_can_be_checked_and_says_how_to_repeat_it(project,
         repeated(run)
 
 
+@pytest.mark.integration
 @needs_git
 def test_a_program_that_is_missing_is_named_with_the_commit_that_has_it(project, monkeypatch):
     head = commit()
@@ -271,6 +276,7 @@ def test_an_archive_unpacks_nothing_outside_of_its_folder(project, monkeypatch, 
     assert not [*tmp_path.rglob("outside.py")]
 
 
+@pytest.mark.integration
 @needs_git
 @pytest.mark.parametrize("start_in", [".", "bin"])
 def test_in_another_checkout_it_has_the_files_there_and_names_what_differs(
@@ -361,6 +367,7 @@ def test_runs_are_found_and_added_where_an_archive_has_lost_the_links(project, l
     assert find_run("db", Path("runs")).path == new.path
 
 
+@pytest.mark.integration
 def test_a_run_alone_replays_to_the_byte_and_names_an_edit(tmp_path, monkeypatch):
     (project := tmp_path / "p").mkdir()
     monkeypatch.chdir(project)

@@ -20,6 +20,8 @@ from labrys.control.run.replays import replay_until_invalid
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import SPEC, RunDirectory
 
+pytestmark = pytest.mark.integration
+
 LABRYS = str(Path(sys.executable).with_name("labrys"))
 
 

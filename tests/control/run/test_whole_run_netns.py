@@ -8,7 +8,7 @@ from tests import whole_runs
 from tests.whole_runs import WholeRun, eventually
 
 pytestmark = [
-    pytest.mark.netns,
+    pytest.mark.integration(needs="netns"),
 ]
 
 

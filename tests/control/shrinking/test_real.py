@@ -123,7 +123,7 @@ def test_of_several_runs_only_the_last_that_failed_is_kept(
     assert list(tmp_path.iterdir()) == [runs.failed.path] == [tmp_path / "3"]
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 @pytest.mark.nightly
 @pytest.mark.timeout(400)
 def test_stale_read_of_real_nodes_is_shrunk_to_a_smaller_test(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 import json
 from pathlib import Path
 
+import pytest
 from tests.control.sim.events.test_events import played
 from tests.control.sim.moves.test_moves_runs import CUT, RAFT, spec_of
 from tests.whole_runs import labrys
@@ -57,6 +58,7 @@ def test_early_reads_stay_only_if_the_failure_compares_two():
     assert not has_early_reads(Lead([SWAP] * 9, is_certain=True, compares_reads=False))
 
 
+@pytest.mark.integration
 def test_the_lead_ends_with_the_move_that_shows_the_failure_although_the_run_went_on(tmp_path):
     listed = [{}, {**CUT, "read_last": True}, {}, {}, {}, {}]
     options = {"system_options": {"flaw": "local-read"}, "workload_options": ONE_KEY}
@@ -65,6 +67,7 @@ def test_the_lead_ends_with_the_move_that_shows_the_failure_although_the_run_wen
     assert len(lead.played) in (2, 3), "the stale answer may arrive just after its move"
 
 
+@pytest.mark.integration
 def test_a_failure_that_only_the_final_reads_show_may_lie_in_any_move(tmp_path):
     listed = [CUT, {**CUT, "restart": "lose"}, {}]
     options = {"flaw": "ack-before-flush"}
@@ -72,6 +75,7 @@ def test_a_failure_that_only_the_final_reads_show_may_lie_in_any_move(tmp_path):
     assert (len(lead.played), lead.is_certain, lead.compares_reads) == (3, False, False)
 
 
+@pytest.mark.integration
 def test_a_short_list_never_grows_by_a_guess(tmp_path):
     spec = spec_of([{**CUT, "read_last": True}], **STALE)
     told = shrunk(spec, tmp_path)

@@ -240,6 +240,7 @@ def test_nothing_is_tried_any_more_when_time_is_over() -> None:
     assert trials.count == 3
 
 
+@pytest.mark.integration
 def test_what_its_faults_say_cannot_be_run_does_not_fail(tmp_path: Path) -> None:
     flap = {"at_s": 1, "hold_s": 1, "kind": "flap", "plan": {"targets": "all", "nodes": ["n1"]}}
     spec = msgspec.structs.replace(spec_of([flap], [], nodes=3), nodes=1)
@@ -447,6 +448,7 @@ def labrys(*words: str) -> "subprocess.CompletedProcess[str]":
     return subprocess.run([LABRYS, *words], capture_output=True, text=True, check=False)
 
 
+@pytest.mark.integration
 def test_a_failure_is_its_checker_and_its_kind(
     torn: tuple[RunDirectory, dict[str, Any]], stale: tuple[RunDirectory, dict[str, Any]]
 ) -> None:
@@ -466,6 +468,7 @@ def test_a_failure_is_its_checker_and_its_kind(
     assert failure_of({"checkers": {"stats": {"verdict": "unknown"}}}) is None
 
 
+@pytest.mark.integration
 def test_a_broken_promise_is_shrunk_to_a_spec_that_breaks_it_again(
     torn: tuple[RunDirectory, dict[str, Any]], tmp_path: Path
 ) -> None:
@@ -497,6 +500,7 @@ def test_a_broken_promise_is_shrunk_to_a_spec_that_breaks_it_again(
     )
 
 
+@pytest.mark.integration
 def test_a_failure_after_many_rounds_is_looked_for_in_few(tmp_path: Path) -> None:
     fields = {"env": "sim", "nodes": 3, "bug": "skip-fsync", "no_invariants": True}
     fields |= {"workload": "append", "rate": 100, "faults": ["partition", "power"]}
@@ -524,6 +528,7 @@ def _seen(failure: Failure, run: RunDirectory, results: dict[str, Any]) -> Sight
     return sighting
 
 
+@pytest.mark.integration
 def test_stale_reads_are_shrunk_to_few_operations_and_told_as_a_story(
     stale: tuple[RunDirectory, dict[str, Any]], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -565,6 +570,7 @@ def test_story_of_a_long_run_has_what_shows_the_failure_and_counts_the_rest(
     assert told + sum(left_out) == len(operations)
 
 
+@pytest.mark.integration
 def test_story_counts_failed_operations_and_equal_final_reads(tmp_path: Path) -> None:
     cas = {"at_s": 0.2, "worker": 1, "f": "cas", "key": "k0", "value": [7, 8]}
     done, results = run(tmp_path, operations=[write(0.1, 0), cas], time_limit=0.3)
@@ -576,6 +582,7 @@ def test_story_counts_failed_operations_and_equal_final_reads(tmp_path: Path) ->
     ]
 
 
+@pytest.mark.integration
 def test_the_shrunk_run_is_a_regression_test_for_a_suite_and_a_replay(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -613,6 +620,7 @@ def test_the_spec_names_files_below_this_folder_as_one_would_type_them(
     assert str(tmp_path) not in text
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("is_long", [False, True])
 def test_a_signal_keeps_the_smallest_so_far(
     is_long: bool,
@@ -645,6 +653,7 @@ def test_a_signal_keeps_the_smallest_so_far(
     assert len(list(tmp_path.glob("*/*Z-*/shrunk.yaml"))) == 1
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("env", ["sim", "netns"])
 def test_tries_whose_processes_die_are_told(
     torn: tuple[RunDirectory, dict[str, Any]],
@@ -665,6 +674,7 @@ def test_tries_whose_processes_die_are_told(
     assert not [*tmp_path.glob("*/*Z-*")]
 
 
+@pytest.mark.integration
 def test_a_run_that_does_not_fail_again_is_told(
     torn: tuple[RunDirectory, dict[str, Any]], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -680,6 +690,7 @@ def test_a_run_that_does_not_fail_again_is_told(
     assert "could not reproduce the failure with 3 tries" in capsys.readouterr().err
 
 
+@pytest.mark.integration
 def test_evidence_stays_at_the_node_to_which_its_client_had_moved(tmp_path: Path) -> None:
     operations = [write(0.1 * turn, 0, turn) for turn in range(1, 20)]
     how = {"fault_plan": [kill(0, "n1", hold_s=2)], "operations": operations, "time_limit": 2}
@@ -691,12 +702,14 @@ def test_evidence_stays_at_the_node_to_which_its_client_had_moved(tmp_path: Path
     assert evidence.value == moved.invoke.value
 
 
+@pytest.mark.integration
 def test_the_first_part_of_its_name_chooses_a_failure(
     stale: tuple[RunDirectory, dict[str, Any]],
 ) -> None:
     assert _chosen(stale[1], "linearizable").name == "linearizable:stale"
 
 
+@pytest.mark.integration
 def test_a_failure_that_the_run_does_not_have_is_refused(
     stale: tuple[RunDirectory, dict[str, Any]], tmp_path: Path
 ) -> None:
@@ -705,6 +718,7 @@ def test_a_failure_that_the_run_does_not_have_is_refused(
         shrink_and_print(str(stale[0].path), tmp_path, failure_name="logs", **how)
 
 
+@pytest.mark.integration
 def test_what_cannot_be_shrunk_is_refused(tmp_path: Path) -> None:
     fine, _ = run(tmp_path, time_limit=1.0)
 

@@ -1,14 +1,29 @@
 """Commands in the documentation print what stands there."""
 
+import json
 import re
 import shlex
 import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
+pytestmark = pytest.mark.integration
+
 ROOT = Path(__file__).parents[3]
 LABRYS = Path(sys.executable).with_name("labrys")
 COMMAND = r"(?m)^labrys (test .*--no-invariants --to-the-end.*)$"
+
+
+@pytest.mark.smoke
+def test_the_simulated_run_of_the_readme_is_valid(tmp_path: Path) -> None:
+    readme = Path(__file__).parents[3] / "README.md"
+    (words,) = re.findall(r"(?m)^labrys (test .* --env sim)$", readme.read_text())
+    command = [sys.executable, "-m", "labrys", *shlex.split(words)]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert json.loads((tmp_path / "runs/latest/results.json").read_text())["verdict"] == "valid"
 
 
 def test_the_example_of_a_verdict_is_what_its_command_prints(tmp_path: Path) -> None:

@@ -2,9 +2,13 @@
 
 from pathlib import Path
 
+import pytest
+
 from labrys.control.hunt.trial import Trial
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory
+
+pytestmark = pytest.mark.integration
 
 
 def test_a_seed_of_a_hunt_ends_early_and_begins_like_the_whole_run(tmp_path: Path) -> None:

@@ -135,6 +135,7 @@ def no_compiler():
     raise MachineError("there is no C compiler `cc`")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("name", "stand_in", "words"),
     [

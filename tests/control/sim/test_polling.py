@@ -5,10 +5,9 @@ import sys
 import pytest
 from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
 
-from labrys.control.sim._native import requirements
 from labrys.control.sim._native.process import NativeProcess
 
-pytestmark = pytest.mark.skipif(requirements.obstacle() is not None, reason="has no native kernel")
+pytestmark = pytest.mark.integration(needs="native")
 
 LOOP = """
     import select, socket, threading, time

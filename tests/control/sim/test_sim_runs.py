@@ -17,6 +17,8 @@ from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_files import read_run
 
+pytestmark = pytest.mark.integration
+
 LABRYS = Path(sys.executable).with_name("labrys")
 SEEDS = range(1, 1 + int(os.environ.get("LABRYS_SIM_SEEDS", "8")))
 """How many are run twice; 50 take a minute."""

@@ -12,6 +12,8 @@ from labrys.control.run.replay import as_recorded
 from labrys.control.spec.spec import resolve
 from labrys.control.store.plans import faults_in
 
+pytestmark = pytest.mark.integration
+
 SEEDS_MAX = 20
 
 

@@ -41,6 +41,7 @@ def no_compose(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(compose, "command", lambda: None)
 
 
+@pytest.mark.integration
 def test_compose_is_asked_for_its_own_model(
     file: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -108,6 +108,7 @@ def test_a_hunt_has_the_defaults_except_for_the_place_of_the_nodes(
     assert {(spec.bug, spec.nodes) for spec in map(trial.spec_of, range(5))} == {("early-ack", 1)}
 
 
+@pytest.mark.integration
 def test_marks_of_pytest_have_the_defaults(folder: Path) -> None:
     Path("labrys.yaml").write_text("{env: sim, bug: early-ack, time_limit: 1, nodes: 3, seed: 1}")
     assert cluster_spec("test", {}, Wishes(folder))[0].bug == "early-ack"

@@ -18,6 +18,8 @@ from labrys.control.nemesis.ledger import Ledger, in_force, read_ledger
 from labrys.control.report.page import write_report
 from labrys.control.store.run_directory import RunDirectory
 
+pytestmark = pytest.mark.integration
+
 EXPORT = ("export", "--format", "html")
 LINKS = pytest.mark.parametrize("link", [os.symlink, os.link])
 

@@ -20,6 +20,8 @@ from labrys.control.store.run_directory import (
 )
 from labrys.node.storage.version import RELEASE
 
+pytestmark = pytest.mark.integration
+
 
 def op(value: int) -> Op:
     kind = OpType.INVOKE if value % 2 == 0 else OpType.OK

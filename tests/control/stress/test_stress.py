@@ -14,6 +14,8 @@ from labrys.control.stress.command import Load, Stress
 from labrys.control.stress.insertion import entries
 from labrys.control.stress.loopback import Loopback
 
+pytestmark = pytest.mark.integration
+
 COMMAND = [sys.executable, "-m", "labrys", "stress"]
 SMALL = ("--entries", "400", "--batch", "30", "--clients", "3")
 

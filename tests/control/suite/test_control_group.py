@@ -45,6 +45,7 @@ def test_change_of_an_option_that_was_given_for_the_system_has_an_effect() -> No
     assert fields["system_options"] == {"version": "3.4.3", "heartbeat-ms": 50}
 
 
+@pytest.mark.integration
 def test_both_run_by_turns_with_the_same_seeds(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -30,6 +30,7 @@ def specs(said: list[str] | None = None, **fields: Any) -> dict[str, Spec]:
     return {spec.workload: spec for spec in found}
 
 
+@pytest.mark.integration
 def test_each_workload_has_a_line_and_a_run_of_its_own(tmp_path: Path) -> None:
     done = labrys("test", "--workload", "all", *SHORT, "--runs-dir", str(tmp_path))
     assert done.returncode == 0, done.stdout + done.stderr
@@ -49,6 +50,7 @@ def test_each_workload_has_a_line_and_a_run_of_its_own(tmp_path: Path) -> None:
     assert (tmp_path / "latest").exists()
 
 
+@pytest.mark.integration
 def test_one_invalid_run_is_the_exit_code_and_json_tells_each(tmp_path: Path) -> None:
     words = ("--workload", "all", "--bug", "early-ack", *SHORT, "--faults", "kill", "--json")
     done = labrys("test", *words, "--time-limit", "5", "--runs-dir", str(tmp_path))
@@ -133,6 +135,7 @@ def test_a_hunt_without_a_workload_draws_those_that_heed_all_options() -> None:
         drawn_by_any(workload_options={"colour": "red"})
 
 
+@pytest.mark.integration
 def test_a_hunt_over_all_workloads_says_so(tmp_path: Path) -> None:
     words = ("--workload", "all", *SHORT, "--seeds", "3", "--jobs", "1", "--no-swarm")
     done = labrys("hunt", *words, "--runs-dir", str(tmp_path))

@@ -24,6 +24,7 @@ from labrys.control.spec.spec import Spec
 ENDLESS = "{name: endless, time_limit: 100000}"
 
 
+@pytest.mark.integration
 def test_valid_suite_keeps_every_run_and_the_same_seed_repeats_it(tmp_path: Path) -> None:
     suite = Suite(tmp_path, SHORT + "matrix: {faults: [none, kill]}")
     done = suite.run()
@@ -41,6 +42,7 @@ def test_valid_suite_keeps_every_run_and_the_same_seed_repeats_it(tmp_path: Path
     assert len(suite.kept()) == 2
 
 
+@pytest.mark.integration
 def test_invalid_run_is_told_confirmed_kept_and_decides(tmp_path: Path) -> None:
     text = f"{SHORT}seed: 7\nmatrix: {{faults: [none]}}\ninclude: [{WRONG}]\n"
     suite = Suite(tmp_path, text)
@@ -67,6 +69,7 @@ def test_invalid_run_is_told_confirmed_kept_and_decides(tmp_path: Path) -> None:
     assert again.returncode == 1
 
 
+@pytest.mark.integration
 def test_a_bug_of_two_shards_is_one_and_is_shrunk(tmp_path: Path) -> None:
     suite = Suite(tmp_path, f"{SHORT}seed: 7\ninclude: [{WRONG}, {WRONG}]")
     for number in (1, 2):
@@ -82,6 +85,7 @@ def test_a_bug_of_two_shards_is_one_and_is_shrunk(tmp_path: Path) -> None:
     assert (Path(run) / "shrunk.yaml").is_file()
 
 
+@pytest.mark.integration
 def test_every_line_is_json_if_asked_for(tmp_path: Path) -> None:
     suite = Suite(tmp_path, f"{SHORT}include: [{{faults: kill}}, {WRONG}]")
     done = suite.run("--json", "--seed", "7")
@@ -93,6 +97,7 @@ def test_every_line_is_json_if_asked_for(tmp_path: Path) -> None:
     assert Path(last["path"]) == suite.home / (suite.home / "latest").resolve().name
 
 
+@pytest.mark.integration
 def test_what_a_budget_leaves_over_goes_first_the_next_time(tmp_path: Path) -> None:
     suite = Suite(tmp_path, SHORT + "matrix: {faults: [none, kill, partition]}")
     done = suite.run("--time-budget", "0.000001")
@@ -109,6 +114,7 @@ def test_what_a_budget_leaves_over_goes_first_the_next_time(tmp_path: Path) -> N
     assert suite.owed() == []
 
 
+@pytest.mark.integration
 def test_state_that_cannot_be_read_stops_nothing(tmp_path: Path) -> None:
     suite = Suite(tmp_path, SHORT + "matrix: {faults: [none]}")
     suite.home.mkdir(parents=True)
@@ -121,6 +127,7 @@ def test_state_that_cannot_be_read_stops_nothing(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.integration
 def test_until_fail_ends_with_the_first_failure(tmp_path: Path) -> None:
     suite = Suite(tmp_path, f"{SHORT}include: [{WRONG}, {{faults: kill}}]")
     done = suite.run("--until-fail", "--seed", "7")
@@ -130,6 +137,7 @@ def test_until_fail_ends_with_the_first_failure(tmp_path: Path) -> None:
     assert suite.owed() == ["register-kill-sim-3"]
 
 
+@pytest.mark.integration
 def test_shards_are_parts_of_one_night(tmp_path: Path) -> None:
     suite = Suite(tmp_path, SHORT + "matrix: {faults: [none, kill, partition]}")
     ran = []
@@ -139,6 +147,7 @@ def test_shards_are_parts_of_one_night(tmp_path: Path) -> None:
     assert ran == [["register-sim-3", "register-partition-sim-3"], ["register-kill-sim-3"]]
 
 
+@pytest.mark.integration
 def test_only_the_named_tests_run_with_the_seeds_that_they_have_among_all(tmp_path: Path) -> None:
     suite = Suite(tmp_path, SHORT + "matrix: {faults: [none, kill, partition]}")
     seeds = []
@@ -149,6 +158,7 @@ def test_only_the_named_tests_run_with_the_seeds_that_they_have_among_all(tmp_pa
     assert seeds[0] == seeds[1]
 
 
+@pytest.mark.integration
 def test_github_gets_a_summary_and_annotations_and_others_do_not(tmp_path: Path) -> None:
     suite = Suite(tmp_path, f"{SHORT}include: [{WRONG}]")
     target = tmp_path / "step-summary"
@@ -188,6 +198,7 @@ def test_suite_that_fails_itself_sums_up_what_it_has(
     assert found["failures"] == ["BlockingIOError: [Errno 11] no more processes"]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_signal_keeps_what_was_run_and_sums_it_up(tmp_path: Path, number: int) -> None:
     suite = Suite(tmp_path, f"{SHORT}include: [{{faults: kill}}, {ENDLESS}, {{faults: loss}}]")
@@ -213,6 +224,7 @@ def test_signal_keeps_what_was_run_and_sums_it_up(tmp_path: Path, number: int) -
     assert suite.owed() == ["endless", "register-loss-sim-3"]
 
 
+@pytest.mark.integration
 def test_run_whose_process_dies_is_an_error_and_hides_nothing(tmp_path: Path) -> None:
     suite = Suite(tmp_path, f"{SHORT}include: [{ENDLESS}, {WRONG}]")
     with subprocess.Popen(
@@ -234,6 +246,7 @@ def test_run_whose_process_dies_is_an_error_and_hides_nothing(tmp_path: Path) ->
     assert endless["report"] is None
 
 
+@pytest.mark.integration
 def test_suite_that_dies_takes_its_runs_along_and_leaves_what_it_knew(tmp_path: Path) -> None:
     suite = Suite(tmp_path, f"{SHORT}include: [{WRONG}, {ENDLESS}]")
     with subprocess.Popen(
@@ -250,6 +263,7 @@ def test_suite_that_dies_takes_its_runs_along_and_leaves_what_it_knew(tmp_path: 
     )
 
 
+@pytest.mark.integration
 def test_full_disk_ends_it_in_order(tmp_path: Path) -> None:
     suite = Suite(tmp_path, SHORT + "matrix: {faults: [none]}")
     # Room for what is kept back and some runs; a mount that only the command sees.
@@ -371,6 +385,7 @@ def test_what_this_machine_cannot_do_is_refused_before_anything_is_done(
     assert not suite.runs_dir.exists()
 
 
+@pytest.mark.integration
 def test_absent_file_is_refused(tmp_path: Path) -> None:
     suite = Suite(tmp_path, "")
     suite.file.unlink()
@@ -379,6 +394,7 @@ def test_absent_file_is_refused(tmp_path: Path) -> None:
     assert f"{suite.file}: cannot read the suite: No such file" in done.stderr
 
 
+@pytest.mark.integration
 def test_place_that_cannot_be_written_is_a_machine_error(tmp_path: Path) -> None:
     suite = Suite(tmp_path, SHORT + "matrix: {faults: [none]}")
     suite.runs_dir.mkdir()
@@ -389,7 +405,7 @@ def test_place_that_cannot_be_written_is_a_machine_error(tmp_path: Path) -> None
     assert "--runs-dir" in done.stderr
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 def test_real_runs_have_namespaces_of_their_own(tmp_path: Path) -> None:
     suite = Suite(
         tmp_path,

@@ -165,6 +165,7 @@ def test_bugs_share_the_time_for_shrinking_and_say_why_they_have_no_story(tmp_pa
     assert (len(asked), bugs_of(late)[0].remarks[-1]) == (2, "Not shrunk: no time was left")
 
 
+@pytest.mark.integration
 def test_a_refusal_to_shrink_is_passed_on(tmp_path: Path) -> None:
     assert "no such run" in str(shrinker(tmp_path, 1, Interruption())(tmp_path / "gone", STALE, 1))
 

@@ -241,6 +241,7 @@ def test_what_was_expected_does_not_end_a_night_until_a_failure() -> None:
         assert (rig.started, rig.night.stopped) == (["finds"], UNTIL_FAIL)
 
 
+@pytest.mark.integration
 def test_suite_that_finds_what_it_was_to_find_is_valid(tmp_path: Path) -> None:
     expecting = WRONG.replace("}", ", expect: invalid}")
     suite = Suite(tmp_path, f"{SHORT}seed: 7\ninclude: [{expecting}]\n")
@@ -255,6 +256,7 @@ def test_suite_that_finds_what_it_was_to_find_is_valid(tmp_path: Path) -> None:
     assert suite.kept() == ["wrong"]
 
 
+@pytest.mark.integration
 def test_suite_that_finds_nothing_where_it_was_to_has_seen_too_little(tmp_path: Path) -> None:
     suite = Suite(tmp_path, f"{SHORT}seed: 7\ninclude: [{{name: good, expect: invalid}}]\n")
     done = suite.run("--json")

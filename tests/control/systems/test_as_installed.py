@@ -14,7 +14,7 @@ from labrys.control.systems.builtin.patroni import Patroni
 from labrys.control.systems.builtin.rabbitmq import RabbitMq
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 def test_packages_are_there_for_their_process_only(tmp_path: Path) -> None:
     program = tmp_path / "usr/bin/labrys-test-program"
     program.parent.mkdir(parents=True)
@@ -53,7 +53,7 @@ exec "$@"
 """
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 @pytest.mark.parametrize("is_rootless", [True, False])
 def test_mounts_below_usr_and_etc_stay(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_rootless: bool

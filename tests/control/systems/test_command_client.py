@@ -25,6 +25,8 @@ from labrys.control.systems.registry import find_system
 from labrys.workloads.client import IndefiniteError, UnavailableError
 from labrys.workloads.register import RegisterClient
 
+pytestmark = pytest.mark.integration
+
 HEAD = """\
 from labrys.system import ProcessSystem
 

@@ -9,13 +9,14 @@ import sys
 from pathlib import Path
 
 import pytest
+from tests import needs
 from tests.whole_runs import WholeRun, labrys
 
 from labrys.control.commands.new import write
 from labrys.control.hunt._workers.rehearsal import rehearse
-from labrys.control.sim._native import requirements as _requirements
-from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import resolve
+
+pytestmark = pytest.mark.integration
 
 DOCS = Path(__file__).parents[3] / "docs"
 PAGE = (DOCS / "clients.md").read_text()
@@ -50,8 +51,7 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def simulated() -> None:
-    if reason := requirements.obstacle() or _requirements.obstacle():
-        pytest.skip(reason)
+    needs.require("native")
 
 
 def ended(folder: Path, code: int, system: str, *words: str) -> WholeRun:
@@ -66,7 +66,9 @@ def test_the_page_shows_the_example_whole():
     assert f"```python\n{(DOCS / 'examples' / 'mydb_rust.py').read_text()}```" in PAGE
 
 
-@pytest.mark.parametrize("env", [pytest.param("netns", marks=pytest.mark.netns), "sim"])
+@pytest.mark.parametrize(
+    "env", [pytest.param("netns", marks=pytest.mark.integration(needs="netns")), "sim"]
+)
 def test_a_right_store_is_valid_and_a_flawed_one_is_not(project, tmp_path, env, request):
     if env == "sim":
         request.getfixturevalue("simulated")
@@ -114,7 +116,9 @@ def test_a_worker_of_a_hunt_with_another_program_is_refused(tmp_path):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("env", [pytest.param("netns", marks=pytest.mark.netns), "sim"])
+@pytest.mark.parametrize(
+    "env", [pytest.param("netns", marks=pytest.mark.integration(needs="netns")), "sim"]
+)
 def test_the_fixture_waits_for_a_slow_start(project, tmp_path, env, request):
     if env == "sim":
         request.getfixturevalue("simulated")

@@ -109,6 +109,7 @@ def test_mistakes_are_told_by_their_line(db: Write, text: str, told: str) -> Non
         resolved(db(text))
 
 
+@pytest.mark.integration
 def test_command_line_tells_a_mistake_without_a_traceback(tmp_path: Path, db: Write) -> None:
     check = "    @classmethod\n    def check_options(cls, options):\n        options['x']\n"
     for text, told in (
@@ -212,6 +213,7 @@ def test_such_a_fault_in_a_fixed_plan_is_refused_too(db: Write) -> None:
 
 def test_of_all_faults_those_are_left_out_and_told(db: Write, monkeypatch) -> None:
     monkeypatch.setattr("labrys.control.run.command._tried", lambda *_: defaultdict(lambda: None))
+    monkeypatch.setattr("labrys.control.disks.layer.obstacle", lambda _: None)  # /dev/fuse
     said: list[str] = []
     spec = without_impossible(resolved(db(HEAD), faults=["all"]), said.append)
     gone = {"leadership", "membership", "corrupt", "disk", "power"}
@@ -224,6 +226,7 @@ def test_of_all_faults_those_are_left_out_and_told(db: Write, monkeypatch) -> No
 DATA = "    def data_dir(self, node): return '/x'\n"
 
 
+@pytest.mark.integration
 def test_damage_that_lasts_is_not_among_all_faults(db: Write) -> None:
     said: list[str] = []
     spec = without_impossible(resolved(db(HEAD + DATA), faults=["all"]), said.append)
@@ -538,6 +541,7 @@ def called(method: Any) -> str:
     return f"{method.__name__}{inspect.Signature(plain)}"
 
 
+@pytest.mark.integration
 def test_first_start_may_have_another_command(tmp_path: Path) -> None:
     class Db(ProcessSystem):
         def command(self, node: str) -> list[str]:

@@ -18,6 +18,8 @@ from labrys.control.environments import process
 from labrys.control.run import lifecycle
 from labrys.control.run.lifecycle import Outcome
 
+pytestmark = pytest.mark.integration
+
 
 class OwnRig(Rig):
     """Runs tests of the system in `db.py`."""

@@ -20,6 +20,8 @@ from labrys.control.systems import packages
 from labrys.control.systems.builtin.mongodb import MongoDb
 from labrys.control.systems.builtin.redis import Redis
 
+pytestmark = pytest.mark.integration
+
 CREATE = '/bin/mkdir "$4" "$4/bin" && echo "$@" >"$4/bin/db"'
 """Like older micromambas, it refuses a prefix that exists. It writes the prefix into a file."""
 needs_dpkg = pytest.mark.skipif(shutil.which("dpkg-deb") is None, reason="no dpkg-deb here")

@@ -88,6 +88,7 @@ def test_database_that_labrys_did_not_start_needs_no_process() -> None:
     assert Answering(env).await_healthy(1, give_up=never)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("folder", "is_made"), [("home/a/data", True), ("home/../data", False)])
 def test_a_data_dir_below_the_home_exists_after_the_installation(
     folder: str, is_made: bool, tmp_path: Path

@@ -7,7 +7,7 @@ from tests.control.environments.inside import run_inside
 from tests.control.systems.needs import needs_package_of
 
 pytestmark = [
-    pytest.mark.netns,
+    pytest.mark.integration(needs="netns"),
 ]
 
 START = """

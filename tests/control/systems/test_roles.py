@@ -138,6 +138,7 @@ def test_end_states_are_compared_within_a_role(last, verdict):
     assert found == [Verdict.VALID, verdict]
 
 
+@pytest.mark.integration
 def test_a_hunt_keeps_the_nodes_and_loses_answers():
     spec = resolve({"system": TIERS, "env": "sim", "seed": 1})
     drawn = [vary(spec, seed, ("system", "env")) for seed in range(1, 16)]
@@ -152,6 +153,7 @@ def test_a_hunt_on_real_nodes_loses_answers_too(monkeypatch):
     assert "answers" in hunting._with_faults_of("netns", trial, print).faults
 
 
+@pytest.mark.integration
 def test_a_hunt_does_not_aim_at_a_minority_that_no_role_has():
     spec = resolve({"system": TIERS, "env": "sim", "seed": 1, "faults": ["flap", "delay", "reset"]})
     drawn = [vary(spec, seed, ("system", "env", "faults")).faults for seed in range(1, 100)]

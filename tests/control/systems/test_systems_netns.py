@@ -10,7 +10,7 @@ from tests.whole_runs import LIGHT, WholeRun, find_flaw, labrys
 from labrys.control.commands.new import write
 
 pytestmark = [
-    pytest.mark.netns,
+    pytest.mark.integration(needs="netns"),
 ]
 # Long enough for many reads at the node that is cut off, while the others go on writing.
 PLAN = "[{at_s: 1, hold_s: 5, kind: partition, options: {shapes: [isolate-one]}}]"

@@ -12,6 +12,8 @@ from labrys.control.judging.check import check_paths
 from labrys.control.systems.builtin.raftkv import RaftKv
 from labrys.control.testing.cluster import Cluster
 
+pytestmark = pytest.mark.integration
+
 FALSE = {
     "message": "warm", "assert_type": "always", "hit": True, "must_hit": True, "condition": False,
 }  # fmt: skip

@@ -4,13 +4,15 @@ import json
 from pathlib import Path
 
 import pytest
+from tests import needs
 from tests.control.judging.flags import reading
 
 import labrys
 from labrys.control.judging.check import check_paths
 from labrys.control.run import lifecycle
-from labrys.control.sim.own import requirements
 from labrys.control.testing import nodes
+
+pytestmark = pytest.mark.integration
 
 TESTS = Path(__file__).parents[2]
 WITHOUT_STATES = """
@@ -21,8 +23,7 @@ Store.end_states = ProcessSystem.end_states
 
 @pytest.fixture(autouse=True)
 def short_waits(monkeypatch):
-    if reason := requirements.obstacle():
-        pytest.skip(reason)
+    needs.require("simulator")
     monkeypatch.setattr(lifecycle, "FINAL_TIMEOUT_S", 2.0)
     monkeypatch.setattr(nodes, "HEALTHY_TIMEOUT_S", 5.0)
 

@@ -8,6 +8,8 @@ import pytest
 import labrys
 from labrys.control.errors import UsageError
 
+pytestmark = pytest.mark.integration
+
 
 def test_package_knows_its_version() -> None:
     assert labrys.__version__ == version("labrys")
@@ -31,7 +33,9 @@ def test_cluster_is_judged_after_its_block(tmp_path: Path) -> None:
     assert "re-run     labrys.cluster(env='sim', seed=1)" in str(cluster.judged)
 
 
-@pytest.mark.parametrize("env", ["sim", pytest.param("netns", marks=pytest.mark.netns)])
+@pytest.mark.parametrize(
+    "env", ["sim", pytest.param("netns", marks=pytest.mark.integration(needs="netns"))]
+)
 def test_one_node_is_a_cluster_with_nothing_to_cut(tmp_path: Path, env: str) -> None:
     with labrys.cluster(env=env, nodes=1, seed=1, runs_dir=tmp_path) as cluster:
         cluster.client().put("x", 1)

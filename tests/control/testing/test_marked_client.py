@@ -3,19 +3,20 @@
 from pathlib import Path
 
 import pytest
+from tests import needs
 
 import labrys
 from labrys.control.errors import UsageError
-from labrys.control.sim.own import requirements
 from labrys.control.testing.recorded import OpError
+
+pytestmark = pytest.mark.integration
 
 SERVICES = Path(__file__).parents[2] / "promises" / "services"
 
 
 @pytest.fixture
 def settings(tmp_path):
-    if reason := requirements.obstacle():
-        pytest.skip(reason)
+    needs.require("simulator")
     return {"env": "sim", "seed": 1, "runs_dir": tmp_path}
 
 

@@ -23,6 +23,8 @@ from labrys.control.sim.raftkv import stage
 from labrys.control.store.run_directory import all_runs, find_run
 from labrys.control.testing import marked
 
+pytestmark = pytest.mark.integration
+
 # Sessions within this one would import all of it again, each for itself.
 SHARED = (lifecycle, marked, stage)
 
@@ -208,7 +210,9 @@ def test_by_hand(cluster):
 
 
 @pytest.mark.always
-@pytest.mark.parametrize("env", ["sim", pytest.param("netns", marks=pytest.mark.netns)])
+@pytest.mark.parametrize(
+    "env", ["sim", pytest.param("netns", marks=pytest.mark.integration(needs="netns"))]
+)
 def test_a_cluster_is_hurt_by_hand_and_what_it_did_is_judged(
     session: Session, pytester: pytest.Pytester, env: str
 ) -> None:
@@ -401,7 +405,7 @@ def test_it(cluster):
 """
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 @pytest.mark.parametrize("line", ["time.sleep(100)", "cluster.leader(among=['n1'], timeout_s=80)"])
 def test_nothing_is_left_of_a_cluster_whose_test_is_interrupted(tmp_path: Path, line: str) -> None:
     told = interrupted(tmp_path, HURT % line, lambda: (tmp_path / "hurt").exists())
@@ -411,7 +415,7 @@ def test_nothing_is_left_of_a_cluster_whose_test_is_interrupted(tmp_path: Path, 
     assert stages[-2:] == [("1", "undone"), ("2", "undone")]
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 def test_a_run_that_is_interrupted_is_undone_and_judged(tmp_path: Path) -> None:
     code = """
 import pytest

@@ -278,6 +278,7 @@ def test_addresses_of_this_machine_only_are_known() -> None:
 LABRYS = str(Path(sys.executable).with_name("labrys"))
 
 
+@pytest.mark.integration
 def test_the_command_tells_where_it_listens_and_ends_when_asked(runs: Runs) -> None:
     words = [LABRYS, "serve", "--runs-dir", str(runs.root), "--port", "0", "--json"]
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as serving:
@@ -294,6 +295,7 @@ def test_the_command_tells_where_it_listens_and_ends_when_asked(runs: Runs) -> N
     assert serving.returncode == 130
 
 
+@pytest.mark.integration
 def test_a_port_that_is_taken_is_a_machine_error(runs: Runs) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         words = [LABRYS, "serve", "--runs-dir", str(runs.root)]

@@ -27,6 +27,7 @@ class TestOwner:
     def test_this_process_lives(self, tmp_path: Path) -> None:
         assert ownership.lives(engine.labels(tmp_path)) is True
 
+    @pytest.mark.integration
     def test_a_process_that_ended_does_not(self, tmp_path: Path) -> None:
         code = (
             "import json, pathlib; from labrys.control.environments import engine;"
@@ -36,6 +37,7 @@ class TestOwner:
         labels = json.loads(told.stdout)
         assert ownership.lives(labels) is False
 
+    @pytest.mark.integration
     def test_a_killed_process_that_nobody_has_reaped_does_not_either(self, tmp_path: Path) -> None:
         with subprocess.Popen(["sleep", "1000"]) as child:
             labels = engine.labels(tmp_path) | {

@@ -63,6 +63,7 @@ def test_nodes_have_a_release_that_runs_the_packages_of_this_machine(
     assert image._release() == release
 
 
+@pytest.mark.integration
 def test_the_stages_of_a_base_are_told_once_each(tmp_path: Path) -> None:
     script = tmp_path / "make"
     script.write_text(
@@ -75,6 +76,7 @@ def test_the_stages_of_a_base_are_told_once_each(tmp_path: Path) -> None:
     assert (tmp_path / "rootfs.tar").read_text() == "content\n"
 
 
+@pytest.mark.integration
 def test_a_slow_stage_of_a_base_tells_its_progress(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -86,6 +88,7 @@ def test_a_slow_stage_of_a_base_tells_its_progress(
     assert told[1:] == ["image: base system: retrieving, 2 packages so far"]
 
 
+@pytest.mark.integration
 def test_a_base_that_cannot_be_made_is_told_with_the_scripts_last_words(tmp_path: Path) -> None:
     script = tmp_path / "make"
     script.write_text("echo make-base-image: debootstrap needs root; exit 1")
@@ -93,6 +96,7 @@ def test_a_base_that_cannot_be_made_is_told_with_the_scripts_last_words(tmp_path
         image._make_rootfs(script, tmp_path / "rootfs.tar", print)
 
 
+@pytest.mark.integration
 def test_an_interrupted_base_is_given_up_at_once(tmp_path: Path) -> None:
     script = tmp_path / "make"
     script.write_text("echo $$ >$1; echo I: Retrieving; sleep 1000")
@@ -143,6 +147,7 @@ def test_what_goes_wrong_on_the_way_is_the_machines_fault_and_told(
     assert said in str(caught.value)
 
 
+@pytest.mark.integration
 def test_the_base_script_says_how_it_is_called() -> None:
     done = subprocess.run(
         ["/bin/sh", str(_REPO / "docker" / "make-base-image")], capture_output=True, text=True
@@ -151,6 +156,7 @@ def test_the_base_script_says_how_it_is_called() -> None:
     assert "usage: make-base-image" in done.stderr
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("number", [signal.SIGHUP, signal.SIGTERM, None])
 def test_the_base_script_cleans_up_whatever_ends_it(
     tmp_path: Path, number: signal.Signals | None

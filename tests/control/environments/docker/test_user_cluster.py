@@ -30,6 +30,7 @@ COMMIT
 """
 
 
+@pytest.mark.integration
 def test_two_nodes_may_exchange_their_addresses(tmp_path: Path) -> None:
     for program, text in (("save", f"cat <<'END'\n{RULES}END"), ("restore", "cat")):
         file = tmp_path / f"iptables-{program}"

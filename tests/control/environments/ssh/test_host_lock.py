@@ -15,6 +15,8 @@ from labrys.control.environments import scripts
 from labrys.control.environments.shell import BOOT
 from labrys.control.environments.ssh import host_lock
 
+pytestmark = pytest.mark.integration
+
 Start = Callable[..., "Process"]
 
 

@@ -9,6 +9,8 @@ import pytest
 from labrys.control.environments.ssh.config import destination
 from labrys.control.environments.ssh.known_hosts import known_keys
 
+pytestmark = pytest.mark.integration
+
 OLD, NEW = paramiko.ECDSAKey.generate(), paramiko.ECDSAKey.generate()
 
 

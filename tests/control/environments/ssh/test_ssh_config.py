@@ -101,6 +101,7 @@ def client(home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 class TestClient:
+    @pytest.mark.integration
     def test_what_openssh_says_holds_and_not_the_file(self, home: Path, client: Path) -> None:
         (home / "key").touch()
         (home / "agents.pub").touch()
@@ -116,6 +117,7 @@ class TestClient:
         assert found.public_keys == (str(home / "agents.pub"),)
         assert found.known_hosts[:2] == ("/one", "/two")
 
+    @pytest.mark.integration
     def test_its_complaint_is_told(self, client: Path) -> None:
         with pytest.raises(
             UsageError, match=r"db1: cannot apply the ssh configuration: .*settings"

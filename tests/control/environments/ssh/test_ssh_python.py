@@ -10,6 +10,8 @@ import pytest
 
 from labrys.control.environments.ssh import environment as ssh
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.parametrize("newer", ["python3.13", "python3.11"])
 def test_a_newer_python_beside_an_old_one_is_used(tmp_path: Path, newer: str) -> None:

@@ -105,6 +105,7 @@ def test_without_a_compiler_the_fault_is_refused_before_there_are_nodes(
     )
 
 
+@pytest.mark.integration
 def test_doctor_tells_of_a_missing_compiler_and_a_test_can_run_all_the_same(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -117,6 +118,7 @@ def test_doctor_tells_of_a_missing_compiler_and_a_test_can_run_all_the_same(
     assert "NO  clocks     no clock faults: there is no C compiler `cc`" in capsys.readouterr().out
 
 
+@pytest.mark.integration
 def test_compiler_that_does_not_work_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
     shim.compile_c.cache_clear()
     monkeypatch.setattr(shim, "compiler", lambda: "/bin/false")
@@ -124,6 +126,7 @@ def test_compiler_that_does_not_work_is_told(monkeypatch: pytest.MonkeyPatch) ->
         shim.build()
 
 
+@pytest.mark.integration
 def test_node_with_another_processor_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shim, "build", lambda: b"")
     env = FakeEnvironment()
@@ -225,7 +228,7 @@ def test_database_is_started_with_what_all_its_faults_need(tmp_path: Path) -> No
             environ(clock(), other)
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 def test_clocks_bite_and_heal_in_namespaces(tmp_path: Path) -> None:
     code = f"""
 sys.path.insert(0, {str(Path(__file__).parents[4])!r})

@@ -21,7 +21,7 @@ from hypothesis import strategies as st
 from labrys.control.nemesis import shim
 from labrys.control.nemesis.clocks import clock_page
 
-pytestmark = pytest.mark.skipif(shim.compiler() is None, reason="no C compiler")
+pytestmark = pytest.mark.integration(needs="compiler")
 
 TIMEOUT_S = 75.0
 

@@ -50,7 +50,7 @@ say(json.dumps([answers, received, undone.bit, applied.errors | undone.errors]))
 """
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 def test_requests_arrive_but_clients_get_no_answer(tmp_path: Path) -> None:
     assert json.loads(run_inside(tmp_path, CODE)) == [
         [None, "done", "done"],

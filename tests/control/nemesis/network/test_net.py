@@ -82,7 +82,7 @@ def test_simulation(claim, bench):
     claim(bench())
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 def test_iptables(tmp_path):
     code = f"""
 sys.path.insert(0, {str(Path(__file__).parents[4])!r})

@@ -332,7 +332,7 @@ def inside(tmp_path: Path, code: str) -> list[Any]:
     return [json.loads(line) for line in run_inside(tmp_path, _PRELUDE + code).splitlines()]
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 class TestInNamespaces:
     """With real processes."""
 

@@ -17,6 +17,8 @@ from labrys.control.nemesis.storage.corrupt import Corrupt
 from labrys.control.nemesis.storage.corrupt_plan import DAMAGES, CorruptOptions
 from labrys.control.systems.base import DataFiles
 
+pytestmark = pytest.mark.integration
+
 SOUND = b"x" * 1000
 
 

@@ -12,6 +12,8 @@ from labrys.control.nemesis.package import Outcome
 from labrys.control.nemesis.storage.corrupt_minority import CorruptMinority
 from labrys.control.nemesis.storage.corrupt_plan import CorruptOptions
 
+pytestmark = pytest.mark.integration
+
 OLD, NEW = b"old" * 100, b"new" * 200
 
 

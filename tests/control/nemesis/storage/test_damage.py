@@ -9,6 +9,8 @@ from tests.control.run.loopback import LoopbackEnvironment
 
 from labrys.control.nemesis.storage.damage import MIDDLE, damage, draw_cut, draw_flips
 
+pytestmark = pytest.mark.integration
+
 DATA = bytes(range(250)) * 4
 
 

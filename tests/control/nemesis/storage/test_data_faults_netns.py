@@ -8,7 +8,7 @@ import pytest
 from tests.control.environments.inside import run_inside
 
 pytestmark = [
-    pytest.mark.netns,
+    pytest.mark.integration(needs="netns"),
 ]
 
 _PRELUDE = """

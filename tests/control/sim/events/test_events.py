@@ -5,19 +5,19 @@ from typing import Any
 
 import msgspec
 import pytest
+from tests import needs
 from tests.whole_runs import WholeRun
 
-from labrys.control.disks import layer
 from labrys.control.interruption import Interruption
 from labrys.control.nemesis.fault_plan import _at_their_places
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.shrinking.smaller import explicit, with_faults
-from labrys.control.sim._native import requirements as _requirements
-from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.systems import example
+
+pytestmark = pytest.mark.integration
 
 SYSTEM = str(Path(__file__).with_name("notes_system.py"))
 MYDB = str(Path(example.__file__).with_name("mydb.py"))
@@ -25,8 +25,7 @@ GUESTS = [False, pytest.param(True, marks=pytest.mark.nightly)]
 
 
 def spec_of(mode: str, faults: Any, **more: Any) -> Spec:
-    if reason := requirements.obstacle() or (more.get("native") and _requirements.obstacle()):
-        pytest.skip(reason)
+    needs.require("native" if more.get("native") else "simulator")
     fields = {"env": "sim", "system": SYSTEM, "system_options": {"mode": mode}, "faults": faults}
     fields |= {"workload": "read-write", "workload_options": {"threads_per_key": 1}, "seed": 1}
     fields |= {"concurrency": 2, "rate": 100, "op_timeout": 0.3, "time_limit": 1.5}
@@ -173,7 +172,7 @@ def test_raftkv_is_killed_at_an_acknowledgement_and_at_a_line(tmp_path: Path) ->
     assert "leader" in line["place"]
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 @pytest.mark.nightly
 def test_real_nodes_are_killed_after_an_acknowledgement_and_a_line(tmp_path: Path) -> None:
     events = ("[ack]", "[log], matching: answered")
@@ -193,10 +192,9 @@ def test_real_nodes_are_killed_after_an_acknowledgement_and_a_line(tmp_path: Pat
 
 
 @pytest.mark.parametrize("kind", ["kill", pytest.param("power", marks=pytest.mark.nightly)])
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
+@pytest.mark.integration(needs="fuse")
 def test_real_nodes_fall_between_two_operations_of_their_disk(kind: str, tmp_path: Path) -> None:
-    if reason := layer.obstacle("netns"):
-        pytest.skip(reason)
     keep = ", unsynced: [keep]" if kind == "power" else ""
     options = f"{{at: [file], matching: ^before rename.*remove, within_s: 20{keep}}}"
     # Each key is written once, so that no later write can hide the loss. The fault starts to wait
@@ -215,11 +213,10 @@ def test_real_nodes_fall_between_two_operations_of_their_disk(kind: str, tmp_pat
     assert run.results()["verdict"] == "invalid", said
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 @pytest.mark.nightly
+@pytest.mark.integration(needs="fuse")
 def test_a_real_disk_knows_the_flushes_that_can_be_torn(tmp_path: Path) -> None:
-    if reason := layer.obstacle("netns"):
-        pytest.skip(reason)
     options = "{at: [file], matching: across sectors, within_s: 20}"
     write = f"{{at_s: 1, worker: 0, f: write, key: {'k' * 600}, value: 1}}"
     run = WholeRun(

@@ -10,7 +10,6 @@ from tests.control.sim.linux import known
 from tests.control.sim.linux.compare import RUNS, C, Comparison, build, cases_of, on_guest, on_linux
 from tests.control.sim.linux.places import Outcome, on_host, outcomes, simulated
 
-from labrys.control.nemesis import shim
 from labrys.control.sim import _native
 
 _WITHOUT_A_DIRECT_CALL = {
@@ -19,7 +18,7 @@ _WITHOUT_A_DIRECT_CALL = {
     "sync": "it would flush every disk of the host; `syncfs` stands for it",
 }
 _linux_sees = cache(on_linux)
-needs_compiler = pytest.mark.skipif(shim.compiler() is None, reason="there is no C compiler")
+needs_compiler = pytest.mark.integration(needs="compiler")
 
 
 @pytest.fixture(scope="module")

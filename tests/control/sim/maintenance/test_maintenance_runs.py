@@ -6,6 +6,7 @@ from typing import Any
 
 import msgspec
 import pytest
+from tests import needs
 from tests.control.sim.events.test_events import events_of, played
 from tests.whole_runs import labrys
 
@@ -15,9 +16,9 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import assert_possible
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.shrinking.smaller import explicit, with_faults
-from labrys.control.sim._native import requirements as native_requirements
-from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import Spec, resolve
+
+pytestmark = pytest.mark.integration
 
 SYSTEM = str(Path(__file__).with_name("journal_system.py"))
 LSM = str(Path(__file__).parents[4] / "benchmarks/yardstick/lsm/system.py")
@@ -25,8 +26,7 @@ nightly = pytest.mark.nightly
 
 
 def spec_of(mode: str, kind: str, options: dict[str, Any] | None = None, **more: Any) -> Spec:
-    if reason := requirements.obstacle() or (more.get("native") and native_requirements.obstacle()):
-        pytest.skip(reason)
+    needs.require("native" if more.get("native") else "simulator")
     waiting = {
         "at": ["maintenance"],
         "within_writes": 130,

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
+from tests import needs
 from tests.control.sim.events.test_events import events_of, played
 from tests.whole_runs import labrys
 
@@ -12,10 +13,11 @@ from labrys.checkers.op import OpType
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.run.replay import _difference, as_recorded
-from labrys.control.sim.own import requirements
 from labrys.control.spec.spec import read_spec, resolve
 from labrys.control.store.plans import moves_in
 from labrys.control.systems.registry import find_system, workloads_for
+
+pytestmark = pytest.mark.integration
 
 ROOT = Path(__file__).parents[4]
 RAFT = str(ROOT / "benchmarks/yardstick/raft/system.py")
@@ -27,8 +29,8 @@ CUT = {"away": ["partition"]}
 
 
 def spec_of(moves, **fields):
-    if "system" in fields and (reason := requirements.obstacle()):
-        pytest.skip(reason)
+    if "system" in fields:
+        needs.require("simulator")
     usual = {"env": "sim", "nodes": 3, "seed": 1, "workload": "append", "concurrency": 9}
     usual |= {"follow_leader": True, "time_limit": 300, "regression": isinstance(moves, list)}
     return resolve({**usual, "moves": moves, **fields})

@@ -15,7 +15,7 @@ from tests.whole_runs import LABRYS
 
 from labrys.control.systems import example
 
-pytestmark = pytest.mark.netns
+pytestmark = pytest.mark.integration(needs="netns")
 
 WATCH = """
 import select, socket, subprocess, sys

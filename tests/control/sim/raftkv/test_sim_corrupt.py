@@ -85,6 +85,7 @@ def test_nobody_is_hurt_whom_the_cluster_cannot_spare() -> None:
         assert f"{node} not recovered yet" in settled.plan["note"]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("plan", "within"),
     [

@@ -342,6 +342,7 @@ def test_releases_are_those_that_labrys_can_start(monkeypatch: pytest.MonkeyPatc
     assert Etcd.releases() == ["3.4.16", "3.5.0", "3.5.1", "3.5.9"]
 
 
+@pytest.mark.integration
 def test_release_runs_in_place_of_the_installed_program(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -64,6 +64,7 @@ def test_transactions_are_counted(transactions: str, size: int) -> None:
     assert count(transactions) == size
 
 
+@pytest.mark.integration
 def test_a_server_that_hangs_while_it_joins_is_started_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

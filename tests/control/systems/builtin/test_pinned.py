@@ -15,6 +15,8 @@ from labrys.control.systems.builtin._pinned import DIGESTS
 from labrys.control.systems.builtin.etcd import Etcd
 from labrys.control.systems.builtin.nats import Nats
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(autouse=True)
 def index(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

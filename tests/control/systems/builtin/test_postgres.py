@@ -297,7 +297,7 @@ say(json.dumps(said))
 """
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 def test_operations_on_a_real_server_which_is_killed_and_has_them_still(tmp_path: Path) -> None:
     needs_package_of("postgres")
     said = json.loads(run_inside(tmp_path, REAL))

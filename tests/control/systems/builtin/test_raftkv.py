@@ -86,6 +86,7 @@ def test_a_change_that_waits_for_new_members_is_replaced(
     assert asked == [("n1", "members")]
 
 
+@pytest.mark.integration
 def test_who_was_emptied_is_told_that_the_cluster_is_there_already(
     system: Saying, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -98,6 +99,7 @@ def test_who_was_emptied_is_told_that_the_cluster_is_there_already(
     assert not any("--existing" in flags for flags in started), "a new cluster has to begin"
 
 
+@pytest.mark.integration
 def test_all_data_is_lost_and_counted(system: Saying, tmp_path: Path) -> None:
     home = tmp_path / "homes" / "n1"
     (home / "data").mkdir(parents=True)
@@ -132,6 +134,7 @@ def test_who_is_behind_or_silent_may_not_know_of_a_removal(
     assert system.knows_removal("n1", ["n2"]) is knows
 
 
+@pytest.mark.integration
 def test_the_log_is_read_from_where_it_ended(system: Saying, tmp_path: Path) -> None:
     log = tmp_path / "nodes" / "n1" / "log"
     log.parent.mkdir(parents=True)

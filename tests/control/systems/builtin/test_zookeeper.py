@@ -78,6 +78,7 @@ def test_refusals_are_definite_and_lost_connections_are_not() -> None:
         client(set=[ConnectionLoss])[0].put("k", 1)
 
 
+@pytest.mark.integration
 def test_server_finds_its_number_on_an_empty_disk(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
