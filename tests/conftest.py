@@ -99,7 +99,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     if skipped := Counter(each.longrepr[2] for each in terminalreporter.getreports("skipped")):
         terminalreporter.section("skipped tests by reason")
         for reason, count in skipped.most_common():
-            terminalreporter.line(f"{count:7}  {reason.removeprefix('Skipped: ')}")
+            terminalreporter.line(f"{count:7}  {reason.partition(': ')[2]}")  # without "Skipped: "
 
 
 @pytest.hookimpl(tryfirst=True)

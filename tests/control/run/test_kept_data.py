@@ -59,6 +59,7 @@ def test_whole_files_are_kept_up_to_the_limit_and_the_others_are_named(env, tmp_
     assert (tmp_path / "data/n1/fits").read_bytes() == bytes(600_000)
 
 
+@pytest.mark.integration
 def test_only_what_the_run_changed_is_kept_with_its_mode(env, tmp_path):
     data, mine = Path(env.home("n2"), "data"), tmp_path / "settings"
     mine.write_text("a file of the user")

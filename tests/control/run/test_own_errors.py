@@ -87,9 +87,11 @@ IN_CLIENT_PROGRAM = ("below the user's client", "result of a client")
 WITH_FAULT = ("nemesis", "background fault")
 STORM = "[{at_s: 0.3, hold_s: 0.3, kind: restart-storm, options: {targets: [n1]}}]"
 
-SIM = pytest.param(("--env", "sim"), id="sim")
-NATIVE = pytest.param(("--env", "sim", "--native"), id="native")
-NETNS = pytest.param(("--env", "netns"), id="netns", marks=pytest.mark.netns)
+SIM = pytest.param(("--env", "sim"), id="sim", marks=pytest.mark.integration(needs="simulator"))
+NATIVE = pytest.param(
+    ("--env", "sim", "--native"), id="native", marks=pytest.mark.integration(needs="native")
+)
+NETNS = pytest.param(("--env", "netns"), id="netns", marks=pytest.mark.integration(needs="netns"))
 
 
 def run_stock(folder: Path, *flags: str, third_check="pass", plant="") -> tuple[WholeRun, str]:
@@ -123,10 +125,12 @@ def test_exception_in_any_stage_is_an_error(tmp_path, env, stage):
 
 
 @pytest.mark.parametrize("stage", IN_CLIENT_PROGRAM)
+@pytest.mark.integration(needs="native")
 def test_exception_in_the_native_client_program_is_an_error(tmp_path, stage):
     assert_is_error(*run_stock(tmp_path, *NATIVE.values[0], plant=planted(*STAGES[stage])))
 
 
+@pytest.mark.integration(needs="simulator")
 def test_exception_in_a_simulated_event_is_an_error_and_is_listed_once(tmp_path):
     plant = planted("control.sim.network", "BaseNetwork.latency_ns", 60)
     run, out = run_stock(tmp_path, "--env", "sim", plant=plant)
@@ -165,7 +169,7 @@ def test_failed_assertion_of_any_form_is_invalid(tmp_path, env, check):
     assert (run.process.returncode, run.results()["errors"]) == (1, []), out
 
 
-@pytest.mark.netns
+@pytest.mark.integration(needs="netns")
 def test_pytest_fail_in_a_worker_thread_is_invalid(tmp_path):
     check = "import pytest; pytest.fail('too few')"
     run, out = run_stock(tmp_path, "--env", "netns", third_check=check)

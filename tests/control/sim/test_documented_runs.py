@@ -18,7 +18,7 @@ COMMAND = r"(?m)^labrys (test .*--no-invariants --to-the-end.*)$"
 
 @pytest.mark.smoke
 def test_the_simulated_run_of_the_readme_is_valid(tmp_path: Path) -> None:
-    readme = Path(__file__).parents[3] / "README.md"
+    readme = ROOT / "README.md"
     (words,) = re.findall(r"(?m)^labrys (test .* --env sim)$", readme.read_text())
     command = [sys.executable, "-m", "labrys", *shlex.split(words)]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)

@@ -20,7 +20,10 @@ from labrys.control.environments.ssh.connection import Connection, connect
 from labrys.control.errors import MachineError
 
 SSHD = shutil.which("sshd", path=f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin")
-pytestmark = pytest.mark.skipif(SSHD is None, reason="no sshd (apt-get install openssh-server)")
+pytestmark = [
+    pytest.mark.integration,
+    pytest.mark.skipif(SSHD is None, reason="no sshd (apt-get install openssh-server)"),
+]
 
 
 class Sshd:
