@@ -77,6 +77,7 @@ def invalid_run(tmp_path_factory) -> Path:
         (("export", "{run}", "--format", "html"), 0),
     ],
 )
+@pytest.mark.integration
 def test_a_history_can_be_inspected_without_linux(invalid_run, words, code):
     done = like_macos(*(word.format(run=invalid_run) for word in words))
     assert done.returncode == code, done.stderr
@@ -91,6 +92,7 @@ def test_a_scratch_file_can_be_opened_again_without_proc(monkeypatch, tmp_path):
     assert [*tmp_path.iterdir()] == []
 
 
+@pytest.mark.integration
 def test_forbidden_namespaces_and_a_missing_compiler_are_named_together(monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setattr(shim, "compiler", lambda: None)

@@ -3,6 +3,8 @@
 import pytest
 from tests.whole_runs import WholeRun
 
+pytestmark = pytest.mark.integration(needs="simulator")
+
 SERVICE = """
 import http.client, os, sys, time
 from http.server import BaseHTTPRequestHandler, HTTPServer
