@@ -59,7 +59,13 @@ import os, sys
 file = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT, 0o644)
 os.pwrite(file, b"lost", 0)
 os.pwrite(os.open(sys.argv[1], os.O_RDWR | os.O_DSYNC), b"one,", 4096)
-os.pwritev(file, [b"two"], 8192, os.RWF_DSYNC)
+if hasattr(os, "RWF_DSYNC"):
+    os.pwritev(file, [b"two"], 8192, os.RWF_DSYNC)
+else:  # This Python was built for an older C library, as those of conda-forge are.
+    import ctypes
+    data, rwf_dsync = ctypes.create_string_buffer(b"two"), 2
+    vector = (ctypes.c_size_t * 2)(ctypes.addressof(data), 3)
+    assert ctypes.CDLL(None).pwritev2(file, vector, 1, ctypes.c_long(8192), rwf_dsync) == 3
 """
 
 

@@ -1,5 +1,6 @@
 """Which writes are durable, and which ones fit on a full disk: as on Linux, on both guests."""
 
+import os
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -102,6 +103,8 @@ def test_a_flush_of_a_write_or_a_range_covers_only_its_pages(node: Node) -> None
         "across": "pwrite(new(name, O_DSYNC), b'!B', PAGE - 1)",
         "whole": "fdatasync(file)",
     }
+    if not hasattr(os, "RWF_DSYNC"):  # This Python was built for an older C library.
+        del ways["rwf_dsync"], ways["rwf_sync"]
     node.machine.files.upload({f"data/{name}": b"-" * 3 * PAGE for name in ways})
     change = "file = new(name); [pwrite(file, b'ABC'[at:][:1], at * PAGE) for at in range(3)]"
     assert not node.run("\n".join(f"name = {n!r}; {change}; {way}" for n, way in ways.items()))

@@ -30,7 +30,8 @@ def negative_offsets():
 @case
 def vectors():
     file, parts = opened(), [bytearray(2), bytearray(3)]
-    yield os.writev(file, [b"ab", b"", b"c"]), os.pwritev(file, [b"d", b"e"], 2, os.RWF_DSYNC)
+    flags = getattr(os, "RWF_DSYNC", 0)  # A Python for an older C library has no flags.
+    yield os.writev(file, [b"ab", b"", b"c"]), os.pwritev(file, [b"d", b"e"], 2, flags)
     yield os.preadv(file, parts, 0), parts, os.readv(file, parts), parts
 
 
