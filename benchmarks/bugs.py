@@ -5,10 +5,10 @@
     python -m benchmarks.bugs --time 3600 --seeds 20       # an hour of it, first the easy part
     python -m benchmarks.bugs --hunts 0                    # only the table
 
-Each hunt is `labrys hunt --bug NAME --seeds 200` from another first seed, once as it is and once
-with `--no-invariants`; what the first one finds is shrunk. What is measured is kept in a file after
-every hunt, so it can be stopped at any time and continues where it was: also a hunt that found
-nothing in fewer seeds than are asked for now. The table is written to docs/bugs.md.
+Each hunt is `labrys hunt --bug NAME --seeds 200` from another first seed; what the first one finds
+is shrunk. What is measured is kept in a file after every hunt, so it can be stopped at any time and
+continues where it was: also a hunt that found nothing in fewer seeds than are asked for now. The
+table is written to docs/bugs.md.
 """
 
 import argparse
@@ -57,14 +57,14 @@ seed chooses the workload, nodes, faults, timing, load and sizes. No other flags
 that {_FLAGS}.
 """
 _COLUMNS = """\
-The table was measured at commit 529e4ad6. Hunts with `--no-invariants` did not use
-[small seeds](hunt-reference.md) at that commit, so they now find more bugs than the table shows.
+
+| Measurement | Commit of labrys |
+| --- | --- |
+| The table below | `529e4ad6` |
 
 - *Seeds*: the number of seeds until a run was invalid. *Over N* means that none of N seeds found
   the bug. For several hunts from different first seeds, this is the median, followed by the range.
 - *CPU s*: the CPU time of a hunt, in seconds.
-- *By clients alone*: the number of seeds with `--no-invariants`, which checks only the client
-  history, as for a black-box database.
 - *Seen by*: the checker that reported the bug. For `raft`, the violated invariant follows.
 - *Shrunk to*: the faults and client operations that remain after `labrys shrink`. The number in
   parentheses counts the operations on the failing key. An empty cell was not measured.
@@ -95,10 +95,10 @@ def main() -> None:
     if options.only:
         measured = {name: hunts for name, hunts in measured.items() if name not in wanted}
     end_s = math.inf if options.time is None else time.monotonic() + options.time
-    every = itertools.product(range(options.hunts), wanted, (True, False))
-    for number, name, invariants in itertools.takewhile(lambda _: time.monotonic() < end_s, every):
+    every = itertools.product(range(options.hunts), wanted)
+    for number, name in itertools.takewhile(lambda _: time.monotonic() < end_s, every):
         so_far = measured.setdefault(name, [])
-        if _continue(name, so_far, 1 + number * BETWEEN, options, invariants=invariants):
+        if _continue(name, so_far, 1 + number * BETWEEN, options):
             keep(measured)
             print(f"{name}: {so_far[-1]}", flush=True)
     for name in wanted if options.hunts and options.shrink_s > 0 else ():
@@ -114,19 +114,18 @@ def main() -> None:
 
 
 def _continue(
-    name: str, so_far: list[dict[str, Any]], first: int, options: argparse.Namespace, **how: bool
+    name: str, so_far: list[dict[str, Any]], first: int, options: argparse.Namespace
 ) -> bool:
     """Hunt for a bug from a seed on, behind the seeds that this hunt has tried already.
 
     Returns whether there was anything left to do.
     """
-    same = [each for each in _with(so_far, **how) if each["first"] == first]
+    same = [each for each in _with(so_far, invariants=True) if each["first"] == first]
     before = next((each for each in same if "cpu_s" in each), None)
     tried = before["seeds"] if before else 0
     if tried >= options.seeds or (before and before["needed"]):
         return False
-    more = () if how["invariants"] else ("--no-invariants",)
-    place = (options.seeds - tried, options.runs_dir, options.jobs, more)
+    place = (options.seeds - tried, options.runs_dir, options.jobs)
     done = hunt(name, first + tried, *place)[0] | {"first": first, "seeds": options.seeds}
     if before:
         done |= {field: before[field] + done[field] for field in ("cpu_s", "errors")}
@@ -135,7 +134,7 @@ def _continue(
     shrunk = [each["shrunk"] for each in same if "shrunk" in each]
     if shrunk:
         done["shrunk"] = shrunk[0]
-    so_far[:] = [each for each in so_far if each not in same] + [{**done, **how}]
+    so_far[:] = [each for each in so_far if each not in same] + [done]
     return True
 
 
@@ -151,7 +150,7 @@ def keep(measured: Mapping[str, Sequence[Mapping[str, Any]]], path: Path = RESUL
 
 
 def hunt(
-    name: str, first: int, seeds: int, runs_dir: Path, jobs: int, more: Sequence[str] = ()
+    name: str, first: int, seeds: int, runs_dir: Path, jobs: int
 ) -> tuple[dict[str, Any], Path | None]:
     """Hunt for a bug from a seed on: what there is to know of it, and the run that was found.
 
@@ -163,7 +162,6 @@ def hunt(
         command = [
             *("labrys", "hunt", "--bug", name, "--seeds", str(first + seeds - seed)),
             *FLAGS.get(name, ()),
-            *more,
             *("--seed", str(seed), "--jobs", str(jobs), "--json", "--runs-dir", str(runs_dir)),
         ]
         done = subprocess.run(
@@ -232,17 +230,14 @@ def page(measured: Mapping[str, Sequence[Mapping[str, Any]]]) -> Iterator[str]:
             "only the operations on that key are counted."
         )
     yield ""
-    yield (
-        "| subject | bug | what it does | seeds | CPU s | by clients alone | seen by | shrunk to |"
-    )
-    yield "| --- | --- | --- | --- | --- | --- | --- | --- |"
+    yield "| subject | bug | what it does | seeds | CPU s | seen by | shrunk to |"
+    yield "| --- | --- | --- | --- | --- | --- | --- |"
     for subject, bugs in SUBJECTS.items():
         for name, bug in bugs.items():
             hunts = _with(measured.get(name, ()), invariants=True)
-            alone = _with(measured.get(name, ()), invariants=False)
             yield (
                 f"| {subject} | `{name}` | {bug.description} | {_seeds(hunts)} | {_cost(hunts)} "
-                f"| {_seeds(alone)} | {_seers(hunts)} | {_shrunk(hunts)} |"
+                f"| {_seers(hunts)} | {_shrunk(hunts)} |"
             )
     yield "\n## How each bug works\n"
     for subject, bugs in SUBJECTS.items():
@@ -262,7 +257,7 @@ def _method(measured: Mapping[str, Sequence[Mapping[str, Any]]]) -> Iterator[str
     yield (
         f"`python -m benchmarks.bugs --hunts {max(counts)} --seeds {seeds}` measures the figures "
         f"and writes this page.\nIt runs {some}{_of(max(counts), 'hunt')} of at most {seeds} seeds "
-        "for each bug, both with and without invariants."
+        "for each bug."
     )
 
 

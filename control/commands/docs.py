@@ -10,6 +10,8 @@ from labrys.control.choices import check_choice
 
 _FOLDER: Final = Path(__file__).resolve().parents[2] / "docs"  # in a wheel as well
 _EXAMPLES: Final = "examples"
+_MERGED: Final = {"moves": "fault-timing", "record": "histories", "viewer": "report"}
+"""The names of former pages, and the pages that have their content."""
 
 
 @click.command()
@@ -32,6 +34,7 @@ def docs(page: str | None) -> None:
         return
     if page is not None:
         name = page.removesuffix(".md")
+        name = _MERGED.get(name, name)
         check_choice("page", name, pages, list_all=True)
         click.echo(pages[name].read_text(), nl=False)
         return

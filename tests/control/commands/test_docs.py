@@ -21,6 +21,14 @@ def test_pages_are_listed_and_printed():
     assert printed == (ROOT / "docs" / "faults.md").read_text()
 
 
+@pytest.mark.parametrize(
+    ("name", "heading"),
+    [("moves", "## Moves"), ("viewer", "## The viewer"), ("record.md", "## Record your own tests")],
+)
+def test_names_of_merged_pages_still_work(name, heading):
+    assert heading in CliRunner().invoke(cli, ["docs", name]).output
+
+
 def test_the_examples_that_pages_link_to_are_printed():
     pages = "".join(path.read_text() for path in all_pages().values())
     linked = {*re.findall(r"\]\((examples/[\w/]+\.\w+)\)", pages)}
