@@ -44,7 +44,7 @@ class Library(ctypes.CDLL):
 sys.addaudithook(hide_proc)
 os.stat, os.readlink, ctypes.CDLL = without_proc(os.stat), without_proc(os.readlink), Library
 for name in "sched_getaffinity sched_setaffinity memfd_create eventfd O_PATH getxattr".split():
-    delattr(os, name)
+    vars(os).pop(name, None)  # Some builds of Python lack it already.
 del select.epoll
 sys.platform = "darwin"
 from labrys.control.commands.cli import main
