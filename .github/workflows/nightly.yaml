@@ -116,10 +116,27 @@ jobs:
           sudo apt-get update
           sudo apt-get install --yes python3-venv make iptables iproute2 gcc libc6-dev
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: make .venv/stamp
-      # Without them their tests would be skipped, and the job green.
-      - run: .venv/bin/labrys doctor netns
+      - run: make tools
       - run: make nightly
+
+  restricted:
+    name: make test and make integration without user namespaces
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    env:
+      LABRYS_TESTS_WITHOUT: netns,simulator,native,simulated-containers
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Prerequisites of the README, and Ubuntu's default for user namespaces
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes python3-venv make iptables iproute2 gcc libc6-dev
+          sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=1
+      - run: make test
+      - run: make tools
+      - run: make integration
 
   hunt:
     name: hunts on the simulation

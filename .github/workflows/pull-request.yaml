@@ -14,7 +14,7 @@ concurrency:
 
 jobs:
   test:
-    name: make test
+    name: make test and make integration
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     steps:
@@ -27,24 +27,32 @@ jobs:
           sudo apt-get install --yes python3-venv make iptables iproute2 gcc libc6-dev
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: make test
+      - run: make tools
+      - run: make integration
 
-  pythons:
-    name: make quick, Python ${{ matrix.python }}
+  readme:
+    name: commands of the README and make test, Python ${{ matrix.python }}
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
-        # The oldest and the newest; the other jobs have the one between.
+        # The oldest and the newest; the other jobs have one in between.
         python: ["3.11", "3.15"]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          fetch-depth: 0 # The commands clone this checkout.
       - uses: actions/setup-python@83679a892e2d95755f2dac6acb0bfd1e9ac5d548 # v6.1.0
         with:
           python-version: ${{ matrix.python }}
-      - run: make quick PYTHON=python3
+      - name: Prerequisites of the README
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes make iptables iproute2 gcc libc6-dev
+          sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: python3 .ci/readme.py
 
   oldest:
     name: make quick, the oldest packages that pyproject.toml allows
