@@ -14,6 +14,7 @@ from labrys.control._debugging.moments import VIOLATION, Moments, Violation, sec
 from labrys.control._debugging.stack_summary import own_code_first
 from labrys.control._debugging.watched_replay import Replayed, Stop, replayed
 from labrys.control._messaging.journal import read_trace
+from labrys.control._secrets.masking import masked
 from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED, MachineError, UsageError
@@ -24,12 +25,13 @@ from labrys.control.report._diagram.rows import Focus, diagram_of
 from labrys.control.report.labels import one_line
 from labrys.control.run.replay import recorded_for
 from labrys.control.sim._inspection.debugging import Session
-from labrys.control.sim.base_environment import BaseEnvironment
+from labrys.control.sim.base_environment import LOG, BaseEnvironment
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.simulator import MS_NS, SECOND_NS
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, fetch_for
 from labrys.control.store._files.inspection import Inspection
+from labrys.control.store._files.masked import mask_file, remove_secret_files
 from labrys.control.store._files.trace import Trace
 from labrys.control.store.run_directory import RunDirectory, find_run, write_atomically
 from labrys.control.stored_file import detach
@@ -323,8 +325,10 @@ class _Halt:
             for name, machine in env.machines.items():
                 (fresh / name).mkdir(parents=True)
                 machine._copy_files(fresh / name / "home")
+                remove_secret_files(fresh / name / "home")
                 BaseEnvironment.collect_logs(env, name, fresh / name)
-            (fresh / _STACKS).write_text(_text(self.nodes))
+                mask_file(fresh / name / LOG)
+            (fresh / _STACKS).write_text(masked(_text(self.nodes)))
             shutil.rmtree(folder, ignore_errors=True)
             fresh.rename(folder)
         except OSError as error:

@@ -27,24 +27,30 @@ LABEL: Final = re.compile(r"\[masked:([^\]\s]+)\]")
 _VALUE: Final = r"""[^\s"'\\,;&<>(){}\[\]]+"""
 _QUOTE: Final = r"""\\?["']"""
 _PASSWORD: Final = r"(?:password|passwd|secret|api[_-]?key|(?:access|auth|api)[_-]token)"
-_BY_CONTEXT: Final = tuple(
-    re.compile(rf"({before})({_VALUE})(?![^\s\"'\\,;&<>)}}\]])", re.IGNORECASE)
-    for before in (
-        rf"authorization(?:{_QUOTE})?[:=,] ?b?(?:{_QUOTE})?(?:(?:basic|bearer|token) )?",
-        r"\bbearer ",
-        rf"{_PASSWORD}(?:=(?:{_QUOTE})?|{_QUOTE}: ?{_QUOTE})|[?&]token=|x-api-key: ",
-    )
+_AFTER: Final = rf"({_VALUE})(?![^\s\"'\\,;&<>)}}\]])"
+_BY_CONTEXT: Final = {
+    signs: re.compile(f"({before}){_AFTER}", re.IGNORECASE)
+    for signs, before in {
+        ("authorization",): rf"authorization(?:{_QUOTE}, ?|(?:{_QUOTE})?[:=] ?)(?:b?{_QUOTE})?"
+        r"(?:(?:basic|bearer|token) )?",
+        ("bearer ",): r"\bbearer ",
+        ("passw", "secret", "apikey", "api_key", "api-key", "_token", "-token", "token="): (
+            rf"{_PASSWORD}(?:=(?:{_QUOTE})?|(?:{_QUOTE})?: ?{_QUOTE})|[?&]token=|x-api-key: "
+        ),
+    }.items()
+}
+"""Patterns of what precedes a credential, by the words without which they cannot match."""
+_TOKEN_SIGNS: Final = (
+    *("ghp_", "gho_", "ghu_", "ghs_", "ghr_", "_pat_", "glpat-", "xox", "k_live_", "k_test_"),
+    *("akia", "eyj"),
 )
+_SIGNS: Final = ("://", "-----begin", *_TOKEN_SIGNS, *(sign for its in _BY_CONTEXT for sign in its))
 _PRIVATE_KEY: Final = re.compile(
-    r"(-----BEGIN [A-Z ]*PRIVATE KEY-----(?:\s|\\n)+)((?:[\w+/=]{16,}(?:\s|\\n)*)+)"
+    r"(-----BEGIN [A-Z ]*PRIVATE KEY-----(?:\s|\\n)+)([\w+/=]{16,}(?:(?:\r?\n|\\n)[\w+/=]+$|"
+    r"(?:\r?\n|\\n)[\w+/=]+(?=\r|\\n))*)",
+    re.MULTILINE,
 )
 _PLACEHOLDER: Final = re.compile(r"[$%{<*].*|.*\[masked:.*|pass(word)?", re.IGNORECASE)
-_SIGNS: Final = (
-    *("://", "authorization", "bearer ", "passw", "secret", "token", "apikey", "api_key"),
-    *("-----begin", "ghp_", "gho_", "ghu_", "ghs_", "ghr_", "_pat_", "glpat-", "xox", "k_live_"),
-    *("k_test_", "akia", "eyj", "api-key"),
-)  # fmt: skip
-"""Text without any of these has nothing that the patterns would find."""
 _HEAD_CHARS: Final = 6
 """How much of a known credential has to precede an ellipsis to be masked."""
 _LONG_HEAD_CHARS: Final = 16
@@ -52,18 +58,24 @@ _LONG_HEAD_CHARS: Final = 16
 
 _labels: dict[str, str] = {}
 """By each spelling of a known credential."""
+_public: set[str] = set()
+_examined: set[tuple[str, str]] = set()
 
 
 def learn(variables: Mapping[str, object]) -> None:
     """Mask the credentials among these variables or options from now on."""
-    for name, value in sorted(variables.items()):
-        for credential in credentials_in(name, value) if isinstance(value, str) else ():
+    given = {(name, value) for name, value in variables.items() if isinstance(value, str)}
+    for name, value in sorted(given - _examined):
+        _examined.add((name, value))
+        for credential in credentials_in(name, value):
             learn_value(name, credential)
 
 
 def learn_value(name: str, value: str) -> None:
     """Mask a credential from now on, unless it is so common that it could appear by chance."""
     if value in _labels or not is_distinctive(value) or MARK in value:
+        return
+    if any(value in text for text in _public):
         return
     name = re.sub(r"[^\w.-]", "_", name)
     for spelling in _spellings(value):
@@ -76,15 +88,44 @@ def learn_value(name: str, value: str) -> None:
 
 
 def keep_visible(text: str) -> None:
-    """Stop masking the values that are part of a public text, such as the path of the project."""
+    """Never mask a value that is part of this public text, such as the path of the project."""
+    _public.add(text)
     for value in [value for value in _labels if value in text]:
         del _labels[value]
         _known.cache_clear()
 
 
-def has_known(content: bytes) -> bool:
-    """Whether a file contains a known credential."""
-    return any(os.fsencode(value) in content for value in _labels)
+def labels_in(text: str) -> dict[str, str]:
+    """Return the known credentials of a text with their labels, for another process to `adopt`."""
+    found = (value for value in _labels if value in text)
+    return {each: _labels[each] for value in found for each in _spellings(value) if each in _labels}
+
+
+def adopt(labels: Mapping[str, str]) -> None:
+    """Use the labels of another process instead of those learned so far."""
+    _labels.clear()
+    _examined.clear()
+    _labels.update(labels)
+    _known.cache_clear()
+
+
+def is_known(value: str) -> bool:
+    """Whether a value is a known credential."""
+    return value in _labels
+
+
+def has_known(content: str | bytes) -> bool:
+    """Whether a text or a file contains a known credential."""
+    if isinstance(content, bytes):
+        return any(os.fsencode(value) in content for value in [*_labels])
+    return any(value in content for value in [*_labels])
+
+
+def with_labels(text: str) -> str:
+    """Return a text in which only the known credentials are masked."""
+    if not has_known(text):
+        return text
+    return _known().sub(lambda found: _labels.get(found[0], found[0]), text)
 
 
 def may_have_credential(text: str) -> bool:
@@ -92,7 +133,7 @@ def may_have_credential(text: str) -> bool:
     lower = text.lower()
     if any(sign in lower for sign in _SIGNS):
         return True
-    return any(value[:_HEAD_CHARS] in text for value in _labels)
+    return any(value[:_HEAD_CHARS] in text for value in [*_labels])
 
 
 def masked(text: str) -> str:
@@ -100,9 +141,12 @@ def masked(text: str) -> str:
     return Masker().text(text)
 
 
-def masked_data(data: Any) -> Any:
-    """Return JSON data without the credentials in its strings."""
-    return Masker().data(data)
+def masked_json(encoded: bytes) -> Any:
+    """Return decoded JSON without the credentials in its strings."""
+    import msgspec  # not at the top, so that `labrys --help` answers at once
+
+    data = msgspec.json.decode(encoded)
+    return with_strings(data, Masker().text) if may_have_credential(encoded.decode()) else data
 
 
 class Masker:
@@ -113,23 +157,22 @@ class Masker:
 
     def text(self, text: str) -> str:
         """Mask a message, in which a credential may have been cut short."""
-        return _without_heads(self.value(text)) if may_have_credential(text) else text
+        return self.value(_without_heads(with_labels(text))) if may_have_credential(text) else text
 
     def value(self, text: str) -> str:
         """Mask a string in a way that `restored` can undo."""
         if not may_have_credential(text):
             return text
-        text = _known().sub(lambda found: _labels.get(found[0], found[0]), text)
-        text = TOKEN.sub(lambda found: self._label(found[0]), text)
+        text = with_labels(text)
+        lower = text.lower()
+        if any(sign in lower for sign in _TOKEN_SIGNS):
+            text = TOKEN.sub(lambda found: self._label(found[0]), text)
         for pattern in (URL_PASSWORD, _PRIVATE_KEY):
             text = pattern.sub(self._second_group, text)
-        for pattern in _BY_CONTEXT:
-            text = pattern.sub(self._second_group_if_distinctive, text)
+        for signs, pattern in _BY_CONTEXT.items():
+            if any(sign in lower for sign in signs):
+                text = pattern.sub(self._second_group_if_distinctive, text)
         return text
-
-    def data(self, data: Any) -> Any:
-        """Mask the messages in JSON data."""
-        return with_strings(data, self.text)
 
     def restored(self, data: Any) -> Any:
         """Return JSON data with the credentials in place of their labels, if they are known."""

@@ -1,7 +1,8 @@
 """Standard streams that are always open, report what they cannot take, and print text as text.
 
 What a database logs or a client raises may hold anything: escape sequences that drive a terminal,
-or lines that a CI system obeys. All that labrys prints comes by here, where these are escaped.
+or lines that a CI system obeys. All that labrys prints comes by here, where these are escaped
+and credentials are masked.
 """
 
 import codecs
@@ -12,6 +13,9 @@ import re
 import sys
 from typing import Any, Final
 
+from labrys.control._secrets.masking import Masker
+
+_masker: Final = Masker()
 _STREAMS: Final = ((0, "stdin", "r"), (1, "stdout", "w"), (2, "stderr", "w"))
 _WORDS: Final = {1: "standard output", 2: "standard error"}
 
@@ -78,12 +82,12 @@ def _escape(found: re.Match[str]) -> str:
 
 class _Text(io.TextIOWrapper):
     def write(self, text: str, /) -> int:
-        super().write(disarmed(text, on_terminal=self.isatty()))
+        super().write(disarmed(_masker.text(text), on_terminal=self.isatty()))
         return len(text)
 
     def write_command(self, line: str) -> None:
         """Write a line that a CI system obeys."""
-        super().write(f"{line}\n")
+        super().write(f"{_masker.text(line)}\n")
 
 
 def _named(number: int, stream: io.TextIOWrapper) -> io.TextIOWrapper:
@@ -108,6 +112,9 @@ class _Raw(io.FileIO):
     def write(self, data: Any, /) -> int:
         rest = memoryview(data).cast("B")
         size = len(rest)
+        if bytes(rest[:2]) == b'{"':  # the output of --json does not come by way of `_Text`
+            text = _masker.text(bytes(rest).decode(errors="surrogateescape"))
+            rest = memoryview(text.encode(errors="surrogateescape"))
         try:
             while rest:
                 written = super().write(rest)

@@ -24,6 +24,7 @@ from labrys.checkers.kinds import LOST, MISSING
 from labrys.checkers.verdict import EXIT_CODES as EXIT_CODES
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.checkers.verdict import conclude_verdict as conclude_verdict
+from labrys.control._secrets import masking
 from labrys.control.errors import UsageError
 from labrys.control.forking import spread
 from labrys.control.judging._deadline import deadline, out_of_time
@@ -171,6 +172,8 @@ def _judge_whole(
     from labrys.control.judging._names import uniquely_named
     from labrys.control.judging._rules.facts import Facts
     from labrys.control.judging._rules.order import amended
+    from labrys.control.store._files.masked import restored
+    from labrys.control.systems.file_names import is_file
 
     spec = scenario.spec
     checkers = _of_scenario(scenario, main, is_scripted=is_scripted)
@@ -181,6 +184,8 @@ def _judge_whole(
     checkers += _of_whole_run(scenario, not_recovered, recorded, history, is_scripted=is_scripted)
     checkers = uniquely_named(checkers)
     if isinstance(history, History):
+        if is_file(spec.system) or is_file(spec.workload):  # their models may know a credential
+            history = restored(history, masking.Masker())
         results = _judge(checkers, history, evidence)
     else:
         from labrys.control.judging._large.long_run import judge_long, with_named
@@ -199,7 +204,13 @@ def _judge_whole(
         losses=losses,
         line_time=_line_time(evidence, started_at),
     )
-    return amended(results, facts)
+    return {name: _masked(result) for name, result in amended(results, facts).items()}
+
+
+def _masked(result: CheckResult) -> CheckResult:
+    if not masking.has_known(repr(result)):
+        return result
+    return msgspec.convert(masking.masked_json(msgspec.json.encode(result)), CheckResult)
 
 
 def _called_for(evidence: Evidence, checkers: Sequence[Checker]) -> list[Checker]:

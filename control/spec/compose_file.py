@@ -1,5 +1,6 @@
 """Which services of its compose files a test starts, and whether it can."""
 
+import os
 import shlex
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
@@ -7,7 +8,9 @@ from pathlib import Path
 from typing import Any
 
 from labrys.control._compose import contents
+from labrys.control._compose.mounts import bound_paths, unescaped
 from labrys.control._compose.project import Project, project_of
+from labrys.control._secrets import masking, sources
 from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.docker import compose
@@ -34,6 +37,7 @@ def cluster_of(spec: Spec) -> Cluster | None:
     if spec.attach or not files:
         return Cluster(entries, files[0].parent if files else None, None, ports)
     model = _started(files, entries, spec.without)
+    _learn_secrets(model)
     where = " with ".join(dict.fromkeys(map(str, files)))
     for name in model["services"]:
         is_node = name in _services_of(entries)
@@ -52,6 +56,21 @@ def cluster_of(spec: Spec) -> Cluster | None:
             "docker-compose)"
         )
     return Cluster(entries, files[0].parent, model, ports)
+
+
+def _learn_secrets(model: Model) -> None:
+    """Mask the credentials that the containers get."""
+    for service in model["services"].values():
+        variables = service.get("environment")
+        if isinstance(variables, Mapping):
+            masking.learn({name: unescaped(value) for name, value in variables.items()})
+        for path in bound_paths(service):
+            sources.learn_mounted(path)
+    for secret in (model.get("secrets") or {}).values():
+        if secret and "file" in secret:
+            sources.learn_file(Path(unescaped(secret["file"])))
+        elif secret and (name := secret.get("environment")) in os.environ:
+            masking.learn_value(name, os.environ[name])
 
 
 def _assert_no_protection_is_lost(files: Sequence[Path], model: Model, nodes: list[str]) -> None:

@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.control._secrets.masking import masked
 
 _OUTPUT_CHARS_MAX = 8192
 
@@ -95,8 +96,8 @@ def junit_xml(results: Mapping[str, Any], checkers: Mapping[str, CheckResult]) -
 
 
 def _text(value: object) -> str:
-    """Return `value` without the characters that XML 1.0 does not allow."""
+    """Return `value` without credentials and the characters that XML 1.0 does not allow."""
     return "".join(
         c if c in "\t\n" or " " <= c < "\ud800" or "\udfff" < c < "\ufffe" or c > "\uffff" else "�"
-        for c in str(value)
+        for c in masked(str(value))
     )

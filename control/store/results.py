@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from labrys.checkers.verdict import CheckResult, Verdict, conclude_verdict
+from labrys.control._secrets.masking import masked_json
 from labrys.control.store._earlier import migrated, migrated_outage
 
 if TYPE_CHECKING:
@@ -101,7 +102,7 @@ class Results(msgspec.Struct, frozen=True):
         )
 
     def as_dict(self) -> dict[str, Any]:
-        """Return the content of the file, as JSON values."""
-        content: dict[str, Any] = msgspec.json.decode(msgspec.json.encode(self))
+        """Return the content of the file, as JSON values without credentials."""
+        content: dict[str, Any] = masked_json(msgspec.json.encode(self))
         content["checkers"] = content.pop("checkers")  # the long part last
         return content

@@ -69,8 +69,8 @@ class OwnFiles(msgspec.Struct, frozen=True):
             more = len(self.secrets) - _SECRETS_NAMED_MAX
             names = ", ".join(self.secrets[:_SECRETS_NAMED_MAX]) + f" and {more} more" * (more > 0)
             yield (
-                "--cluster: the test needs these secrets, so the workers get them until the hunt "
-                f"ends: {names}"
+                "--cluster: the test needs these secret files and variables, so the workers get "
+                f"them until the hunt ends: {names}"
             )
         if self.withheld:
             names = some([*map(as_typed, self.withheld)])
@@ -107,6 +107,7 @@ def own_files(spec: Spec, runs_dir: Path) -> OwnFiles | None:
     files = {str(file): _read(file) for file in sizes}
     around = {str(folder) for file in sizes for folder in file.parents}
     secrets = [as_typed(str(file)) for file in sizes if is_secret(file, project)]
+    secrets += (f"${name}" for name in sorted(rehearsal.variables))
     return OwnFiles(
         tree=Tree(files, [*map(str, folders)], [*map(str, names)]),
         cwd=os.getcwd(),

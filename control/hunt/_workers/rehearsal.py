@@ -8,6 +8,8 @@ from typing import Any
 import msgspec
 
 from labrys.control._compose import contents
+from labrys.control._secrets import masking
+from labrys.control._secrets.variables import read_by_clients
 from labrys.control.hunt._search.first_run import first_spec
 from labrys.control.hunt._workers.own_errors import told_by_line
 from labrys.control.interruption import Interruption
@@ -34,6 +36,10 @@ class Rehearsal(msgspec.Struct, frozen=True):
     """The paths that it is known to have read or executed."""
     contents: Mapping[Hashable, Any]
     """What it has looked up for simulated containers."""
+    variables: dict[str, str]
+    """The environment variables that its clients have read."""
+    labels: dict[str, str]
+    """The labels that mask the credentials in all of this and in the spec, by their values."""
 
     def difference(self, wanted: "Rehearsal") -> str | None:
         """Say how this run on a worker differs from the run on the user's machine."""
@@ -49,6 +55,7 @@ class Rehearsal(msgspec.Struct, frozen=True):
 
 def rehearse(spec: Spec) -> Rehearsal:
     """Make the first run of a hunt in this process. Raises UsageError."""
+    read_by_clients.clear()
     generated = msgspec.structs.replace(spec, operations=None, regression=False)
     with temporary_folder("hunt") as folder, told_by_line():
         outcome = run_test(
@@ -73,6 +80,8 @@ def rehearse(spec: Spec) -> Rehearsal:
         tested=record,
         used=sorted({*recorded, *mapped, *_read_by_python()}),
         contents=dict(contents.known),
+        variables=dict(read_by_clients),
+        labels=masking.labels_in(repr((spec, contents.known, read_by_clients))),
     )
 
 

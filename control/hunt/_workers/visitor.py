@@ -18,12 +18,14 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from labrys.control._compose import contents, trees
+from labrys.control._secrets import masking
 from labrys.control.errors import LabrysError, MachineError
 from labrys.control.forking import Died, _Pipe, _Raised
 from labrys.control.hunt._workers import mounts
 from labrys.control.hunt._workers.own_files import OwnFiles
 from labrys.control.hunt._workers.rehearsal import rehearse
 from labrys.control.sim.own.requirements import isolated
+from labrys.control.spec._project import secret_options
 from labrys.control.spec.spec import Spec, fetch_for
 
 _R = TypeVar("_R")
@@ -132,6 +134,9 @@ def _move_in(
     os.chdir(own.cwd)
     contents.known.update(own.rehearsal.contents)
     trees.borrowed.update(lent)
+    os.environ.update(own.rehearsal.variables)
+    masking.adopt(own.rehearsal.labels)
+    secret_options.may_remember = False
     sys.path += [folder for folder in own.python_path if folder not in sys.path]
     os.environ["PATH"] = os.pathsep.join([*own.path, *os.get_exec_path()])
     # Only if necessary: `fetch` may compile a program that was sent, or needs tools.

@@ -11,6 +11,7 @@ from typing import Final
 
 import msgspec
 
+from labrys.control._secrets.masking import masked, masked_json
 from labrys.control.report._diagram.rows import Diagram
 from labrys.control.report.page import asset, csp_hash
 
@@ -22,8 +23,9 @@ def diagram_page(diagram: Diagram, *, title: str, command: str) -> str:
     script = _asset("diagram.js")
     style = "\n".join((asset("page.css"), asset("top.css"), _asset("diagram.css")))
     data = msgspec.json.encode({**msgspec.structs.asdict(diagram), "command": command})
+    data = msgspec.json.encode(masked_json(data))
     return Template(_asset("diagram.html")).substitute(
-        title=html.escape(title),
+        title=html.escape(masked(title)),
         script_hash=csp_hash(script),
         style_hash=csp_hash(style),
         script=script,

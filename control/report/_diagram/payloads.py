@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+from labrys.control._secrets.masking import masked
 from labrys.control.report._diagram import postgres, resp
 from labrys.control.report.labels import one_line
 from labrys.control.store._files.trace import Message
@@ -49,7 +50,9 @@ class Payloads:
         """Describe a message. Messages must be passed in the order in which they were sent."""
         own = message.words or self._described(message.data)
         text, is_handshake = Line(own) if own else self._recognized(message)
-        return Line(cut(one_line(text[: LINE_CHARS_MAX + 1])), is_handshake)
+        return Line(
+            cut(one_line(masked(text[:_READ_BYTES_MAX])[: LINE_CHARS_MAX + 1])), is_handshake
+        )
 
     def _recognized(self, message: Message) -> Line:
         data = message.data[:_READ_BYTES_MAX]
@@ -80,10 +83,11 @@ def whole(message: Message) -> str:
     """Return the beginning of a message with its size: text in lines, other bytes escaped."""
     if message.words:
         return ""
-    data = message.data[:WHOLE_BYTES_MAX]
+    readable = masked(message.data[:_READ_BYTES_MAX].decode(errors="surrogateescape"))
+    data = readable.encode(errors="surrogateescape")[:WHOLE_BYTES_MAX]
     size = f"{message.size_bytes} bytes"
-    if len(data) < message.size_bytes:
-        size = f"the first {len(data)} of {size}"
+    if (shown_bytes := min(len(message.data), WHOLE_BYTES_MAX)) < message.size_bytes:
+        size = f"the first {shown_bytes} of {size}"
     if (text := _text(data)) is None:
         return f"{size}\n{repr(data)[2:-1][: 2 * WHOLE_BYTES_MAX]}"
     return "\n".join([size, *(one_line(line.removesuffix("\r")) for line in text.split("\n"))])

@@ -13,6 +13,7 @@ import msgspec
 
 from labrys.control._messaging.first_requests import send_first_requests
 from labrys.control._own_errors.watch import ErrorWatch
+from labrys.control._secrets.sources import learn_files
 from labrys.control.clients.guarded import assert_has
 from labrys.control.environments.base import on_nodes
 from labrys.control.heal.leftovers import remove_leftovers
@@ -22,10 +23,12 @@ from labrys.control.run._deployment.probing import HarmedError, accepted_by_syst
 from labrys.control.run._deployment.recovery import Recovery
 from labrys.control.run._diagnostics.data import DataCopies
 from labrys.control.run._diagnostics.leaders import LeaderWatch
-from labrys.control.run._diagnostics.tested import record_tested
+from labrys.control.run._diagnostics.tested import files_read_by, record_tested
 from labrys.control.run.stage import make_stage
+from labrys.control.spec._project.secret_options import with_secrets
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, stream
+from labrys.control.store._files.masked import mask_logs
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems._roles.stack import Stack
 from labrys.control.systems.own_file import _unused_command, place_of
@@ -54,6 +57,7 @@ class Deployment:
         """
         seed = scenario.spec.seed
         assert seed is not None, "only a resolved spec can be run"
+        with_secrets(scenario.spec)  # this process may not be the one that resolved it
         self.scenario = scenario
         self._directory = directory
         self._say = say
@@ -86,6 +90,7 @@ class Deployment:
         env.provision()
         self.has_nodes = True
         system.install_all()
+        learn_files(sorted(files_read_by(system)))
         self.nemesis.setup()
         system.environ = {node: self.nemesis.environ(node) for node in env.nodes}
         self.started_ns = self.stage.clock_ns()
@@ -183,6 +188,8 @@ class Deployment:
         with step("internal error"):
             self._own_errors.stop()
         self._ledger.close()
+        with step("mask the logs"):
+            mask_logs(self._directory.path)
 
     def _address(self, node: str) -> str:
         try:

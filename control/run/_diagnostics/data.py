@@ -5,7 +5,6 @@ of size and time, and only an invalid one writes them. Runs are uploaded and pas
 neither secrets nor the user's files that the run has not changed.
 """
 
-import filecmp
 import os
 import shutil
 import stat
@@ -157,20 +156,11 @@ def _simulated(
         raise ClusterError(f"{folder}: a symbolic link points outside the node's files")
     if not real.exists():
         raise ClusterError(f"{folder}: No such file or directory")
-    first_contents = machine.first_contents() if hasattr(machine, "first_contents") else {}
+    is_unchanged = getattr(machine, "is_unchanged", lambda file: False)  # only in a container
     return (
-        file._replace(read=UNCHANGED) if _is_unchanged(real / file.path, first_contents) else file
+        file._replace(read=UNCHANGED) if is_unchanged(real / file.path) else file
         for file in files_in(real, until_s)
     )
-
-
-def _is_unchanged(file: Path, first_contents: dict[Path, Path]) -> bool:
-    """Whether a file of a volume is as it was in the folder or image that the volume began with."""
-    for volume, source in first_contents.items():
-        if file.is_relative_to(volume) and not file.is_symlink():
-            with suppress(OSError):  # the run has created it
-                return filecmp.cmp(file, source / file.relative_to(volume), shallow=False)
-    return False
 
 
 def _has_own_disk(system: ProcessSystem, node: str, folder: str) -> bool:

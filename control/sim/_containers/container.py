@@ -1,6 +1,8 @@
 """A simulated machine that runs one container, and restarts it by its policy."""
 
+import filecmp
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, Protocol
@@ -94,9 +96,20 @@ class ContainerMachine(OwnMachine):
         ports = self.sockets._listeners.by_port.values() if self.sockets else ()
         return any("0.0.0.0" in links.values() for links in ports)
 
-    def first_contents(self) -> dict[Path, Path]:
-        """See `Layer`."""
-        return self._layer.first_contents() if self.is_created else {}
+    def is_unchanged(self, file: Path) -> bool:
+        """Whether a file of a volume is as in the folder or image that the volume began with."""
+        for volume, source in self._layer.first_contents.items() if self.is_created else ():
+            if file.is_relative_to(volume) and not file.is_symlink():
+                with suppress(OSError):  # the run has created it
+                    return filecmp.cmp(file, source / file.relative_to(volume), shallow=False)
+        return False
+
+    def _copy_files(self, into: Path) -> None:
+        """See `BaseMachine`; without the user's files that the run has not changed."""
+        super()._copy_files(into)
+        for copy in [*into.rglob("*")]:
+            if self.is_unchanged(self.home.resolve() / copy.relative_to(into)):
+                copy.unlink()
 
     def start_container(self) -> None:
         """Start it as `docker start` does, unless it is running."""

@@ -7,6 +7,7 @@ import re
 import shutil
 import sys
 from collections.abc import Iterator, Mapping
+from functools import cached_property
 from pathlib import Path
 from typing import Final
 
@@ -50,8 +51,9 @@ class Layer:
         targets = [each.target for each in mounts if self._volumes[each.key].parent == folder]
         return [*dict.fromkeys([*targets, *(trees.within(self._image, at) for at in targets)])]
 
+    @cached_property
     def first_contents(self) -> dict[Path, Path]:
-        """Return the folder that each volume began as a copy of, by the place of the volume."""
+        """The folder that each volume began as a copy of, by the place of the volume."""
         volumes = (each for each in self._service.mounts if isinstance(each, Volume))
         sources = {self._volumes[each.key].resolve(): self._first_content(each) for each in volumes}
         return {place: source for place, source in sources.items() if source is not None}

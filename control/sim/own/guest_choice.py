@@ -72,10 +72,17 @@ class Guests:
         else:
             self._start_on_guest(machine, [program], {})
 
-    def start_with_children(self, machine: OwnMachine, program: str, child: Sequence[str]) -> None:
-        """The same, for clients that start the command `child`."""
+    def start_with_children(
+        self,
+        machine: OwnMachine,
+        program: str,
+        child: Sequence[str],
+        _variables: Mapping[str, str] = {},
+    ) -> None:
+        """The same, for clients that start the command `child`, which inherits `_variables`."""
         native = self._working("client_command")
-        native.start_python(machine, ["-I", "-B", program], {"PATH": native.path_for(child)})
+        environ = {"PATH": native.path_for(child), **_variables}
+        native.start_python(machine, ["-I", "-B", program], environ)
 
     def _start_on_guest(
         self, machine: OwnMachine, args: Sequence[str], environ: Mapping[str, str]

@@ -1,0 +1,64 @@
+"""Finds the credentials that are to be masked: in the environment, and in the project's files."""
+
+import os
+import re
+from collections.abc import Iterable
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+from labrys.control._secrets import env_file, masking
+from labrys.control._secrets.files import has_secret_name, is_private_key
+
+_BYTES_MAX: Final = 64 << 10
+_FILES_MAX: Final = 2000
+"""How many files of a mounted folder are looked at, those near its top first."""
+_SKIPPED: Final = frozenset({".git", ".venv", "node_modules", "site-packages", "runs"})
+_JSON_FIELD: Final = re.compile(r'"([\w.-]+)"\s*:\s*"([^"\\]+)"')
+_KEY_LINE: Final = re.compile(r"[A-Za-z0-9+/=]{20,}")
+
+
+def learn_environment(*folders: Path) -> None:
+    """Learn the environment variables, and the `.env` files here and in these folders."""
+    with suppress(OSError):  # the current directory was removed
+        masking.keep_visible(os.getcwd())
+    masking.learn(os.environ)
+    for folder in dict.fromkeys((Path(), *folders)):
+        masking.learn(env_file.read(folder / ".env"))
+
+
+def learn_files(files: Iterable[str | Path]) -> None:
+    """Learn the contents of those files that have secret names."""
+    for file in map(Path, files):
+        if has_secret_name(file.name) or has_secret_name(file.parent.name):
+            learn_file(file)
+
+
+def learn_file(file: Path) -> None:
+    """Learn a private key, a file with a single secret, or the credentials among settings."""
+    try:
+        if not file.is_file() or file.stat().st_size > _BYTES_MAX or file.suffix == ".py":
+            return
+        content = file.read_bytes()
+    except OSError:
+        return
+    text = content.decode(errors="replace").strip()
+    settings = env_file.read(file) | dict(_JSON_FIELD.findall(text))
+    masking.learn(settings)
+    if is_private_key(content):
+        for line in _KEY_LINE.findall(text.replace("\\n", "\n")):
+            masking.learn_value(file.name, line)
+    elif len(text.split()) == 1 and not any(value.strip("=") for value in settings.values()):
+        masking.learn_value(file.name, text)
+
+
+@cache
+def learn_mounted(path: str) -> None:
+    """Learn the secret files that a container gets from a file or folder of this machine."""
+    found = [Path(path)]
+    for each in found:  # which grows
+        if each.name not in _SKIPPED and len(found) < _FILES_MAX and not each.is_symlink():
+            with suppress(OSError):  # it is a file, or another user's
+                found += sorted(each.iterdir())
+    learn_files(found)
