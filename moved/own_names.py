@@ -6,7 +6,8 @@ meanings: the user's code finds its own member, and the code of labrys finds wha
 have inherited without it. A class without such a name is not changed, and pays nothing.
 
 A private name is always the user's own. A public one is meant for labrys if it has the shape of the
-inherited member: the same kind of method with the same arguments, or a value of the declared type.
+inherited member: the same kind of method or a static method, with the same arguments, or a value of
+the declared type.
 """
 
 import functools
@@ -132,6 +133,9 @@ class _Guard:
         meant = vars(self.base).get(name)
         if isinstance(meant, MemberDescriptorType):  # a field of a Struct that holds a function
             return isinstance(member, FunctionType) and _takes_field(member, self.base, name)
+        if isinstance(member, staticmethod) and isinstance(meant, FunctionType | classmethod):
+            function = meant.__func__ if isinstance(meant, classmethod) else meant
+            return _takes(member.__func__, functools.partial(function, None))
         if isinstance(meant, FunctionType):
             return isinstance(member, FunctionType) and _takes(member, meant)
         if isinstance(meant, classmethod):

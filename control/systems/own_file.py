@@ -338,11 +338,11 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
                 continue
             if name == "client_command" and not has_command:
                 continue
-            problem = _misfit(name, found, meant)
+            problem = _misfit(name, found, meant, is_static=_is_static(system, name))
             if problem:
                 raise wrong(name, problem)
     for name, _ in inspect.getmembers(ProcessSystem, inspect.ismethod):
-        if not inspect.ismethod(getattr(system, name)):
+        if not (inspect.ismethod(getattr(system, name)) or _is_static(system, name)):
             raise wrong(name, f"{name} must be a class method; write @classmethod above it")
     for name, value, fits, told in (
         ("offers", system.offers, is_words(system.offers), "a set of names, e.g. {'get', 'put'}"),
@@ -465,20 +465,24 @@ def _assert_fault(fault: type[Fault], path: Path, lines: _Lines) -> None:
             raise UsageError(f"{_shown(path)}:{line}: {fault.__name__}: {problem}")
 
 
-def _misfit(name: str, found: object, meant: Any) -> str | None:
+def _is_static(system: type, name: str) -> bool:
+    return isinstance(inspect.getattr_static(system, name, None), staticmethod)
+
+
+def _misfit(name: str, found: object, meant: Any, *, is_static: bool = False) -> str | None:
     """Return why a method cannot be called like `meant`, or None."""
     if not inspect.isfunction(found):
         return f"{name} must be a method, not {found!r:.100}"
     if inspect.iscoroutinefunction(found) or inspect.isgeneratorfunction(found):
         return f"{name} must be a plain method, without async or yield"
     wanted = inspect.signature(meant)
-    params = wanted.parameters.values()
+    params = [*wanted.parameters.values()][1 if is_static else 0 :]
     plain = [p for p in params if p.kind is p.POSITIONAL_OR_KEYWORD]
     named = {p.name: None for p in params if p.kind is p.KEYWORD_ONLY}
     try:
         inspect.signature(found).bind(*[None] * len(plain), **named)
     except TypeError as error:
-        return f"{name} is called as {name}({', '.join(wanted.parameters)}): {error}"
+        return f"{name} is called as {name}({', '.join(p.name for p in params)}): {error}"
     return None
 
 

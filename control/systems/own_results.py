@@ -64,8 +64,8 @@ def check_results(system: type[ProcessSystem], place: Callable[[str], str]) -> N
             continue
         method = vars(system).get(name)
         who = f"{place(name)}: {name}"
-        if isinstance(method, classmethod):
-            setattr(system, name, classmethod(_checked(method.__func__, wanted, who)))
+        if isinstance(method, classmethod | staticmethod):
+            setattr(system, name, type(method)(_checked(method.__func__, wanted, who)))
         elif callable(method):
             setattr(system, name, _checked(method, wanted, who))
     judges = system.checkers()

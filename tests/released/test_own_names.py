@@ -194,6 +194,8 @@ class Db(ProcessSystem):
         ("aims", "aims = classmethod(lambda cls: ['fast'])"),
         ("keeps_data_mib", "keeps_data_mib = 'all'"),
         ("events", "events = []"),
+        ("events", "events = staticmethod(lambda first, last: [])"),
+        ("probes", "probes = staticmethod(lambda: {'ready': 1})"),
     ],
 )
 def test_a_member_that_nothing_uses_is_accepted_and_named(name, member, tmp_path):
@@ -217,6 +219,28 @@ def test_a_setting_in_another_form_that_a_release_took_is_still_used(name, value
     (tmp_path / "db.py").write_text(f"import re\n{HEAD}    {name} = {value}\n")
     found = find_system(str(tmp_path / "db.py"))
     assert seen_by_labrys(found, name) is getattr(found, name)
+    assert _unused_command(found) is None
+
+
+@pytest.mark.parametrize(
+    ("name", "function", "call", "expected"),
+    [
+        ("events", "lambda line: {'term': int(line)}", "found.events('7')", {"term": 7}),
+        (
+            "transaction_level",
+            "lambda _: 'serializable'",
+            "found.transaction_level({})",
+            "serializable",
+        ),
+        ("data_dir", "lambda node: '/' + node", "found(None).data_dir('n1')", "/n1"),
+        ("docker_options", "lambda node: [node]", "found(None).docker_options('n1')", ["n1"]),
+    ],
+)
+def test_a_static_method_is_a_hook(name, function, call, expected, tmp_path):
+    (tmp_path / "db.py").write_text(f"{HEAD}    {name} = staticmethod({function})\n")
+    found = find_system(str(tmp_path / "db.py"))
+    assert in_labrys(call, found=found) == expected
+    assert in_labrys("found._has_events()", found=found) == (name == "events")
     assert _unused_command(found) is None
 
 
