@@ -67,15 +67,50 @@ def test_a_refused_read_is_not_a_read_even_beside_a_write_that_succeeds():
 def test_a_node_that_never_serves_needs_a_declaration(is_asked):
     run = Played().op("write", "n1")
     for _ in range(10):
-        run.op("read", "n2", error="not-leader")
+        run.op("read", "n2", error="unavailable")
     run.heal().op("read", "n1")
     if is_asked:
-        run.op("read", "n2", error="not-leader")
+        run.op("read", "n2", error="unavailable")
     assert missing(evidence(run)) == ["nodes"]
     assert "followers_refuse = True" in evidence(run).hint
     assert missing(evidence(run, Declared(followers_refuse=True))) == []
     earlier = recorded_in({}, has_ended=True)
     assert missing(evidence(run, **earlier._asdict())) == []
+
+
+def refused_by_n2(error, at_last=None):
+    """Return a run in which n1 serves, and n2 refuses everything."""
+    run = Played().op("write", "n1")
+    for _ in range(10):
+        run.op("read", "n2", error=error)
+    return run.heal().op("read", "n1").op("read", "n2", error=at_last or error)
+
+
+@pytest.mark.parametrize(
+    "error",
+    ["not-leader", "NotPrimary", "standby", "MOVED", "http-421", ["refused", "not the leader"]],
+)
+def test_a_node_that_refers_its_clients_to_the_leader_needs_no_declaration(error):
+    result = evidence(refused_by_n2(error))
+    assert (missing(result), result.data["nodes"]["refusing"]) == ([], ["n2"])
+
+
+@pytest.mark.parametrize("error", ["no-leader", "timeout", "http-500", "backup-failed", "removed"])
+def test_a_node_that_ends_with_another_error_is_not_a_follower(error):
+    assert missing(evidence(refused_by_n2(error))) == ["nodes"]
+    assert missing(evidence(refused_by_n2("not-leader", at_last=error))) == ["nodes"]
+
+
+def test_a_follower_has_to_serve_if_another_follower_does():
+    result = evidence(refused_by_n2("not-leader").op("read", "n3"))
+    assert (missing(result), result.data["nodes"]["never_served"]) == (["nodes"], ["n2"])
+
+
+def test_nodes_that_served_before_a_fault_may_not_refuse_as_followers_afterwards():
+    run = Played().op("write", "n1").op("write", "n2").fault("kill", ["n2"], 1, 2)
+    run.now = 3 * 10**9
+    result = evidence(run.heal().op("read", "n1").op("read", "n2", error="not-leader"))
+    assert (missing(result), result.data["nodes"]["silent"]) == (["nodes"], ["n2"])
 
 
 def rewritten(*errors_at_first):

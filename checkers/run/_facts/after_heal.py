@@ -2,10 +2,12 @@
 
 A node may refuse by design, as a follower does that serves nobody. Its error is known from the time
 before the first fault: some node gave it without any success. A broken node looks the same, so a
-node that never serves anything is accepted only if the system declares that its followers refuse.
-A node that serves reads needs no declaration to refuse writes.
+node that never serves anything is accepted only if the system declares that its followers refuse,
+or if its error says that it is not the leader and exactly one other node serves. A node that serves
+reads needs no declaration to refuse writes.
 """
 
+import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final, NamedTuple
@@ -16,11 +18,19 @@ from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import FINAL, FOREVER, MAIN, Operation
 from labrys.checkers.op import Op
 from labrys.checkers.run.answers import WRONG_ANSWER
-from labrys.checkers.run.errors import _example, _is_mistake, error_code, was_answered
+from labrys.checkers.run.errors import _example, _is_mistake, _message, error_code, was_answered
 from labrys.checkers.text import json_text
 
 _FAILURES_MIN: Final = 10
 """A node that was not asked after the heal is judged only after this number of failures."""
+_NOT_LEADER: Final = r"(not|non)[-_ ]?((the|a)[-_ ])?(leader|primary|master|active)"
+FOLLOWER_CODE: Final = re.compile(
+    rf"{_NOT_LEADER}|follower|stand.?by|secondary|passive|redirect|wrong.?(leader|node|server)"
+    r"|^(is.)?(backup|replica|moved|(http.)?(307|308|421))$",
+    re.IGNORECASE,
+)
+"""Matches the error codes that refer a client to another node. "No leader" is not one of them."""
+_FOLLOWER_MESSAGE: Final = re.compile(_NOT_LEADER, re.IGNORECASE)
 
 
 class Declared(NamedTuple):
@@ -30,6 +40,16 @@ class Declared(NamedTuple):
     harmless_errors: Collection[str] = ()
     promise: Promise | None = None
     """The promise of its marked client, whose refusals are checked like other responses."""
+    errors_identify_followers: bool = True
+    """Whether an error such as `not-leader` can stand in for `followers_refuse`."""
+    requires_readable_responses: bool = True
+    """Whether a response that the client could not read makes the run unknown."""
+
+
+def _refers_to_leader(completion: Op) -> bool:
+    """Whether an error says that the node is a follower, rather than that it is broken."""
+    code, message = error_code(completion), _message(completion)
+    return bool(FOLLOWER_CODE.search(code) or _FOLLOWER_MESSAGE.search(message))
 
 
 def _target_of(op: Op) -> str | None:
@@ -129,6 +149,9 @@ class AfterHeal:
         """A scripted test need not have asked every node before its first fault."""
         self._is_scripted = is_scripted
         self._followers_refuse = declared.followers_refuse
+        self._errors_identify_followers = declared.errors_identify_followers
+        self._refers_to_leader: dict[str, bool] = {}
+        """By node: whether its last error, outside the faults, said that it is a follower."""
         # A client that a fault has hit may have left a lock held.
         self._harmless = {"held", *declared.harmless_errors}
         self._is_read = is_read
@@ -191,6 +214,8 @@ class AfterHeal:
             self._failed_in_main[node] += 1
             if invoke.f in self._worked:
                 self._outage.add(error_code(completion))
+            if is_at_first:
+                self._refers_to_leader[node] = _refers_to_leader(completion)
         if invoke.f == "cas":
             self._see_cas(node, operation)
         # A read-only replica may report a mismatch, or that a queue is empty.
@@ -217,6 +242,7 @@ class AfterHeal:
             self.answering.add(node)
         else:
             self._failed.setdefault(node, _Failures()).add(operation, completion)
+            self._refers_to_leader[node] = _refers_to_leader(completion)
 
     def _see_final_write(self, operation: Operation) -> None:
         self._rereads = _Reads(self._is_read)  # the reads after the last write count
@@ -258,7 +284,16 @@ class AfterHeal:
             return []
         often = (node for node, count in self._failed_in_main.items() if count >= _FAILURES_MIN)
         refusing = {*self._failed, *self._of_all.refusals_at_first.keys() & often}
-        return sorted(refusing - self._of_all.serving - self.answering)
+        return sorted(refusing - self._of_all.serving - self.answering - self._evident_followers())
+
+    def _evident_followers(self) -> set[str]:
+        """Return the nodes that refer their clients to the only node that serves.
+
+        If several nodes serve, followers evidently can, and one that refuses is broken.
+        """
+        if not self._errors_identify_followers or len(self.answering) != 1:
+            return set()
+        return {node for node, refers in self._refers_to_leader.items() if refers}
 
     def _like_followers(self) -> list[str]:
         usual = self._of_all.usual_refusals()
@@ -266,12 +301,13 @@ class AfterHeal:
         if self._followers_refuse and (self._is_scripted or saw_too_little):
             seen = _codes(self._failed.values())
             usual |= {code for code in seen if not ("timeout" in code.lower() or _is_mistake(code))}
+        evident = self._evident_followers() if saw_too_little else set()
         return sorted(
             node
             for node, failures in self._failed.items()
             if self.answering
             and node not in self.answering
-            and not usual.isdisjoint(failures.codes)
+            and (node in evident or not usual.isdisjoint(failures.codes))
         )
 
     def silent(self) -> dict[str, Operation]:

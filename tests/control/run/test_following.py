@@ -164,15 +164,17 @@ def test_a_simulated_client_that_finds_the_leader_itself_names_it(tmp_path: Path
 
 
 @pytest.mark.parametrize("follows", [True, False])
-@pytest.mark.parametrize(("declares", "verdict"), [(True, "valid"), (False, "unknown")])
+@pytest.mark.parametrize(
+    ("declares", "error", "verdict"),
+    [(True, "not-leader", "valid"), (False, "not-leader", "valid"), (False, "busy", "unknown")],
+)
 def test_the_final_reads_of_a_single_client_reach_the_leader(
-    tmp_path: Path, verdict: str, *, follows: bool, declares: bool
+    tmp_path: Path, error: str, verdict: str, *, follows: bool, declares: bool
 ) -> None:
     """A regression test need not show how followers refuse, if the system declares that they do."""
     system = tmp_path / "db.py"
-    system.write_text(
-        Path(LEADER_ONLY).read_text().replace("refuse = True", f"refuse = {declares}")
-    )
+    text = Path(LEADER_ONLY).read_text().replace("not-leader", error)
+    system.write_text(text.replace("refuse = True", f"refuse = {declares}"))
     write = {"at_s": 0.1, "worker": 0, "f": "write", "key": "k0", "value": 1}
     listed = {
         "operations": [write, write | {"at_s": 0.3, "value": 2}],

@@ -66,8 +66,11 @@ def test_what_the_test_itself_did_not_look_at_is_found(store, capsys, flaw, expe
     assert outcome(cluster, capsys) == expected
 
 
-def test_followers_that_the_test_never_asked_may_refuse(tmp_path, capsys):
-    system = str(TESTS / "control/run/leader_only.py")
+@pytest.mark.parametrize("declares", [True, False])
+def test_followers_that_the_test_never_asked_may_refuse(tmp_path, capsys, declares):
+    text = (TESTS / "control/run/leader_only.py").read_text()
+    (tmp_path / "db.py").write_text(text.replace("refuse = True", f"refuse = {declares}"))
+    system = str(tmp_path / "db.py")
     with labrys.cluster(system=system, env="sim", seed=1, runs_dir=tmp_path) as cluster:
         cluster.client("n2").put("x", 1)
         cluster.restart("n2")
@@ -77,17 +80,17 @@ def test_followers_that_the_test_never_asked_may_refuse(tmp_path, capsys):
 
 
 @pytest.mark.parametrize(
-    ("change", "words"),
+    ("error", "declares", "words"),
     [
-        (("not-leader", "timeout"), "n1, n3 answered nothing after the heal"),
-        (("refuse = True", "refuse = False"), "n1, n3 served nothing in the whole run"),
+        ("timeout", True, "n1, n3 answered nothing after the heal"),
+        ("unavailable", False, "n1, n3 served nothing in the whole run"),
     ],
 )
 def test_a_node_that_times_out_or_refuses_undeclared_is_no_follower(
-    tmp_path, capsys, change, words
+    tmp_path, capsys, error, declares, words
 ):
-    text = (TESTS / "control/run/leader_only.py").read_text().replace(*change)
-    (tmp_path / "db.py").write_text(text)
+    text = (TESTS / "control/run/leader_only.py").read_text().replace("not-leader", error)
+    (tmp_path / "db.py").write_text(text.replace("refuse = True", f"refuse = {declares}"))
     fields = {"system": str(tmp_path / "db.py"), "env": "sim", "seed": 1}
     with labrys.cluster(**fields, runs_dir=tmp_path) as cluster:
         cluster.client("n2").put("x", 1)
