@@ -24,6 +24,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History, Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.proof import ended
+from labrys.checkers.run._facts.calm import FAILED_REQUEST, Calm
 from labrys.checkers.run.errors import FAILED_ASSERT as FAILED_ASSERT
 from labrys.checkers.run.errors import _message, error_code
 from labrys.checkers.run.measure import Measure, Measuring
@@ -44,6 +45,7 @@ _HINT: Final = (
     "an assertion has to hold during faults too; if it only checks the connection or a status "
     "code, raise IndefiniteError instead"
 )
+_TO_IGNORE: Final = f', or set harmless_errors = ["{FAILED_ASSERT}"] to ignore failed assertions'
 _OF_TRANSPORT: Final = re.compile(r"status_code|returncode|\.(status|ok)\b|connect")
 """Matches an assertion that may be about a request, and not about the service's data."""
 
@@ -78,18 +80,23 @@ class Assertions(Measuring):
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """See `Measuring`."""
-        return _Failures() if self._promise is None else _FailedPromises(self._promise)
+        calm = Calm(evidence.faults)
+        return _Failures(calm) if self._promise is None else _FailedPromises(calm, self._promise)
 
 
 class _Failures:
-    def __init__(self) -> None:
+    def __init__(self, calm: Calm) -> None:
+        self._calm = calm
         self._counts: Counter[str] = Counter()
         self._first: dict[str, Finding] = {}
         """By source line."""
 
     def see(self, operation: Operation, phase: str) -> None:
         end = operation.completion
-        if end is None or not is_failed_assert(end):
+        is_undisturbed = self._calm.is_undisturbed(operation, phase)
+        if end is None or end.error is None:
+            return
+        if not (is_failed_assert(end) or (is_undisturbed and error_code(end) == FAILED_REQUEST)):
             return
         line, words = _line_and_words(end)
         if line not in self._first:
@@ -119,7 +126,7 @@ class _Failures:
         return CheckResult(
             Verdict.INVALID,
             ", ".join(failed),
-            hint=_HINT,
+            hint=_HINT + _TO_IGNORE,
             findings=tuple(self._first.values()),
             data={"failed": dict(self._counts)},
         )
@@ -128,8 +135,8 @@ class _Failures:
 class _FailedPromises(_Failures):
     """Names the call of a marked method, and lists the writes that led to its object's state."""
 
-    def __init__(self, promise: Promise) -> None:
-        super().__init__()
+    def __init__(self, calm: Calm, promise: Promise) -> None:
+        super().__init__(calm)
         self._promise = promise
         self._writes: dict[str | None, deque[Operation]] = {}
         self._stories: dict[str, tuple[Operation, list[Operation]]] = {}
@@ -161,7 +168,7 @@ class _FailedPromises(_Failures):
         result = super().result()
         findings = (self._with_story(self._first[line], *of) for line, of in self._stories.items())
         words = (_line_and_words(wording.ended(failed))[1] for failed, _ in self._stories.values())
-        hint = result.hint if any(map(_OF_TRANSPORT.search, words)) else None
+        hint = _HINT if any(map(_OF_TRANSPORT.search, words)) else None
         return msgspec.structs.replace(result, findings=tuple(findings), hint=hint)
 
     def _with_story(self, finding: Finding, failed: Operation, writes: list[Operation]) -> Finding:

@@ -21,13 +21,21 @@ from labrys.checkers._promises.promise import NOT_YET
 from labrys.checkers._responses.calls import Call
 from labrys.checkers._support.own_error import OWN_ERROR
 from labrys.checkers.op import Op
+from labrys.checkers.run._facts.after_heal import FOLLOWER_CODE, Declared
+from labrys.checkers.run._facts.calm import FAILED_REQUEST
 from labrys.checkers.run.assertions import FAILED_ASSERT
 from labrys.checkers.run.errors import ANSWERS, _as_refusal
 from labrys.control._own_errors.origin import is_own_error
 from labrys.control._own_errors.watch import report, report_if_own
 from labrys.control.errors import UsageError
 from labrys.control.systems._clients.assertions import message_of
-from labrys.control.systems._clients.raised import failed_assertion, is_unserved, name_of
+from labrys.control.systems._clients.raised import (
+    failed_assertion,
+    failed_request,
+    is_unserved,
+    name_of,
+)
+from labrys.control.systems._clients.request_assertions import RequestFailure
 from labrys.control.systems.own_file import in_words, place, place_of
 from labrys.workloads.client import (
     REFUSALS,
@@ -47,6 +55,19 @@ _INVOKE = (
 _RETURN = "invoke() must return msgspec.structs.replace(op, type=OpType.OK, value=...)"
 _CLOSE = "close() must not raise, not even after open() has failed"
 _ASSERT = "a failed assertion makes the run invalid"
+_HARMLESS_ASSERT = "an assertion failed, which the system declares harmless; the outcome is unknown"
+_REQUEST_ASSERTS: Final = {
+    RequestFailure.UNAVAILABLE: (
+        "unavailable",
+        "this assertion failed because the server was unavailable; the outcome is unknown",
+    ),
+    RequestFailure.BROKEN: (
+        FAILED_REQUEST,
+        "this assertion failed because the request did; that makes the run invalid unless a fault "
+        "explains it",
+    ),
+}
+"""The error code and the meaning of an assertion that only checks a request."""
 
 _CANNOT_SERVE: Final = re.compile(
     r"unavailable|unreachable|time.?d?.?out|deadline|conn(ect|\b)|network|leader|primary|master"
@@ -68,12 +89,14 @@ class GuardedClient:
         address: Callable[[], str] = lambda: "",
         begin: Callable[[], None] = lambda: None,
         _may_refuse: Callable[[Op], bool] = lambda op: False,
+        _declared: Declared | None = None,
     ) -> None:
         """`make` creates the client when this one is opened; `tell` gets the errors and what they
         mean, some repeatedly; `address` returns the address of its node, which may change; `begin`
         is called before each operation; `_may_refuse` returns whether the service can answer an
         operation with a refusal that labrys has no code for."""
         self._may_refuse = _may_refuse
+        self._declared = _declared or Declared()
         self._make = make
         self._tell = tell
         self._address = address
@@ -113,8 +136,8 @@ class GuardedClient:
         except BaseException as error:
             if _must_pass(error) or is_own_error(error):
                 raise
-            if assertion := self._failed_assertion(error):
-                raise DefiniteError(FAILED_ASSERT, assertion) from error
+            if assertion := failed_assertion(error):
+                raise DefiniteError(self._code_of_assertion(error, assertion), assertion) from error
             self._tell(f"{in_words(error)}; {_OPEN}")
             raise DefiniteError("open-failed", in_words(error)) from error
 
@@ -128,7 +151,7 @@ class GuardedClient:
         try:
             completion = client.invoke(op)
         except DefiniteError as error:
-            if self._may_refuse(op) and _is_own_refusal(error):
+            if self._may_refuse(op) and _is_own_refusal(error, op):
                 raise DefiniteError(error.code, _as_refusal(error.message)) from error
             raise
         except IndefiniteError:
@@ -140,8 +163,9 @@ class GuardedClient:
             if self._client is client:
                 if is_own_error(error):
                     raise
-                if assertion := self._failed_assertion(error):
-                    raise IndefiniteError(FAILED_ASSERT, assertion) from error
+                if assertion := failed_assertion(error):
+                    code = self._code_of_assertion(error, assertion)
+                    raise IndefiniteError(code, assertion) from error
                 self._tell(f"{in_words(error)}; {_INVOKE}")
             where = place(error)
             message = f"{message_of(error)} ({where})" if where else message_of(error)
@@ -167,11 +191,20 @@ class GuardedClient:
             if not report_if_own(error):
                 self._tell(f"{in_words(error)}; {_CLOSE}")
 
-    def _failed_assertion(self, error: BaseException) -> str | None:
-        """Report a failed assertion in the user's code, and return it as `FILE:LINE: WORDS`."""
-        if assertion := failed_assertion(error):
-            self._tell(f"{assertion.partition(': ')[0]}: {_ASSERT}")
-        return assertion
+    def _code_of_assertion(self, error: BaseException, assertion: str) -> str:
+        """Report a failed assertion in the user's code, and return the operation's error code.
+
+        Every assertion of a client with marked methods is a promise. Other clients may use
+        assertions to check that a request got through.
+        """
+        code, meaning = FAILED_ASSERT, _ASSERT
+        if self._declared.promise is None:
+            if FAILED_ASSERT in self._declared.harmless_errors:
+                code, meaning = "harmless-assert", _HARMLESS_ASSERT
+            elif (request := failed_request(error)) is not None:
+                code, meaning = _REQUEST_ASSERTS[request]
+        self._tell(f"{assertion.partition(': ')[0]}: {meaning}")
+        return code
 
 
 def assert_has(
@@ -200,9 +233,11 @@ def _must_pass(error: BaseException) -> bool:
     return isinstance(error, GreenletExit) or threading.current_thread() is threading.main_thread()
 
 
-def _is_own_refusal(error: DefiniteError) -> bool:
+def _is_own_refusal(error: DefiniteError, op: Op) -> bool:
     """Whether the service looked at the request and refused it, with a code of the user's own."""
     code = str(error.code)
+    if op.f == "cas" and FOLLOWER_CODE.search(code):
+        return False
     if code in (*ANSWERS, *REFUSALS, NOT_YET) or _CANNOT_SERVE.search(code.replace("_", "-")):
         return False
     return not is_unserved(error)

@@ -61,7 +61,12 @@ class Clients:
             )
 
         return _CountingClient(
-            make, self._report, lambda: self._address(node), access.begin, self._may_refuse
+            make,
+            self._report,
+            lambda: self._address(node),
+            access.begin,
+            self._may_refuse,
+            scenario.declared,
         )
 
     def _may_refuse(self, op: Op) -> bool:

@@ -29,7 +29,7 @@ def keeping_values(tree: ast.Module) -> ast.Module:
 
 def words_of(error: BaseException, frame: FrameType, line: int) -> str:
     """Return the message of a failed assertion, or else its source, with the values."""
-    message, node = message_of(error).strip(), _assert_at(frame.f_code.co_filename, line)
+    message, node = message_of(error).strip(), assert_at(frame.f_code.co_filename, line)
     if node is None:
         return message or linecache.getline(frame.f_code.co_filename, line).strip() or "no message"
     first, newline, rest = (message or f"assert {ast.unparse(node.test)}").partition("\n")
@@ -48,13 +48,19 @@ def message_of(error: BaseException) -> str:
         return ""
 
 
+def kept_values(node: ast.Assert, frame: FrameType) -> dict[int, object]:
+    """Return the values of the sides of a comparison by position, as far as they were kept."""
+    count = 1 + len(node.test.comparators) if isinstance(node.test, ast.Compare) else 0
+    known = dict(frame.f_locals)  # a proxy since Python 3.13
+    return {n: known[_hidden(node, n)] for n in range(count) if _hidden(node, n) in known}
+
+
 def _values(node: ast.Assert, frame: FrameType) -> Iterator[tuple[str, str]]:
     """Yield the source and the value of each part of an assertion that is not a constant."""
     known, test = dict(frame.f_locals), node.test  # a proxy since Python 3.13
     sides = [test.left, *test.comparators] if isinstance(test, ast.Compare) else []
-    for number, side in enumerate(sides):
-        name = _hidden(node, number)
-        if name in known and (source := ast.unparse(side)) != (value := _shown(known[name])):
+    for number, kept in kept_values(node, frame).items():
+        if (source := ast.unparse(sides[number])) != (value := _shown(kept)):
             yield source if len(source) <= _SOURCE_CHARS_MAX else _side(number, len(sides)), value
     names = [each.id for each in ast.walk(test) if isinstance(each, ast.Name)]
     variables = [name for name in dict.fromkeys(names) if name in known.keys() - {"self", "key"}]
@@ -74,7 +80,8 @@ def _shown(value: object) -> str:
 
 
 @lru_cache(maxsize=100)
-def _assert_at(file: str, line: int) -> ast.Assert | None:
+def assert_at(file: str, line: int) -> ast.Assert | None:
+    """Return the assertion that includes this line of a file."""
     try:
         tree = ast.parse("".join(linecache.getlines(file)))
     except SyntaxError:  # the file has been changed since it was loaded

@@ -11,6 +11,7 @@ from typing import Final
 
 from labrys.control.systems._clients.assertions import words_of
 from labrys.control.systems._clients.http_answer import NotServedError
+from labrys.control.systems._clients.request_assertions import RequestFailure, request_failure
 from labrys.control.systems.own_file import _loaded, _shown
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
@@ -23,6 +24,8 @@ class RelayedError(RuntimeError):
 
     assertion: str | None = None
     """What `failed_assertion` returned there."""
+    request: RequestFailure | None = None
+    """What `failed_request` returned there."""
 
 
 def failed_assertion(error: BaseException) -> str | None:
@@ -41,6 +44,14 @@ def failed_assertion(error: BaseException) -> str | None:
     file = frame.f_code.co_filename
     words = words_of(error, frame, line)
     return f"{_shown(Path(file))}:{line}: {words[:_WORDS_CHARS_MAX]}"
+
+
+def failed_request(error: BaseException) -> RequestFailure | None:
+    """Return how a request failed, if the error is an assertion that checks nothing else."""
+    if isinstance(error, RelayedError):
+        return error.request
+    frames = [*traceback.walk_tb(error.__traceback__)]
+    return request_failure(*frames[-1]) if frames and isinstance(error, AssertionError) else None
 
 
 def is_unserved(error: DefiniteError) -> bool:
