@@ -8,6 +8,7 @@ overdrawn.
 Each key is a separate bank, which is replaced by a new one while its lists are still short.
 """
 
+from collections.abc import Iterable
 from typing import Any, Final
 
 from labrys.checkers._responses.transfers import Transfers
@@ -15,7 +16,7 @@ from labrys.checkers.checker import Checker
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.transactions.level_names import _level_named
 from labrys.checkers.transactions.levels import STRONGEST
-from labrys.workloads.generator import PENDING, Generator, Source, Step
+from labrys.workloads.generator import PENDING, Generator, Source, Step, sleep
 from labrys.workloads.generator.context import Context
 from labrys.workloads.keyed_workload import KeyedOptions, final_reads, keyed_ops, validate
 from labrys.workloads.store import KeyValueClient
@@ -27,6 +28,8 @@ BALANCE: Final = 100
 AMOUNT_MAX: Final = 5
 ACCOUNTS: Final = ("a0", "a1", "a2", "a3", "a4")
 """The number of accounts of each bank."""
+_CATCH_UP_S: Final = 1.0
+"""If reads may be stale, the final reads wait this long, since they must include every transfer."""
 
 
 class BankOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):
@@ -93,6 +96,11 @@ def main_ops(options: BankOptions, concurrency: int) -> Source:
     return keyed_ops(options, concurrency, lambda key: BankOps())
 
 
+def _final_reads(options: BankOptions, concurrency: int, recorded: Iterable[Op]) -> Source:
+    reads = final_reads(options, concurrency, recorded)
+    return [sleep(_CATCH_UP_S), reads] if reads_may_lag(options) else reads
+
+
 def _validate(options: BankOptions, concurrency: int) -> None:
     validate(options, concurrency)
     _level_named(options.level or STRONGEST)
@@ -114,7 +122,7 @@ BANK = Workload(
     options=BankOptions,
     validate=_validate,
     generator=main_ops,
-    final_generator=final_reads,
+    final_generator=_final_reads,
     client=BankClient,
     needs=frozenset({"txn"}),
     sessions=lambda options: options.sessions,

@@ -61,7 +61,8 @@ def main_ops(options: RegisterOptions, concurrency: int) -> Source:
     of_key = map_ops(_without_cas, RegisterOps(options.values))
     ops = keyed_ops(options, concurrency, lambda key: of_key)
     if workload.level(options) is None:
-        return ops if options.values is Values.SMALL else Exposing.of(ops)
+        is_small = options.values is Values.SMALL
+        return ops if is_small else Exposing.of(ops, () if options.unusual else None)
     ops = mix(ops, _WritesOnce(), weights=[1 - _WRITE_ONCE_SHARE, _WRITE_ONCE_SHARE])
     return workload.announced(options, ops)
 

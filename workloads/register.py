@@ -43,6 +43,9 @@ class _TextOptions(ReadOptions, frozen=True, forbid_unknown_fields=True, kw_only
     texts: bool = True
     """Whether to write empty, long and non-ASCII strings, if a probe shows that the system accepts
     them."""
+    unusual: bool = True
+    """Whether to send unusual operations at all: writes of 0, a cas on a missing key, deletes and
+    strings."""
 
 
 class RegisterOptions(_TextOptions, frozen=True, forbid_unknown_fields=True):
@@ -112,7 +115,9 @@ class RegisterClient(KeyValueClient):
 def main_ops(options: RegisterOptions, concurrency: int) -> Source:
     """Return the ops of the main phase."""
     ops = keyed_ops(options, concurrency, lambda key: RegisterOps(options.values))
-    return ops if options.values is Values.SMALL else Exposing.of(ops, {Unusual.CAS_ON_MISSING})
+    if options.values is Values.SMALL:
+        return ops
+    return Exposing.of(ops, {Unusual.CAS_ON_MISSING} if options.unusual else None)
 
 
 REGISTER = Workload(

@@ -19,6 +19,10 @@ from labrys.checkers.verdict import CheckResult
 from labrys.checkers.wording import answered, shown
 
 _TRANSFERS_TOLD_MAX = 5
+_IF_STALE = (
+    "\nThe balance may only be stale. If your system allows that, add this line to its class: "
+    'transaction_level = staticmethod(lambda options: "serializable")'
+)
 
 
 class Transfers(ByKey, Supplement):
@@ -45,28 +49,23 @@ class Transfers(ByKey, Supplement):
 
     def _judge_in(self, history: History) -> Callable[[Sequence[Operation], Tally], CheckResult]:
         final = next((mark.index for mark in history.phases.marks if mark.value == FINAL), FOREVER)
+        return lambda operations, tally: self._judge_bank(operations, final, tally)
 
-        def horizon(read: Operation) -> int:
-            if self._reads_may_lag:
-                return final if read.call > final else 0
-            return read.call
-
-        return lambda operations, tally: self._judge_bank(operations, horizon, tally)
-
-    def _judge_bank(
-        self, operations: Sequence[Operation], horizon: Callable[[Operation], int], tally: Tally
-    ) -> CheckResult:
-        """Check one bank. A read has to include what was acknowledged before its `horizon`."""
+    def _judge_bank(self, operations: Sequence[Operation], final: int, tally: Tally) -> CheckResult:
+        """Check one bank. `final` is the index of the event at which the final phase began."""
         transfers = [one for one in operations if one.f == "transfer" and not one.is_fail]
         accounts = {name: _Account(name, transfers) for name in self._balances}
         reads = [one for one in operations if one.is_ok and isinstance(one.value, dict)]
         for read in (one for one in reads if one.f == "read"):
-            since, until = horizon(read), read.ret or 0
+            since_if_stale = final if read.call > final else 0
+            since, until = since_if_stale if self._reads_may_lag else read.call, read.ret or 0
             for name, account in accounts.items():
                 low, high = (self._balances[name] + end for end in account.bounds(since, until))
                 balance = read.value.get(name)
                 if type(balance) is int and not low <= balance <= high:
-                    _tell(tally, read, name, (low, high), account.latest(until))
+                    least, most = account.bounds(since_if_stale, until)
+                    advice = _IF_STALE if least <= balance - self._balances[name] <= most else ""
+                    _tell(tally, read, name, (low, high), account.latest(until), advice)
                     break
         wrong = tally.counts.total()
         return tally.result(f"{counted(wrong, 'read')} with a wrong balance", {})
@@ -111,7 +110,12 @@ def _change(transfer: Operation, account: str) -> int:
 
 
 def _tell(
-    tally: Tally, read: Operation, name: str, bounds: tuple[int, int], latest: Sequence[Operation]
+    tally: Tally,
+    read: Operation,
+    name: str,
+    bounds: tuple[int, int],
+    latest: Sequence[Operation],
+    advice: str,
 ) -> None:
     low, high = bounds
     found = f"{read.value[name]} in account {shown(name)}"
@@ -123,7 +127,7 @@ def _tell(
     tally.tell(
         "wrong-balance",
         f"Wrong balance: {answered(read, found)}, but after the transfers so far the balance must "
-        f"be {allowed}.",
+        f"be {allowed}.{advice}",
         [read.call, *(one.call for one in latest)],
         [*proof, ended(read, f"shows {found}")],
         moment=read.ret,

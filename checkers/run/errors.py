@@ -64,14 +64,17 @@ class UnhandledErrors(Measuring):
     name = "errors"
     _can_convict = False
     _harmless: Collection[str] = ()
+    _is_strict = True
 
-    def __init__(self, _harmless: Collection[str] = ()) -> None:
-        """`_harmless` has the error codes that the system declares as its normal behaviour."""
+    def __init__(self, _harmless: Collection[str] = (), *, _is_strict: bool = True) -> None:
+        """`_harmless` has the error codes that the system declares as its normal behaviour. Unless
+        the checker `_is_strict`, it only lists the errors."""
         self._harmless = _harmless
+        self._is_strict = _is_strict
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Group the errors of the clients' operations."""
-        return _Errors(Calm(evidence.faults), self._harmless)
+        return _Errors(Calm(evidence.faults), self._harmless, is_strict=self._is_strict)
 
 
 class _Kind:
@@ -93,7 +96,8 @@ class _Kind:
 
 
 class _Errors:
-    def __init__(self, calm: Calm, harmless: Collection[str]) -> None:
+    def __init__(self, calm: Calm, harmless: Collection[str], *, is_strict: bool) -> None:
+        self._is_strict = is_strict
         self._calm = calm
         self._harmless = harmless
         self._unchecked = 0
@@ -133,7 +137,7 @@ class _Errors:
 
     def result(self) -> CheckResult:
         listed, first = self._listed(), self._first_unchecked
-        if first is None:
+        if first is None or not self._is_strict:
             return listed
         end = ended(first)
         code = error_code(end)

@@ -243,15 +243,19 @@ def _judged_again(
     from labrys.checkers._responses.checker import Responses
     from labrys.checkers.run.evidence import recorded_in
     from labrys.checkers.run.liveness import NotRecovered
+    from labrys.control.judging._stored_scenario import stored_scenario
     from labrys.control.nemesis.ledger import _read_losses, read_ledger
     from labrys.control.store._files.long_logs import logs_with_progress
     from labrys.control.store.run_files import wall_time
 
-    main = judge.main_checker(spec, results.model)
+    scenario = stored_scenario(spec, results)
+    main = judge.main_checker(scenario, results.model)
     by_evidence = (
-        partial(judge.judge_test, spec, main, run._history_with_calls())
+        partial(judge.judge_test, scenario, main, run._history_with_calls())
         if run.is_of_cluster
-        else partial(judge.judge_run, spec, run.stored_history(), losses=_read_losses(run.ledger))
+        else partial(
+            judge.judge_run, scenario, run.stored_history(), losses=_read_losses(run.ledger)
+        )
     )
     checkers = by_evidence(
         faults=read_ledger(run.ledger),

@@ -200,6 +200,7 @@ def _judge_whole(
         evidence,
         of_history=[one.name for one in checkers if one.name in results and not is_of_run(one)],
         main=None if main is None else main.name,
+        main_checker=main,
         is_scripted=is_scripted,
         losses=losses,
         line_time=_line_time(evidence, started_at),
@@ -366,7 +367,7 @@ def _of_scenario(
     from labrys.checkers.run.perf import Perf
     from labrys.checkers.run.stats import Stats
 
-    spec, system = scenario.spec, scenario.system
+    spec, system, declared = scenario.spec, scenario.system, scenario.declared
     of_data = [] if main is None else [main, *scenario.workload.also_checked(scenario.options)]
     if is_scripted and main is not None and _model_of(main) != _model_of(main_checker(scenario)):
         # The test has a model of its own, so the workload's promise does not apply.
@@ -375,14 +376,14 @@ def _of_scenario(
         *system._checkers_with(spec.system_options),
         *(() if spec.no_invariants else system.checkers()),
     ]
-    of_data.append(Assertions(scenario.declared.promise))
+    of_data.append(Assertions(declared.promise))
     availability = Availability(spec._least_ok)
-    errors = UnhandledErrors(system.harmless_errors)
+    errors = UnhandledErrors(
+        system.harmless_errors, _is_strict=declared.requires_readable_responses
+    )
     if is_scripted:  # its author decides how much load and which faults are enough
         return [*of_data, *of_nodes, *([] if spec.availability is None else [availability]), errors]
-    stats = Stats(
-        scenario.workload.has_no_effect, system.harmless_errors, scenario.declared.promise
-    )
+    stats = Stats(scenario.workload.has_no_effect, declared.harmless_errors, declared.promise)
     workload = scenario.workload
     exercise = Exercise(workload.model, workload.reads | workload.writes, system.offers)
     return [*of_data, stats, FaultCoverage(), availability, *of_nodes, errors, Perf(), exercise]

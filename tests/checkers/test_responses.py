@@ -228,4 +228,8 @@ BEFORE, AFTER, TWICE = ({"a": 10 - moved, "b": 10 + moved} for moved in (0, 5, 1
 def test_balances_include_the_transfers(steps, strictly, with_lag):
     for reads_may_lag, verdict in ((False, strictly), (True, with_lag)):
         checker = Transfers(BEFORE, reads_may_lag=reads_may_lag)
-        assert checker.check(in_turn(*steps), Evidence()).verdict is verdict
+        result = checker.check(in_turn(*steps), Evidence())
+        assert result.verdict is verdict
+        # The finding names the setting only if that would make the history valid.
+        names_level = any("transaction_level = " in each.message for each in result.findings)
+        assert names_level == (verdict is INVALID and with_lag is VALID)

@@ -79,10 +79,14 @@ class Exposing(Generator, frozen=True):
     fault_steps: int = 0
 
     @classmethod
-    def of(cls, keyed_ops: Source, accepted: Collection[Unusual] = ()) -> "Exposing":
-        """Return the generator around `keyed_ops` for a system that takes these operations."""
+    def of(cls, keyed_ops: Source, accepted: Collection[Unusual] | None = ()) -> "Exposing":
+        """Return the generator around `keyed_ops` for a system that takes these operations.
+
+        With None it sends no unusual operation, not even a write of 0.
+        """
         assert isinstance(keyed_ops, _Keys), f"not made by keyed_ops: {keyed_ops!r}"
-        return cls(keyed_ops, frozenset(accepted), scripts_for(accepted))
+        scripts = () if accepted is None else scripts_for(accepted)
+        return cls(keyed_ops, frozenset(accepted or ()), scripts)
 
     def sending(self, accepted: Collection[Unusual]) -> "Exposing":
         """Return a new generator like this one for a system that takes other operations."""
@@ -98,7 +102,7 @@ class Exposing(Generator, frozen=True):
             if draw < _WRITE_ONCE_SHARE and has_spare:
                 return state._write_once(ctx)
             share = _FIRST_SCRIPT_SHARE if state.turn <= len(state.scripts) else _SCRIPT_SHARE
-            if 1 - draw < share and running is None and has_spare:
+            if 1 - draw < share and running is None and has_spare and state.scripts:
                 return state._start_script(ctx)
             if 1 - draw < share and running is not None and not running.thread:
                 return state._scripted(ctx, running)

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from labrys.checkers.checker import Evidence
+from labrys.checkers.checker import DataChecker, Evidence
 from labrys.checkers.history import History
 from labrys.checkers.run._facts.losses import PowerLoss
 from labrys.checkers.verdict import CheckResult
@@ -26,6 +26,7 @@ class Facts(msgspec.Struct, frozen=True):
     """The names of the checkers that judge the clients' data."""
     main: str | None = None
     """The name of the checker of the model; None for a scripted test that used no client."""
+    main_checker: DataChecker | None = None
     is_scripted: bool = False
     """Whether the code of a test chose the operations and the faults."""
     losses: Sequence[PowerLoss] = ()

@@ -6,7 +6,7 @@ leaves the results as they are.
 
 from typing import Final
 
-from labrys.control.judging._rules import causes, coverage, regression, simulation
+from labrys.control.judging._rules import causes, coverage, outage, regression, simulation, unusual
 from labrys.control.judging._rules.facts import Facts, Results, Rule
 from labrys.control.judging._rules.finding_evidence import with_evidence
 from labrys.control.judging.in_force import with_faults
@@ -29,6 +29,7 @@ def _add_time_of_loss(results: Results, facts: Facts) -> Results:
 
 VERDICT_RULES: Final[tuple[Rule, ...]] = (
     simulation.excuse_unknown_calls,  # liveness: invalid to unknown
+    outage.excuse_loss_after_test,  # the model's checker: invalid to valid or unknown
     coverage.excuse_silent_nodes,  # coverage: unknown to valid
     coverage.require_events,  # coverage: valid to unknown
     regression.accept_regression,  # checkers that saw too little: unknown to valid
@@ -44,6 +45,7 @@ EXPLANATIONS: Final[tuple[Rule, ...]] = (
     causes.hint_at_failed_operations,
     causes.hint_at_broken_invariant,
     causes.hint_at_storage_faults,
+    unusual.hint_at_unusual_operations,
     _add_evidence,
     _add_active_faults,
     _add_time_of_loss,

@@ -95,7 +95,7 @@ class Scenario:
         if self.spec.workload not in (REGISTER.name, READ_WRITE.name):
             return None
         ops = self.workload.generator(self.options, self.spec.concurrency)
-        return ops if isinstance(ops, Exposing) else None
+        return ops if isinstance(ops, Exposing) and ops.scripts else None
 
     @cached_property
     def declared(self) -> Declared:
