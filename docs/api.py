@@ -15,12 +15,22 @@ from pathlib import Path
 from types import ModuleType
 
 MODULES = ("labrys", "labrys.system", "labrys.checkers", "labrys.workloads.generator")
+SINGLE_NAMES = {
+    "labrys.checkers.history": ("History", "decode_op"),
+    "labrys.checkers.models": ("Action", "Illegal"),
+    "labrys.control.errors": ("LabrysError",),
+    "labrys.control.testing.cluster": ("Cluster", "Judged"),
+    "labrys.control.testing.marked": ("Run",),
+    "labrys.control.testing.recorded": ("OpError", "RecordedClient"),
+}
+"""What the guides use from modules that are otherwise internal."""
 _INTRODUCTION = """\
 # Python API
 
-This page lists the public functions and classes of labrys. It is generated from their docstrings by
-`python -m docs.api`. For examples, see [your own database](own-system.md), [pytest](pytest.md) and
-[checkers](checkers.md). [Stability](stability.md) explains what may change between releases."""
+This page lists the functions and classes that are meant for your programs. It is generated from
+their docstrings by `python -m docs.api`. For examples, see [your own database](own-system.md),
+[pytest](pytest.md) and [checkers](checkers.md). Other names that a release has offered keep
+working, but are not documented; see [Stability](stability.md)."""
 _WIDTH = 100
 
 
@@ -31,6 +41,10 @@ def page() -> str:
         parts += [f"## `{module.__name__}`", inspect.getdoc(module) or ""]
         for name in sorted(public_names(module), key=str.lower):
             parts += [f"### `{name}`", *_entry(module, name)]
+    for path, names in SINGLE_NAMES.items():
+        parts.append(f"## `{path}`")
+        for name in names:
+            parts += [f"### `{name}`", *_entry(importlib.import_module(path), name)]
     return "\n\n".join(_linked(part) for part in parts if part) + "\n"
 
 
