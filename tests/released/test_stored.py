@@ -5,7 +5,9 @@ data of a node, a recorded history, the files of `labrys new`, and those that a 
 first has runs of every verdict, one that was killed and one in namespaces. The second has a hunt's
 finding and its shrunk form, a simulated system of one's own, and a run of `labrys.cluster`. The
 third has a power failure, a system with roles on the native kernel and a Maelstrom run, with the
-files that only such runs have. Reports were left out for their size, and paths begin with `/srv`.
+files that only such runs have, and runs that later checks would reject. The fourth has recorded
+calls, moves, marked methods, and verdicts that later releases would not give. Reports were left out
+for their size, and paths begin with `/srv`.
 """
 
 import json
@@ -32,12 +34,17 @@ from labrys.control.store._files.roles import read_roles
 from labrys.control.viewer.app import make_app
 
 STORED = Path(__file__).with_name("stored")
-FIRST, SECOND, THIRD = "2209df6", "ff7de3a", "f6de06e1"
+FIRST, SECOND, THIRD, FOURTH = "2209df6", "ff7de3a", "f6de06e1", "fd9ee7b2"
 RUNS = [
     (path.parents[2].name, str(path.relative_to(path.parents[2])))
     for path in sorted(STORED.glob("*/results/*/2*"))
 ]
-STATE_HASHES = {FIRST: "1becf922eed4fa12", SECOND: "0811c8ae2594ba48", THIRD: "ca64fe4383df84d5"}
+STATE_HASHES = {
+    FIRST: "1becf922eed4fa12",
+    SECOND: "0811c8ae2594ba48",
+    THIRD: "ca64fe4383df84d5",
+    FOURTH: "a13a7cb6bc19cd1e",
+}
 EXIT_CODES = {"valid": 0, "invalid": 1, "unknown": 3}
 CORRECT = (0, 3)
 """What a run of the correct node ends in: a seed may give another run, with other faults, today."""
@@ -155,7 +162,7 @@ def test_a_shrunk_spec_still_fails(labrys):
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("release", [SECOND, THIRD])
+@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH])
 def test_a_cluster_stores_the_fields_that_it_did(stored):
     with cluster(nodes=3, env="sim", seed=1, runs_dir="new") as nodes:
         nodes.client("n1").put("x", 1)
@@ -212,6 +219,35 @@ def test_a_run_is_replayed_from_its_sources_without_its_project(labrys):
     assert code in EXIT_CODES.values(), said
     assert "using the Python files stored with the run" in said
     assert results_of("replayed/latest")["errors"] == []
+
+
+@only(THIRD)
+@pytest.mark.parametrize(
+    ("name", "level"), [("stale-bank", "strict-serializable"), ("lost-transfers", "serializable")]
+)
+def test_a_level_adds_the_check_of_transfers_to_an_earlier_run(labrys, name, level):
+    assert labrys("check", f"results/{name}/latest")[0] == 0
+    found, said = labrys("check", f"results/{name}/latest", "--level", level, "--json")
+    assert (found, json.loads(said)["checkers"]["transfers"]["verdict"]) == (1, "invalid")
+
+
+@only(FOURTH)
+def test_the_calls_of_a_run_are_read(labrys):
+    run = Path("results/calls/latest")
+    _, said = labrys("check", str(run), "--json")
+    responses = json.loads(said)["checkers"]["responses"]
+    assert responses["data"] == results_of(run)["checkers"]["responses"]["data"] != {}
+    (run / "calls.jsonl").unlink()
+    assert labrys("check", str(run))[0] == 3
+
+
+@pytest.mark.integration
+@only(FOURTH)
+@pytest.mark.parametrize("name", ["moves", "listed-moves"])
+def test_the_moves_of_a_run_are_played_again(labrys, name):
+    code, said = labrys("test", f"results/{name}/latest/test.yaml", "--runs-dir", "new")
+    assert code in CORRECT, said
+    assert '"kind":"partition"' in Path("new/latest/faults.jsonl").read_text()
 
 
 def test_the_viewer_shows_runs_and_suites(stored):

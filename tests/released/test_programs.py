@@ -1,0 +1,60 @@
+"""Whole user programs of each release still reach the verdict that the release gave them."""
+
+import pytest
+from tests.released import whole_programs
+from tests.released.listing import RELEASES
+from tests.released.whole_programs import CASES
+
+
+def with_requirement(case):
+    needs = "netns" if "netns" in case.command else "simulator"
+    marks = pytest.mark.integration(needs=needs)
+    return pytest.param(case, marks=marks, id=f"{case.release}-{case.name}")
+
+
+@pytest.mark.always
+@pytest.mark.parametrize("case", [*map(with_requirement, CASES)])
+def test_a_program_reaches_the_verdict_of_its_release(case, tmp_path):
+    whole_programs.check(case, tmp_path)
+
+
+def test_every_release_has_correct_programs_and_programs_that_find_a_bug():
+    assert {case.release for case in CASES if case.exit_code == "0"} == {r.name for r in RELEASES}
+    assert {case.release for case in CASES if case.checker != "-"} == {r.name for r in RELEASES}
+
+
+@pytest.mark.always
+@pytest.mark.integration(needs="simulator")
+@pytest.mark.parametrize(
+    ("command", "line"),
+    [
+        ("DB cuts-strings", "--option texts=false"),
+        ("DB omits-zero", "--option unusual=false"),
+        (
+            "DB reads-snapshots --workload bank",
+            'transaction_level = staticmethod(lambda options: "serializable")',
+        ),
+        ("DB fails-once", 'harmless_errors = ["failed-assert"]'),
+    ],
+    ids=["strings", "zero", "stale-bank", "assertion"],
+)
+def test_a_stricter_check_names_the_line_that_restores_the_old_meaning(command, line, tmp_path):
+    whole_programs.copy_programs("f6de06e1", tmp_path)
+    code, output = whole_programs.run(command, tmp_path)
+    assert (code, line in output) == (1, True), output
+    if line.startswith("--"):
+        command += f" {line}"
+    else:
+        system = tmp_path / "db.py"
+        system.write_text(system.read_text().replace("    offers =", f"    {line}\n    offers ="))
+    code, output = whole_programs.run(command, tmp_path)
+    assert code == 0, output
+
+
+@pytest.mark.integration(needs="simulator")
+def test_a_loss_after_a_test_of_an_outage_is_still_reported(tmp_path):
+    whole_programs.copy_programs("f6de06e1", tmp_path)
+    code, output = whole_programs.run("pytest db_tests.py -k dead_cache", tmp_path)
+    assert code == 0, output
+    assert "end the test with cluster.heal(). Lost write: 1 for x" in output
+    assert whole_programs.run("labrys check latest", tmp_path)[0] == 0

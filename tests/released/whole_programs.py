@@ -1,0 +1,76 @@
+"""Runs the user programs in `programs/`. To confirm those of a release, use its Python:
+
+    RELEASE/.venv/bin/python tests/released/whole_programs.py COMMIT
+
+Each folder holds programs that follow the manual of its release. `cases.txt` lists the commands.
+"""
+
+import json
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import NamedTuple
+
+PROGRAMS = Path(__file__).resolve().with_name("programs")
+ABBREVIATIONS = {
+    "DB ": "labrys test --system ./db.py --env sim --nodes 1 --seed 1 --time-limit 2 --rate 30 "
+    "--concurrency 2 --system-option habit=",
+    "KILLS": "--faults kill --fault-interval 0.5 --time-limit 3",
+}
+EXECUTABLES = {
+    "labrys": [str(Path(sys.executable).with_name("labrys"))],
+    "pytest": [sys.executable, "-m", "pytest"],
+    "python": [sys.executable],
+}
+
+
+class Case(NamedTuple):
+    release: str
+    name: str
+    exit_code: str
+    checker: str
+    command: str
+
+
+CASES = [
+    Case(*line.split(maxsplit=4))
+    for line in (PROGRAMS / "cases.txt").read_text().splitlines()
+    if line and not line.startswith("#")
+]
+
+
+def copy_programs(release, folder):
+    shutil.copytree(PROGRAMS / release, folder, dirs_exist_ok=True)
+    shutil.copy(PROGRAMS / "service.py", folder)
+
+
+def run(command, folder):
+    """Run a command as `cases.txt` writes it. Return its exit code and its output."""
+    for short, long in ABBREVIATIONS.items():
+        command = command.replace(short, long)
+    program, *words = shlex.split(command)
+    done = subprocess.run(
+        [*EXECUTABLES[program], *words], cwd=folder, capture_output=True, text=True, check=False
+    )
+    return done.returncode, done.stdout + done.stderr
+
+
+def check(case, folder):
+    """Assert that a case ends as listed."""
+    copy_programs(case.release, folder)
+    code, output = run(case.command, folder)
+    assert code == int(case.exit_code), output
+    if case.checker != "-":
+        (path,) = Path(folder).glob("runs/*/2*/results.json")
+        results = json.loads(path.read_text())
+        assert results["checkers"][case.checker]["verdict"] == results["verdict"] != "valid", output
+
+
+if __name__ == "__main__":
+    for case in (case for case in CASES if case.release == sys.argv[1]):
+        with tempfile.TemporaryDirectory() as folder:
+            check(case, folder)
+        print(f"{case.name}: exit {case.exit_code}, as listed")
