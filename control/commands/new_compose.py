@@ -239,14 +239,17 @@ def nodes_among(services: Mapping[str, Any]) -> Sequence[str]:
 
 
 def _servers(services: Mapping[str, Any]) -> list[list[str]]:
-    """Return the services by image, without one-shot jobs unless there is nothing else."""
+    """Return the services by image, without one-shot jobs and services that a test cannot start,
+    unless there is nothing else."""
     groups: dict[str, list[str]] = {}
     for name, service in services.items():
         image = json.dumps(service.get("build") or service.get("image"), sort_keys=True)
         groups.setdefault(image, []).append(name)
-    servers = [
-        [name for name in group if not _is_job(name, group, services)] for group in groups.values()
+    usable = [
+        [name for name in group if not _obstacle({"services": services}, name, ())] or group
+        for group in groups.values()
     ]
+    servers = [[name for name in group if not _is_job(name, group, services)] for group in usable]
     return [group for group in servers if group] or list(groups.values())
 
 

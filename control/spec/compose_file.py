@@ -14,7 +14,11 @@ from labrys.control._secrets import masking, sources
 from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.docker import compose
-from labrys.control.environments.docker._containers.isolation import isolated, real_data
+from labrys.control.environments.docker._containers.isolation import (
+    isolated,
+    real_data,
+    real_servers,
+)
 from labrys.control.environments.docker._containers.project import borrowed_from
 from labrys.control.environments.docker.compose import Model, _entries, _service_of
 from labrys.control.environments.docker.discovery import Cluster, obstacle
@@ -74,24 +78,33 @@ def _learn_secrets(model: Model) -> None:
 
 
 def _assert_no_protection_is_lost(files: Sequence[Path], model: Model, nodes: list[str]) -> None:
-    """Raise UsageError if a test would write into real data that an unused override protects.
+    """Raise UsageError if a test would reach real data that an unused override protects.
 
     A stored run keeps the files that it had, and earlier releases left overrides out by themselves.
     """
-    overrides, exposed = compose_model.left_out(files), real_data(model)
-    if not (overrides and exposed):
+    overrides = compose_model.left_out(files)
+    exposed = _exposed(model) if overrides else set()
+    if not exposed:
         return
     every = [*dict.fromkeys([*files, *overrides])]
     with suppress(UsageError):  # an unreadable override may protect any of them
-        exposed -= real_data(compose_model.read(every, nodes))
+        exposed -= _exposed(compose_model.read(every, nodes))
     if exposed:
-        service, source = min(exposed)
+        service, harm, kind = min(exposed)
         flags = shlex.join(word for file in every for word in ("--compose", str(file)))
         raise UsageError(
-            f"{files[0]}: without {overrides[0].name}, service {service} would write into your "
-            f"real data in {source}; run the test with {flags}, or replace that mount in a second "
-            "compose file of your own"
+            f"{files[0]}: without {overrides[0].name}, service {service} would {harm}; run the "
+            f"test with {flags}, or replace that {kind} in a second compose file of your own"
         )
+
+
+def _exposed(model: Model) -> set[tuple[str, str, str]]:
+    """Return each service with the harm that it could do, and the setting that allows it."""
+    data = real_data(model)
+    return {(name, f"write into your real data in {source}", "mount") for name, source in data} | {
+        (name, f"connect to the real server {host} in {variable}", "variable")
+        for name, variable, host in real_servers(model)
+    }
 
 
 def _simulated_project(spec: Spec) -> Project:

@@ -64,6 +64,11 @@ def test_the_port_is_that_inside_the_container(service: dict[str, Any], port: in
     assert port_of(service) == port
 
 
+def test_a_service_that_cannot_be_started_is_no_node() -> None:
+    services = {"db": {"image": "a"}, "profiler": {"image": "a", "pid": "host"}}
+    assert nodes_among(services) == ["db"]
+
+
 def test_an_image_that_is_not_here_has_no_ports(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("shutil.which", lambda name: name)
     monkeypatch.setattr(images, "_docker", lambda *words: subprocess.CompletedProcess([], 1, "\n"))

@@ -247,6 +247,29 @@ def test_a_stored_run_without_the_override_is_read_but_never_writes_into_protect
 
 
 @pytest.mark.usefixtures("merging")
+@pytest.mark.parametrize(
+    ("given", "replaced", "is_refused"),
+    [
+        ("DATABASE_URL=pg://me:pw@real.example/shop", "DATABASE_URL=pg://db1/shop", True),
+        ("DB_HOST=real.example:5432", "DB_HOST=db1", True),
+        ("DB_HOST=real.example", "DB_HOST=real.example, DEBUG=1", False),
+        ("DATABASE_URL=pg://db1/shop", "DATABASE_URL=pg://db1/other", False),
+        ("LEVEL=info", "LEVEL=debug", False),
+    ],
+)
+def test_an_unused_override_that_replaces_a_real_server_is_not_dropped(
+    file: Path, given: str, replaced: str, is_refused: bool
+) -> None:
+    for each, variables in ((file, given), (file.with_name("compose.override.yaml"), replaced)):
+        each.write_text(f"services: {{db1: {{environment: {variables.split(', ')}}}}}")
+    if is_refused:
+        with pytest.raises(UsageError, match=r"db1 would connect to the real server real\.example"):
+            cluster_of(resolve(fields(file, file)))
+    else:
+        assert cluster_of(resolve(fields(file, file)))
+
+
+@pytest.mark.usefixtures("merging")
 def test_a_file_in_compose_file_is_not_dropped_if_it_protects_data(file: Path) -> None:
     file.write_text("services: {db1: {volumes: ['./rows:/data']}}")
     (development := file.with_name("dev.yaml")).write_text("services: {db1: {}}")

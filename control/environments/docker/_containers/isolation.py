@@ -6,6 +6,7 @@ a folder or a device. The test gets a copy or a replacement of each, or is refus
 lists it under `x-labrys`.
 """
 
+import re
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache
@@ -26,6 +27,12 @@ SETTING: Final = "x-labrys"
 _HOST_NETWORK_OPTIONS: Final = ("parent", "com.docker.network.bridge.name")
 """Driver options that connect a new network to an interface of this machine."""
 _OWN_MODES: Final = ("", "none", "bridge", "default", "service")
+_LOOPBACK: Final = ("localhost", "127.0.0.1", "0.0.0.0")
+_NAMES_HOSTS: Final = re.compile(
+    r"(HOST|HOSTNAME|ADDR|ADDRESS|SERVER|BROKER|ENDPOINT)(E?S)?$", re.I
+)
+_HOST: Final = re.compile(r"\w[\w.-]*")
+_HOST_IN_TEXT: Final = re.compile(rf"(?:://(?:[^\s/]*@)?|\bhost=)({_HOST.pattern})")
 
 
 class _Shared(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -96,6 +103,38 @@ def real_data(model: Model) -> set[tuple[str, str]]:
         for source, is_bind, is_read_only in _mounts(service)
         if not is_read_only and (is_bind or source in shared)
     }
+
+
+def real_servers(model: Model) -> set[tuple[str, str, str]]:
+    """Return each service with every variable that names a host outside the project, and that
+    host."""
+    own = {*_LOOPBACK, *model["services"]}
+    for service in model["services"].values():
+        networks = service.get("networks")
+        places = networks.values() if isinstance(networks, Mapping) else ()
+        own |= {service.get("hostname"), service.get("container_name")}
+        own |= {each for place in places if place for each in place.get("aliases") or ()}
+        own |= {place.get("ipv4_address") for place in places if place}
+    return {
+        (name, variable, host)
+        for name, service in model["services"].items()
+        for variable, value in _variables(service)
+        for host in _hosts_in(variable, value)
+        if host not in own
+    }
+
+
+def _variables(service: Model) -> Iterator[tuple[str, str]]:
+    given = service.get("environment") or {}
+    pairs = given.items() if isinstance(given, Mapping) else (e.partition("=")[::2] for e in given)
+    return ((name, str(value)) for name, value in pairs if value is not None)
+
+
+def _hosts_in(variable: str, value: str) -> list[str]:
+    if "://" in value or not _NAMES_HOSTS.search(variable):
+        return _HOST_IN_TEXT.findall(value)
+    hosts = (each.partition(":")[0].strip() for each in value.split(","))
+    return [host for host in hosts if _HOST.fullmatch(host)]
 
 
 def announce(plan: Isolated) -> None:
