@@ -13,15 +13,14 @@ from labrys.control._secrets import files
 from labrys.control._secrets.credentials import credentials_in
 from labrys.control.systems.file_names import as_typed
 
-_OF_DISTRIBUTION: Final = ("etc/ssl/certs", "etc/pki", "lib", "usr/lib", "usr/share", "usr/include")
-_OF_PACKAGES: Final = (
-    "opt/java",
-    "usr/local/go",
-    "usr/local/lib",
-    "usr/local/share",
-    "var/lib/dpkg",
+_OF_DISTRIBUTION: Final = (
+    *("bin", "etc/pam.d", "etc/pki", "etc/ssl/certs", "lib", "opt/java", "sbin", "var/cache"),
+    *(f"usr/{name}" for name in ("bin", "include", "lib", "lib64", "libexec", "sbin", "share")),
+    *(f"usr/local/{name}" for name in ("bin", "go", "include", "lib", "share")),
+    *("var/lib/dpkg", "var/lib/pam"),
 )
-"""Folders of an image with public certificates and examples that are named like secrets."""
+"""Folders of an image with public certificates and programs that are named like secrets."""
+_EXAMPLE_KEY: Final = "ssl-cert-snakeoil.key"
 
 
 def secrets_of_containers(contents: Mapping[Hashable, Any]) -> Iterator[str]:
@@ -63,4 +62,5 @@ def _of_service(service: Service) -> Iterator[str]:
 
 @cache
 def _in_image(tree: str) -> list[Path]:
-    return [*files.secrets_below(trees.root_of(tree), (*_OF_DISTRIBUTION, *_OF_PACKAGES))]
+    found = files.secrets_below(trees.root_of(tree), _OF_DISTRIBUTION)
+    return [file for file in found if file.name != _EXAMPLE_KEY]
