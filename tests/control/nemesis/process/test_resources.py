@@ -175,6 +175,7 @@ def test_all_faults_are_those_that_can_be_had_and_the_others_are_told(
     # As on WSL 2, whose kernel cannot abort connections.
     tried = dict.fromkeys(PACKAGES) | {"reset": "n1: cannot abort connections"}
     monkeypatch.setattr(command, "_tried", lambda name, hosts: tried)
+    monkeypatch.setattr("labrys.control.disks.layer.obstacle", lambda _: None)  # /dev/fuse
     said: list[str] = []
     spec = resolve({"faults": ["all"], "env": "netns", "seed": 1})
     kinds = without_impossible(spec, said.append).fault_kinds
