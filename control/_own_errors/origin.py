@@ -5,7 +5,7 @@ import traceback
 from types import FrameType
 from typing import Final
 
-from labrys.control.errors import InternalError
+from labrys.control.errors import InternalError, LabrysError
 
 _FROM_OUTSIDE: Final = (OSError, EOFError, MemoryError, ValueError)
 """Correct code raises these when a connection breaks or a response is garbled."""
@@ -28,10 +28,20 @@ def is_own_error(error: BaseException) -> bool:
     return all(owned) or not isinstance(error, _FROM_ARGUMENTS)
 
 
+def is_raised_by_mistake(error: BaseException) -> bool:
+    """Return whether an error that nobody expected comes from labrys rather than a user's code."""
+    if isinstance(error, LabrysError):
+        return isinstance(error, InternalError)
+    return all(_is_own(frame) for frame, _ in _frames(error)[-1:])
+
+
 def described(error: BaseException) -> str:
-    """Return the error in one line, with the place in labrys where it was raised."""
+    """Return the error in one line, with the place where it was raised."""
     text = traceback.format_exception_only(error)[0].strip()
-    places = [f"{_module(frame)}, line {line}" for frame, line in _frames(error) if _is_own(frame)]
+    places = [
+        f"{_module(frame) if _is_own(frame) else frame.f_code.co_filename}, line {line}"
+        for frame, line in _frames(error)
+    ]
     return f"{text} (in {places[-1]})" if places else text
 
 

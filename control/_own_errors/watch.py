@@ -11,7 +11,7 @@ import traceback
 from collections.abc import Callable
 from typing import Final
 
-from labrys.control._own_errors.origin import described, is_own_error
+from labrys.control._own_errors.origin import described, is_own_error, is_raised_by_mistake
 from labrys.control.errors import InternalError, LabrysError
 
 _ERRORS_MAX: Final = 5
@@ -41,9 +41,9 @@ class ErrorWatch:
             threading.excepthook = _previous_hook
         errors, self._errors = self._errors, {}
         if errors:
-            raise InternalError(
-                f"{'; '.join(errors)}; this is a bug in labrys, so the run proves nothing"
-            ) from next(iter(errors.values()))
+            is_bug = any(map(is_raised_by_mistake, errors.values()))
+            blame = "; this is a bug in labrys, so the run proves nothing" if is_bug else ""
+            raise InternalError(f"{'; '.join(errors)}{blame}") from next(iter(errors.values()))
 
 
 def report(error: BaseException) -> str:
@@ -66,6 +66,9 @@ def mark_as_shown(error: BaseException) -> None:
     """Forget a reported error that has reached the results of the run by another way."""
     for watch in tuple(_watches):
         watch._errors = {text: kept for text, kept in watch._errors.items() if kept is not error}
+    for inner in (error.__cause__, *getattr(error, "exceptions", ())):
+        if isinstance(inner, BaseException):
+            mark_as_shown(inner)
 
 
 def _on_thread_error(thread_error: threading.ExceptHookArgs) -> None:
