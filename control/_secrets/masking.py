@@ -34,8 +34,12 @@ _BY_CONTEXT: Final = {
         ("authorization",): rf"authorization(?:{_QUOTE}, ?|(?:{_QUOTE})?[:=] ?)(?:b?{_QUOTE})?"
         r"(?:(?:basic|bearer|token) )?",
         ("bearer ",): r"\bbearer ",
+        ("cookie",): rf"cookie(?:{_QUOTE})?: ?(?:{_QUOTE})?[\w.-]+=",
+        # A short token is more likely that of a lock, which a reader needs to see.
+        ("token",): rf"token(?:=| is |{_QUOTE}: ?){_QUOTE}(?=[\w.+/=-]{{16}})",
         ("passw", "secret", "apikey", "api_key", "api-key", "_token", "-token", "token="): (
-            rf"{_PASSWORD}(?:=(?:{_QUOTE})?|(?:{_QUOTE})?: ?{_QUOTE})|[?&]token=|x-api-key: "
+            rf"{_PASSWORD}(?:=(?:{_QUOTE})?|(?:{_QUOTE})?(?:: ?| is ){_QUOTE})"
+            r"|[?&]token=|x-api-key: "
         ),
     }.items()
 }
@@ -222,7 +226,7 @@ def _known() -> re.Pattern[str]:
 def _without_heads(text: str) -> str:
     """Mask what is left of known credentials that a message has cut short."""
     for value, label in [*_labels.items()]:
-        at = text.find(value[:_HEAD_CHARS])
+        at = -1 if "://" in value else text.find(value[:_HEAD_CHARS])  # many URLs begin alike
         while at >= 0:
             differing = (n for n, char in enumerate(value) if not text.startswith(char, at + n))
             end = at + next(differing, len(value))

@@ -7,8 +7,8 @@ from typing import Final
 
 from labrys.control._secrets import masking
 
-_UNLIKE_WORDS: Final = re.compile(r"(?=.*\d)(?=.*[a-zA-Z]).{8,}|.{20,}")
-"""Values that are masked under any name. Others, such as `lost-write`, may be words of labrys."""
+_UNLIKE_WORDS: Final = re.compile(r"(?!.*://)((?=.*\d)(?=.*[a-zA-Z]).{8,}|.{20,})|.*\w{20}.*")
+"""Values that are masked under any name. Others may be addresses, or words such as `lost-write`."""
 
 read_by_clients: dict[str, str] = {}
 

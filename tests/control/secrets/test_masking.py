@@ -7,6 +7,7 @@ import pytest
 from labrys.checkers.op import Op, OpType
 from labrys.control._secrets import masking, sources
 from labrys.control._secrets.masking import Masker, masked
+from labrys.control._secrets.variables import given_to_client
 from labrys.control.errors import UsageError
 from labrys.control.sim.own._variables import named_by
 from labrys.control.spec._project.secret_options import assert_has_secrets
@@ -36,6 +37,8 @@ def nothing_known(tmp_path, monkeypatch):
         "host=db password=DUMMY-1 user=app",
         '{"api_key": "DUMMY-1"}',
         "GET /orders?token=DUMMY-1&page=2",
+        "Cookie: session=DUMMY-1; theme=dark",
+        "assert ok, where password is 'DUMMY-1' and token is 'DUMMY-0123456789abc'",
         "ghp_" + "DUMMY" * 6,
         PEM,
         repr(PEM),
@@ -81,6 +84,18 @@ def test_a_known_value_is_masked_however_it_is_written():
     masking.learn({"apiKey": value, "DATABASE_URL": "pg://app:DUMMY%2B2@db"})
     for text in (value, repr(value), json.dumps(value), f"{value[:9]}…", "DUMMY+2", "DUMMY%2B2"):
         assert "DUMMY" not in masked(text)
+
+
+@pytest.mark.parametrize(
+    ("value", "is_masked"),
+    [("DUMMY-4711", True), ("lost-write", False), ("http://10.0.0.1:8000", False), ("5", False)],
+)
+def test_what_a_client_reads_is_masked_under_any_name_if_it_is_unusual(
+    value, is_masked, monkeypatch
+):
+    monkeypatch.setenv("SHOP_LOGIN", value)
+    assert given_to_client(["SHOP_LOGIN", "NOT_SET"]) == {"SHOP_LOGIN": value}
+    assert masked(value) == ("[masked:SHOP_LOGIN]" if is_masked else value)
 
 
 def test_a_numeric_secret_does_not_damage_other_numbers():
