@@ -18,6 +18,7 @@ MODULES = ("labrys", "labrys.system", "labrys.checkers", "labrys.workloads.gener
 SINGLE_NAMES = {
     "labrys.checkers.history": ("History", "decode_op"),
     "labrys.checkers.models": ("Action", "Illegal"),
+    "labrys.checkers.verdict": ("Cause", "CheckResult", "Finding", "Verdict"),
     "labrys.control.errors": ("LabrysError",),
     "labrys.control.testing.cluster": ("Cluster", "Judged"),
     "labrys.control.testing.marked": ("Run",),
