@@ -134,7 +134,7 @@ class _Guard:
         if isinstance(meant, MemberDescriptorType):  # a field of a Struct that holds a function
             return isinstance(member, FunctionType) and _takes_field(member, self.base, name)
         if isinstance(member, staticmethod) and isinstance(meant, FunctionType | classmethod):
-            function = meant.__func__ if isinstance(meant, classmethod) else meant
+            function: Any = meant.__func__ if isinstance(meant, classmethod) else meant
             return _takes(member.__func__, functools.partial(function, None))
         if isinstance(meant, FunctionType):
             return isinstance(member, FunctionType) and _takes(member, meant)
