@@ -35,6 +35,7 @@ def test_commands_print_what_stands_in_the_tutorial(tmp_path: Path) -> None:
     assert stands.count("\n$ labrys ") > 8
 
 
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.always
 @pytest.mark.parametrize(
     ("options", "told"),
@@ -65,6 +66,7 @@ def test_example_of_the_pytest_page_finds_the_stale_read(
     assert told in done.stdout, done.stdout
 
 
+@pytest.mark.integration(needs="simulator")
 def test_own_system_shows_its_examples_whole_and_they_run(tmp_path: Path) -> None:
     page = "".join((ROOT / "docs" / name).read_text() for name in ("own-system.md", "extending.md"))
     system, _ = write("mydb", tmp_path)

@@ -28,6 +28,7 @@ def yardstick(*words):
     return done
 
 
+@pytest.mark.integration(needs="simulator")
 def test_a_hunt_prints_the_finding_and_what_it_cost():
     done = yardstick("hunt", *ONE_BUG, *ITS_SCRIPT)
     assert done.returncode == 0, done.stderr
@@ -35,6 +36,7 @@ def test_a_hunt_prints_the_finding_and_what_it_cost():
     assert re.search(r"now +tuned +1 of +1 found", done.stdout)
 
 
+@pytest.mark.integration(needs="simulator")
 def test_a_hunt_ends_when_its_budget_is_used_up():
     no_end = ("--", "--no-swarm", "--faults", "none", "--time-limit", "1h")
     done = yardstick("hunt", *ONE_BUG, "--budget", "1", *no_end)
@@ -77,6 +79,7 @@ def test_there_are_as_many_bugs_as_the_goals_say():
     assert (held_out.count(False), held_out.count(True)) == (25, 10)
 
 
+@pytest.mark.integration(needs="simulator")
 def test_a_store_on_one_node_is_hunted_without_a_bug():
     no_faults = ("--", "--no-swarm", "--faults", "none", "--time-limit", "1")
     done = yardstick("correct", "--store", "lsm", "--seeds", "1", *no_faults)

@@ -8,7 +8,7 @@ import pytest
 from tests.challenges.table import CASES, Case, run
 from tests.whole_runs import labrys
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.integration(needs="simulator")
 
 SIMULATED = ("--env", "sim", "--seed", "1")
 SHORT = {

@@ -144,7 +144,7 @@ def test_a_simulated_run_is_replayed(labrys):
     assert lost(shape(results_of("results/from-spec/latest")), shape(results_of(again))) == []
 
 
-@pytest.mark.integration
+@pytest.mark.integration(needs="simulator")
 @only(SECOND)
 def test_a_simulated_system_of_ones_own_is_replayed(labrys, stored):
     spec = Path("results/own/latest/test.yaml")
@@ -210,7 +210,7 @@ def test_the_messages_of_a_maelstrom_run_are_drawn(labrys):
     assert "Text number 7" in Path("results/maelstrom-echo/latest/diagram.html").read_text()
 
 
-@pytest.mark.integration
+@pytest.mark.integration(needs="simulator")
 @only(THIRD)
 def test_a_run_is_replayed_from_its_sources_without_its_project(labrys):
     for name in ("mydb.py", "mydb_service.py"):

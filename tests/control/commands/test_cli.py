@@ -98,7 +98,11 @@ STALE = [
         (["test", "--faults", "kill,kill"], "'kill' is listed twice"),
         (["test", "--faults", "{kill: {hold_s: 10}}"], "is longer than a round"),
         (["test", "absent.yaml"], "absent.yaml"),
-        (["test", "--env", "netns", "--leave-cluster"], "--leave-cluster"),
+        pytest.param(
+            ["test", "--env", "netns", "--leave-cluster"],
+            "--leave-cluster",
+            marks=pytest.mark.integration(needs="netns"),
+        ),
         (["test", "--hosts", "a,b,c"], "--hosts: only works with --env ssh"),
         (["test", "--env", "ssh", "--hosts", "a,,b"], "--hosts: '' is not a host name"),
         (["doctor", "ssh", "--faults"], "add --hosts A,B,C"),

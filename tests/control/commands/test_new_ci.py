@@ -172,6 +172,7 @@ def test_a_job_that_could_not_run_is_refused_and_nothing_is_written(
     assert {path.name for path in project.iterdir()} == {".gitlab-ci.yml", "client.py"}
 
 
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize("service", ["github", pytest.param("gitlab", marks=pytest.mark.nightly)])
 def test_a_job_runs_in_a_fresh_clone(project: Path, service: str) -> None:
     defaults = "system_options: {strict: true}, workload: register}"

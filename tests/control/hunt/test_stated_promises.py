@@ -62,7 +62,7 @@ def test_stale_reads_leave_the_workloads_that_can_be_eventual(tmp_path):
     assert {level for _, level in strict} == {"linearizable"}
 
 
-@pytest.mark.integration
+@pytest.mark.integration(needs="simulator")
 def test_the_first_lines_say_what_is_left_out(tmp_path):
     example = Path(__file__).parents[1] / "sim/events"
     (tmp_path / "notes.py").write_text((example / "notes.py").read_text())

@@ -68,6 +68,7 @@ def test_no_process_and_no_folder_outlives_a_killed_labrys(tmp_path):
     assert not os.path.exists(home.read_text().strip())
 
 
+@pytest.mark.integration(needs="simulator")
 def test_the_states_that_simulated_nodes_reach_are_counted(tmp_path):
     program = script(tmp_path, f"echo 'labrys: reached started' >&2; exec {NODE}")
     run = run_of(tmp_path, program, "--env", "sim", "--time-limit", "0.1")
@@ -75,6 +76,7 @@ def test_the_states_that_simulated_nodes_reach_are_counted(tmp_path):
     assert run.results()["probes"] == {"started": 2}
 
 
+@pytest.mark.integration(needs="simulator")
 def test_simulated_nodes_show_doubled_requests_and_do_so_again(tmp_path):
     doubled = "{duplicate: {targets: [[n0]], within_ms: [200]}}"
     words = ("--env", "sim", "--faults", doubled, "--fault-interval", "1", "--time-limit", "5")
@@ -84,6 +86,7 @@ def test_simulated_nodes_show_doubled_requests_and_do_so_again(tmp_path):
     assert not any("not show the stored run" in note for note in diagram_of(run)["notes"])
 
 
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.nightly
 @pytest.mark.parametrize("env", ["local", "sim"])
 def test_a_line_that_is_no_message_is_invalid_also_when_checked_again(tmp_path, env):
@@ -142,6 +145,7 @@ def test_a_flood_ends_the_run_long_before_its_time_limit(tmp_path, env, loop, wh
     assert run.results()["checkers"]["messages"]["verdict"] != "valid"
 
 
+@pytest.mark.integration(needs="simulator")
 def test_of_a_node_that_hangs_no_port_is_asked(tmp_path):
     program = script(tmp_path, f"head -n 1 | {NODE}; exec sleep 999")
     out = run_of(tmp_path, program, "--env", "sim", "--nodes", "1", "--time-limit", "1").end()
@@ -149,6 +153,7 @@ def test_of_a_node_that_hangs_no_port_is_asked(tmp_path):
     assert "listens on no port" not in out
 
 
+@pytest.mark.integration(needs="simulator")
 def test_a_moved_run_finds_the_files_in_its_command_and_names_a_missing_program(
     tmp_path, monkeypatch
 ):
@@ -177,6 +182,7 @@ def test_a_moved_run_finds_the_files_in_its_command_and_names_a_missing_program(
     assert (said.returncode, "there is no such program" in said.stderr) == (2, True)
 
 
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize(
     ("text", "doubt"),
     [
@@ -192,6 +198,7 @@ def test_a_script_that_its_first_line_cannot_start_is_told_so(tmp_path, text, do
     assert doubt in run_of(tmp_path, program, "--env", "sim", "--nodes", "1").end()
 
 
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize("env", ["sim", pytest.param("local", marks=pytest.mark.nightly)])
 def test_a_cluster_for_the_faults_of_a_test(tmp_path, env):
     fields = {"system": "maelstrom", "system_options": {"bin": f"{NODE} leader"}, "env": env}
@@ -205,6 +212,7 @@ def test_a_cluster_for_the_faults_of_a_test(tmp_path, env):
     assert nodes.judged.verdict == "valid", nodes.judged
 
 
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.nightly
 def test_a_suite_tells_a_stale_node_from_a_right_one_in_both_environments(tmp_path):
     programs = [{"bin": str(NODE), "args": how} for how in ("leader", "stale")]

@@ -10,7 +10,7 @@ from labrys.control.report.text import reason
 from labrys.control.run import lifecycle
 from labrys.control.spec.spec import resolve
 
-pytestmark = pytest.mark.integration
+pytestmark = pytest.mark.integration(needs="simulator")
 
 SYSTEM = {"system": str(Path(__file__).with_name("restarted.py")), "env": "sim", "nodes": 2}
 WRITES = [(0, "a"), (1, "b"), (1, "b")]

@@ -124,6 +124,7 @@ def aims(outcome: Outcome) -> list[dict[str, Any]]:
     return [plan for plan in plans if plan.get("targets") == "leader"]
 
 
+@pytest.mark.integration(needs="simulator")
 def test_a_leader_that_is_named_is_found_and_its_faults_can_be_listed(tmp_path: Path) -> None:
     faults = {"kill": {"targets": ["leader"]}}
     outcome = small(tmp_path, system=LEADER_ONLY, faults=faults, fault_rounds=1)
@@ -134,6 +135,7 @@ def test_a_leader_that_is_named_is_found_and_its_faults_can_be_listed(tmp_path: 
     assert aims(run(explicit(outcome.run), tmp_path)) == aims(outcome)
 
 
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize("follows", [False, True])
 def test_clients_and_default_targets_go_to_the_leader_only_if_asked(
     tmp_path: Path, *, follows: bool
@@ -149,6 +151,7 @@ def test_clients_and_default_targets_go_to_the_leader_only_if_asked(
     assert (sum(op.type is OpType.FAIL for op in final) < 15) is follows
 
 
+@pytest.mark.integration(needs="simulator")
 def test_a_stale_read_at_a_follower_is_found_and_names_it(tmp_path: Path) -> None:
     options = {"followers_read": True}
     outcome = small(
@@ -158,11 +161,13 @@ def test_a_stale_read_at_a_follower_is_found_and_names_it(tmp_path: Path) -> Non
     assert finding["message"].startswith(("Stale read: n1 answered", "Stale read: n3 answered"))
 
 
+@pytest.mark.integration(needs="simulator")
 def test_a_simulated_client_that_finds_the_leader_itself_names_it(tmp_path: Path) -> None:
     outcome = small(tmp_path, system=LEADER_ONLY, system_options={"redirects": True}, time_limit=1)
     assert {op.node for op in main_phase(outcome) if op.type is OpType.OK} == {"n2"}
 
 
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize("follows", [True, False])
 @pytest.mark.parametrize(
     ("declares", "error", "verdict"),

@@ -367,7 +367,7 @@ def test_runs_are_found_and_added_where_an_archive_has_lost_the_links(project, l
     assert find_run("db", Path("runs")).path == new.path
 
 
-@pytest.mark.integration
+@pytest.mark.integration(needs="simulator")
 def test_a_run_alone_replays_to_the_byte_and_names_an_edit(tmp_path, monkeypatch):
     (project := tmp_path / "p").mkdir()
     monkeypatch.chdir(project)

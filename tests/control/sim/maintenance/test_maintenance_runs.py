@@ -94,6 +94,7 @@ def test_without_maintenance_the_run_ends_after_its_writes_and_is_unknown(tmp_pa
     assert outcome.results["verdict"] == "unknown"
 
 
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize("as_json", [False, pytest.param(True, marks=nightly)])
 def test_a_hunt_lists_the_file_operations(as_json, tmp_path):
     done = labrys(
