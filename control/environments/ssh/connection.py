@@ -146,9 +146,14 @@ class ChannelLink:
         self._received = bytearray()
 
     def send(self, data: bytes) -> None:
-        """Send all of `data`."""
+        """Send all of `data`; if the process has ended, its standard error is in the exception."""
         self._channel.settimeout(_SEND_TIMEOUT_S)
-        self._channel.sendall(data)
+        try:
+            self._channel.sendall(data)
+        except OSError as error:
+            if complaint := self._complaint():
+                raise type(error)(f"{error}{complaint}") from error
+            raise
 
     def line(self, deadline: float) -> bytes:
         """Read one line of standard output; standard error is added to the exception."""

@@ -1,0 +1,14 @@
+"""The link to a remote process reports why that process ended."""
+
+import paramiko
+import pytest
+
+from labrys.control.environments.ssh.connection import ChannelLink
+
+
+def test_a_process_that_ends_before_its_input_is_sent_is_quoted():
+    channel = paramiko.Channel(0)
+    channel.in_stderr_buffer.feed(b"sudo: a password is required\n")
+    channel.closed = True
+    with pytest.raises(OSError, match="sudo: a password is required"):
+        ChannelLink(channel).send(b"input\n")
