@@ -59,6 +59,8 @@ class Recovery:
 
         Only after that time can a cluster that does not serve be told from one that is waiting.
         """
+        if not self._caught_up_ns:
+            return usual_s
         left_s = (self._caught_up_ns - self._stage.clock_ns()) / 1e9 + _MARGIN_S
         return max(usual_s, left_s) if left_s <= _CATCH_UP_MAX_S else usual_s
 
