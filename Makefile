@@ -52,7 +52,7 @@ $(VENV)/test-stamp $(VENV)/stamp: pyproject.toml setup.py checkers/linearizabili
 	$(PYTHON) -m venv $(ANEW) $(VENV)
 	$(BIN)/pip install --quiet --disable-pip-version-check --no-cache-dir --no-compile \
 		--editable '.[$(EXTRA)]'
-	touch $@ $(VENV)/test-stamp
+	touch $(sort $@ $(VENV)/test-stamp)
 
 # 30 s of partitions and kills against five nodes: in namespaces where they are allowed, else in
 # Docker, else simulated.
