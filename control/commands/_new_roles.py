@@ -2,9 +2,9 @@
 
 import json
 import keyword
-import os
 import re
 from collections.abc import Callable, Mapping, Sequence
+from itertools import takewhile
 from typing import Any, Final, NamedTuple
 
 from labrys.control.spec._scenario.roles import _named_like
@@ -101,7 +101,8 @@ def _with_needed(
 
 
 def _role_for(group: Sequence[str], taken: Sequence[str]) -> str:
-    common = os.path.commonprefix([*group]).lower()  # noqa: RUF071 (they are no paths)
+    columns = takewhile(lambda letters: len({*letters}) == 1, zip(*group, strict=False))
+    common = "".join(letters[0] for letters in columns).lower()
     role = re.sub(r"[^a-z0-9]+", "_", common)[:20].strip("_0123456789") or "part"
     while role in taken or keyword.iskeyword(role) or not is_free(role):
         role += "_nodes"
