@@ -52,6 +52,7 @@ def printed(capsys: pytest.CaptureFixture[str]) -> list[str]:
     return capsys.readouterr().out.splitlines()
 
 
+@pytest.mark.integration(needs="compiler")
 def test_every_fault_is_tried_and_told_with_what_it_takes(
     env: Tried, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -65,6 +66,7 @@ def test_every_fault_is_tried_and_told_with_what_it_takes(
         assert package.cure_word
 
 
+@pytest.mark.integration(needs="compiler")
 def test_fault_that_cannot_be_done_is_told_with_the_reason(
     env: Tried, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -94,6 +94,7 @@ def test_nodes_can_be_watched_without_a_load(labrys):
     assert spec.rate * spec.time_limit < 0.001
 
 
+@pytest.mark.integration(needs="compiler")
 def test_doctor_knows_these_nodes_and_their_faults(labrys):
     assert labrys("doctor local")[0] == 0
     code, _, said = labrys("doctor local --faults")

@@ -169,6 +169,7 @@ def test_environment_without_limits_says_so_before_there_are_nodes() -> None:
         Oom(FakeEnvironment(), FakeSystem(), OomOptions()).set_up()
 
 
+@pytest.mark.integration(needs="compiler")
 def test_all_faults_are_those_that_can_be_had_and_the_others_are_told(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -192,6 +193,7 @@ def test_all_faults_are_those_that_can_be_had_and_the_others_are_told(
         without_impossible(named, said.append)
 
 
+@pytest.mark.integration(needs="compiler")
 def test_an_environment_that_does_not_work_leaves_no_fault_out(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
