@@ -2,7 +2,8 @@
 
 An audit hook refuses the process. It also records the attempt, because the code under test may
 catch the refusal. A shared fixture that started a process counts against each test that uses it,
-so the result does not depend on which test set it up.
+so the result does not depend on which test set it up. For the same reason, an unmarked test does not
+get the results that labrys has cached from the processes of earlier tests.
 """
 
 import sys
@@ -14,6 +15,14 @@ import pytest
 from tests import tiers
 
 _EVENTS = {"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}
+_CACHED = {
+    "labrys.control.environments.docker.compose": "_version_of",
+    "labrys.control.nemesis.shim": "compile_c",
+    "labrys.control.sim._containers.requirements": "obstacle",
+    "labrys.control.sim._native.requirements": "obstacle",
+    "labrys.control.testing.marked": "default_env",
+}
+"""The functions that start a process only on their first call, by module."""
 
 
 class ProcessGuard:
@@ -65,6 +74,8 @@ class ProcessGuard:
         is_marked = item.get_closest_marker("integration") is not None
         is_forbidden = not is_marked and item.stash.get(tiers.TIER, None) != "nightly"
         self._is_forbidden, self._started = is_forbidden, []
+        for module, name in _CACHED.items() if is_forbidden else ():
+            getattr(getattr(sys.modules.get(module), name, None), "cache_clear", lambda: None)()
         try:
             yield
         finally:

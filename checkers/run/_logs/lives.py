@@ -174,7 +174,7 @@ class LogReader:
                 if life.end is None:
                     life.last_lines.append(entry)
                 is_report = self._is_report(entry) or (entry.trace is not None and not is_marked)
-                if is_report:
+                if is_report or (not is_marked and entry.text.startswith(_GO_GIVES_UP)):
                     self._report(life, entry)
                 elif self._is_mention(entry):
                     life.mention = entry

@@ -44,7 +44,7 @@ def all_results():
     """Yield results that give every explanation work, with every combination of verdicts."""
     findings = (
         Finding("Lost write", ops=(1,), key="k", moment=2, kind=kinds.LOST),
-        Finding("Broken", kind=kinds.VIOLATION, data={"node": "n1", "line": 1}),
+        Finding("Broken", key="k", kind=kinds.VIOLATION, data={"node": "n1", "line": 1}),
     )
     keys = {"holds": False, "read": 0, "unread": ["k"]}
     templates = {
@@ -64,6 +64,8 @@ def all_results():
 @pytest.mark.parametrize("explain", EXPLANATIONS)
 def test_an_explanation_never_changes_a_verdict(explain):
     run = Played().op("write").fault("power", ["n1"], 0, 1, observed={"n1": {"never_flushed": 1}})
+    run.ops[0] = replace(run.ops[0], key="k", value=0)  # an unusual operation
+    run.ops[1] = replace(run.ops[1], key="k", value=0)
     logs = {"n1": ["labrys: unknown system call 425", f"{TOO_EARLY} answers first"]}
     losses = [PowerLoss(1, "n1", 1, (FileLoss("data/log", "gone"),))]
     facts = Facts(
