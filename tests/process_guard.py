@@ -2,8 +2,8 @@
 
 An audit hook refuses the process. It also records the attempt, because the code under test may
 catch the refusal. A shared fixture that started a process counts against each test that uses it,
-so the result does not depend on which test set it up. For the same reason, an unmarked test does not
-get the results that labrys has cached from the processes of earlier tests.
+so the result does not depend on which test set it up. For the same reason, an unmarked test does
+not get the results that labrys has cached from the processes of earlier tests.
 """
 
 import sys

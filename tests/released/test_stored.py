@@ -13,6 +13,7 @@ for their size, and paths begin with `/srv`.
 import json
 import re
 import shutil
+import sys
 from pathlib import Path
 
 import msgspec
@@ -70,7 +71,11 @@ def stored(release, tmp_path, monkeypatch):
     folder = tmp_path / "stored"
     shutil.copytree(STORED / release, folder, symlinks=True)
     monkeypatch.chdir(folder)
-    return folder
+    # Other tests in this process load files with a neighbour of the same name.
+    monkeypatch.syspath_prepend(folder)
+    monkeypatch.delitem(sys.modules, "db", raising=False)
+    yield folder
+    sys.modules.pop("db", None)
 
 
 @pytest.fixture

@@ -211,6 +211,7 @@ def test_such_a_fault_in_a_fixed_plan_is_refused_too(db: Write) -> None:
         resolved(db(HEAD), fault_plan=[fault])
 
 
+@pytest.mark.integration(needs="compiler")
 def test_of_all_faults_those_are_left_out_and_told(db: Write, monkeypatch) -> None:
     monkeypatch.setattr("labrys.control.run.command._tried", lambda *_: defaultdict(lambda: None))
     monkeypatch.setattr("labrys.control.disks.layer.obstacle", lambda _: None)  # /dev/fuse
