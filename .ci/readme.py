@@ -1,7 +1,8 @@
 """Runs every command of README.md as a new user would, and prints how long each one took.
 
 The commands run in empty folders with a new home directory, which are removed afterwards. `URL`
-stands for the last commit of this checkout, so `pipx install` builds and installs its wheel.
+stands for the last commit of this checkout, so `pipx install` builds and installs its wheel. Tests
+get a fixed seed, because a few random seeds are rightly inconclusive.
 """
 
 import argparse
@@ -18,6 +19,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 _TIMEOUT_S = 1800
+_SEED = "1"
 _SYSTEM_PATH = "/usr/local/bin:/usr/bin:/bin"
 _NOT_INHERITED = re.compile(r"XDG_|PYTHON|PIPX_|MAKE|VIRTUAL_ENV|LABRYS_SHARED")
 
@@ -58,6 +60,7 @@ class Shell:
             "TMPDIR": str(home / "tmp"),
             "PATH": f"{home}/.local/bin:{python.parent}:{_SYSTEM_PATH}",
             "PYTHON": str(python),
+            "SEED": _SEED,  # for `make demo`
         }
 
     def run(self, command: str) -> tuple[int, str]:
@@ -104,6 +107,8 @@ def _run_all(home: Path, user: pwd.struct_passwd, python: Path, skipped: list[st
         for command in (each for each in block if each not in skipped):
             print(f"$ {command}", flush=True)
             typed = command.replace("URL", repository.as_uri()).replace("PAGE", "index")
+            if command.startswith(("labrys test", "labrys hunt")):
+                typed += f" --seed {_SEED}"
             before = _seconds()
             code, output = shell.run(typed)
             wall_s, cpu_s = (now - then for now, then in zip(_seconds(), before, strict=True))
