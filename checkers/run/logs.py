@@ -11,7 +11,7 @@ process survived are counted and shown. In a log without marks nobody can tell, 
 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from signal import SIGBUS, SIGFPE, SIGINT, SIGKILL, SIGSEGV, SIGTERM
+from signal import SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGINT, SIGKILL, SIGSEGV, SIGTERM, SIGTRAP
 from typing import Any, Final
 
 from labrys.checkers import kinds
@@ -21,7 +21,15 @@ from labrys.checkers.history import History
 from labrys.checkers.run._logs.excuses import Excuses
 from labrys.checkers.run._logs.lives import ASSERTION, MEMORY_ERROR, Life, LogReader, Survived
 from labrys.checkers.run._logs.marks import ENDED as ENDED
-from labrys.checkers.run._logs.marks import OOM, OWN_FAULT, SET_UP, End, read_end, simulated_time_ns
+from labrys.checkers.run._logs.marks import (
+    OOM,
+    OWN_FAULT,
+    SET_UP,
+    STOPPING,
+    End,
+    read_end,
+    simulated_time_ns,
+)
 from labrys.checkers.run._logs.marks import STARTED as STARTED
 from labrys.checkers.run._logs.marks import without_time as without_time
 from labrys.checkers.run._logs.traces import Entry
@@ -34,6 +42,7 @@ _ALWAYS_BUGS: Final = (SIGSEGV, SIGBUS, SIGFPE)
 _OF_UNCAUGHT_ERRORS: Final = (1, 2, 101)
 """With these codes Python and Java, Go, and Rust end after a stack trace."""
 _STOPS: Final = (SIGKILL, SIGTERM, SIGINT)
+_ABORTS: Final = (SIGABRT, SIGILL, SIGTRAP)
 _IN_SET_UP: Final = "the cluster had not yet become healthy"
 _AFTER_UNKNOWN_CALLS: Final = "crashed_after_unknown_calls"
 _LINE_CHARS_MAX: Final = 300
@@ -123,6 +132,9 @@ class LogPatterns:
             return "its last error is declared harmless in the system's class"
         if SET_UP in end.during:
             return _IN_SET_UP
+        # Many correct programs exit with 1 or with a stack trace, but none aborts or panics.
+        if STOPPING in end.during and end.signal not in _ABORTS and not life.reports:
+            return f"a graceful stop ended it with {end.how}"
         if OOM in end.during and (end.signal is SIGKILL or excuses.had_oom_kills()):
             return "the oom fault made it run out of memory"
         own = [what.partition(":")[2] for what in end.during if what.startswith(OWN_FAULT)]

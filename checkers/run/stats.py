@@ -10,7 +10,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import MAIN, Operation, Phases
 from labrys.checkers.op import Op
-from labrys.checkers.run._facts.calm import Calm
+from labrys.checkers.run._facts.calm import GRADUAL, Calm
 from labrys.checkers.run.errors import ANSWERS, error_code, was_answered
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
@@ -70,7 +70,11 @@ class _Counts:
         promise: Promise | None,
     ) -> None:
         self._promise = promise
-        applied = [event.time for event in faults if event.stage is FaultStage.APPLIED]
+        applied = [
+            event.time
+            for event in faults
+            if event.stage is FaultStage.APPLIED or event.kind in GRADUAL
+        ]
         self._first_fault_ns = min(applied, default=None)
         self._calm = Calm(faults)
         self._is_read = is_read

@@ -21,6 +21,7 @@ _SWITCHES: Final = {"--init": "init", "--read-only": "read_only"}
 _SINGLE: Final = {
     **{"--user": "user", "--workdir": "working_dir", "--restart": "restart"},
     **{"--shm-size": "shm_size", "--stop-signal": "stop_signal", "--platform": "platform"},
+    "--stop-timeout": "stop_grace_period",
 }
 _REPEATED: Final = {
     **{"--env": "environment", "--volume": "volumes", "--tmpfs": "tmpfs", "--label": "labels"},
@@ -41,6 +42,8 @@ def service_for(
     for flag, value in _flags(node, options):
         if flag in _REPEATED:
             given.setdefault(_REPEATED[flag], []).append(value)
+        elif flag == "--stop-timeout":
+            given[_SINGLE[flag]] = f"{value}s"
         else:
             given[{**_SINGLE, **_SWITCHES}[flag]] = value
     given["command"] = [*map(_escaped, argv[1:])]

@@ -4,14 +4,17 @@ import re
 import shlex
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
+from signal import SIGRTMAX, SIGRTMIN
 from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.run._logs.marks import GRACE_S
 from labrys.control._compose import trees
 from labrys.control._compose.contents import Image
 from labrys.control._compose.mounts import Mount, mounts_of, unescaped
 from labrys.control._compose.supported import CAPABILITIES, capability
+from labrys.control.environments.docker._containers.lives import signal_number
 from labrys.control.environments.docker.compose import Model
 from labrys.control.errors import UsageError
 
@@ -22,6 +25,7 @@ _UNITS_NS: Final = {
     **{"s": _SECOND_NS, "m": 60 * _SECOND_NS, "h": 3600 * _SECOND_NS},
 }
 _DURATION: Final = re.compile(r"([\d.]+)(ns|us|µs|ms|s|m|h)")
+_REAL_TIME: Final = re.compile(r"(?:SIG)?RTMIN\+(\d+)")
 
 
 class HealthCheck(msgspec.Struct, frozen=True):
@@ -65,6 +69,8 @@ class Service(msgspec.Struct, frozen=True, kw_only=True):
     has_init: bool
     is_read_only: bool
     keeps_input_open: bool
+    stop_signal: int
+    grace_ns: int
 
 
 def service_of(
@@ -100,6 +106,8 @@ def service_of(
         has_init=bool(given.get("init")),
         is_read_only=bool(given.get("read_only")),
         keeps_input_open=bool(given.get("stdin_open") or given.get("tty")),
+        stop_signal=_stop_signal(str(given.get("stop_signal") or config.get("StopSignal") or "")),
+        grace_ns=_duration_ns(str(given.get("stop_grace_period", f"{GRACE_S}s"))),
     )
 
 
@@ -163,6 +171,14 @@ def _health_check(given: Model, config: Model) -> HealthCheck | None:
 
 def _duration_ns(text: str) -> int:
     return round(sum(float(number) * _UNITS_NS[unit] for number, unit in _DURATION.findall(text)))
+
+
+def _stop_signal(name: str) -> int:
+    real_time = _REAL_TIME.fullmatch(name.upper())
+    number = SIGRTMIN + int(real_time[1]) if real_time else signal_number(name or "TERM")
+    if not 0 < number <= SIGRTMAX:
+        raise UsageError(f"has the unknown stop signal {name}; use a name such as SIGTERM")
+    return number
 
 
 def _restart(given: Model) -> Restart:

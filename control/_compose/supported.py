@@ -17,16 +17,16 @@ _SIMULATED: Final = frozenset(
         *("user", "group_add", "cap_drop", "cap_add", "init", "read_only", "stdin_open", "tty"),
         *("deploy", "scale", "depends_on", "healthcheck", "restart"),
         *("networks", "network_mode", "hostname", "container_name", "links", "extra_hosts"),
-        *("volumes", "tmpfs", "shm_size", "secrets", "configs"),
+        *("volumes", "tmpfs", "shm_size", "secrets", "configs", "stop_signal", "stop_grace_period"),
     }
 )
 _WITHOUT_EFFECT: Final = frozenset(
     {
         *("labels", "annotations", "logging", "attach", "develop", "profiles", "platform"),
-        *("ports", "expose", "dns", "stop_signal", "stop_grace_period", "security_opt"),
+        *("ports", "expose", "dns", "security_opt"),
     }
 )
-"""They concern the machine around the containers, or an orderly stop, which no test makes."""
+"""They concern the machine around the containers."""
 _OF_DEPLOY: Final = frozenset({"replicas", "mode", "restart_policy", "labels", "resources"})
 _OF_MOUNT: Final = frozenset(
     {"type", "source", "target", "read_only", "consistency", "bind", "volume", "tmpfs"}

@@ -271,8 +271,16 @@ class _PipedSupervisor(_ShellSupervisor):
     def signal(self, node: str, signal: Signals) -> None:
         super().signal(node, signal)
         if signal in (SIGKILL, SIGTERM):
-            with self._local._pipes.turn():
-                self._local._pipes.disconnect(node)
+            self._disconnect(node)
+
+    def _stop(self, node: str) -> int | None:
+        code = super()._stop(node)
+        self._disconnect(node)
+        return code
+
+    def _disconnect(self, node: str) -> None:
+        with self._local._pipes.turn():
+            self._local._pipes.disconnect(node)
 
     def note_end(self, node: str) -> None:
         if self.state(node) is State.DEAD:

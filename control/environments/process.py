@@ -31,7 +31,9 @@ stops and continues a process many times a second, to slow it down, knows when t
 While such a program runs, which the file NAME.pid.slowed shows, only a held process counts as
 stopped.
 
-Signals go to the whole process group, which `setsid` created, so a database's helper processes are
+A graceful stop signals only the main process, as `docker stop` does.
+
+Other signals go to the process group, which `setsid` created, so a database's helper processes are
 included. SIGKILL, SIGSTOP and SIGCONT also reach descendants that left the group, as each process
 of PostgreSQL does; they are found by /proc/PID/task/*/children. Killed ones are listed in
 NAME.pid.kin until they are gone, and only then does the process count as gone.
@@ -42,8 +44,10 @@ import shlex
 from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from pathlib import PurePosixPath
+from signal import SIGTERM
 from typing import Final
 
+from labrys.checkers.run._logs.marks import BY_SIGNAL, KILLED, STOPPING
 from labrys.checkers.run.logs import ENDED, STARTED
 from labrys.control.environments.base import Environment, check
 from labrys.control.errors import ClusterError
@@ -155,6 +159,43 @@ if [ "$state" = dead ]; then echo absent; else exit 1; fi
     return said.strip() == "sent"
 
 
+def _stop(env: Environment, node: str, name: str, log: str, grace_s: float) -> int | None:
+    """Send SIGTERM to the main process, wait for it, and kill whatever is left after `grace_s`.
+
+    Returns the exit code, or None if there was no process. An unusual one is recorded in `log`.
+    """
+    script = f"""{_probe(env, node, name)}
+log={shlex.quote(log)}
+probe
+if [ "$state" = dead ]; then exit 0; fi
+read -r now _ </proc/uptime
+until=$((${{now%.*}}${{now#*.}} + {round(grace_s * 100)}))
+list_kin
+kill -s TERM "$pid"
+# Children can only be found while their parent lives, so keep the last list from before its end.
+while [ "$state" != dead ] && [ "${{now%.*}}${{now#*.}}" -lt $until ]; do
+    left=$kin
+    sleep {_POLL_S}
+    read -r now _ </proc/uptime
+    list_kin
+    probe
+done
+if [ "$state" != dead ]; then echo {KILLED}; exit 0; fi
+if [ "$left" ]; then echo "$left" >"$file.kin"; fi
+for one in "-$pid" $left; do kill -s KILL -- "$one" 2>/dev/null; done
+await_end
+case $code in
+    0 | {BY_SIGNAL + SIGTERM} | {KILLED}) : >"$file.ended" ;;
+    *) : >"$file.during.{STOPPING}"; note_end; rm -f "$file.during.{STOPPING}" ;;
+esac
+echo "$code"
+"""
+    limit_s = _limit(grace_s + _EXIT_WITHIN_S)
+    code = check(node, f"stopping {name}", env.run(node, script, timeout_s=limit_s)).strip()
+    kill(env, node, name)
+    return int(code) if code else None
+
+
 def note_end(env: Environment, node: str, name: str, log: str) -> None:
     """Write into `log` that the process `name` ended by itself, if it did, once."""
     script = f"{_probe(env, node, name)}\nlog={shlex.quote(log)}\nprobe\n"
@@ -257,8 +298,7 @@ def _probe(env: Environment, node: str, name: str) -> str:
 # ports: it counts as running until they are gone. A zombie that was not reaped is dead.
 _PROBE: Final = (
     f"""\
-note_end() {{
-    if [ ! -s "$file" ] || [ -e "$file.ended" ]; then return 0; fi
+await_end() {{
     read_life
     polls={round(_EXIT_WITHIN_S / _POLL_S)}
     while [ "$life" ] && [ -z "$ended" ] && [ $polls -gt 0 ]; do
@@ -266,6 +306,10 @@ note_end() {{
         polls=$((polls - 1))
         read_life
     done
+}}
+note_end() {{
+    if [ ! -s "$file" ] || [ -e "$file.ended" ]; then return 0; fi
+    await_end
     how=${{life:+: life=$life}}
     if [ "$ended" ]; then age "$ended"; how="$how code=$code age_ms=$age_ms"; fi
     for what in "$file".during.*; do

@@ -14,7 +14,7 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
-from labrys.checkers.run._logs.marks import ASSERTIONS, ENDED, STARTED
+from labrys.checkers.run._logs.marks import ASSERTIONS, ENDED, GRACE_S, STARTED
 from labrys.checkers.run.properties import VARIABLE
 from labrys.control.environments import process
 from labrys.control.environments.base import Environment, check
@@ -69,6 +69,15 @@ class Supervisor(Protocol):
 
         After the last two it returns when the program is gone; it is killed if it takes too long.
         """
+
+    def _stop(self, node: str) -> int | None:
+        """Stop the program as `docker stop` does, and return its exit code if that is known.
+
+        Only the main process gets the stop signal. Whatever is left when it has exited, or when
+        the grace period has run out, is killed.
+        """
+        self.signal(node, SIGTERM)
+        return None
 
     def state(self, node: str) -> State:
         """Return whether the program is running, paused or dead."""
@@ -150,6 +159,9 @@ class _ShellSupervisor(Supervisor):
                 process.wait_gone(self._env, node, self._name)
         if signal in (SIGKILL, SIGTERM):
             process.kill(self._env, node, self._name)
+
+    def _stop(self, node: str) -> int | None:
+        return process._stop(self._env, node, self._name, self._log(node), GRACE_S)
 
     def state(self, node: str) -> State:
         return process.state(self._env, node, self._name)

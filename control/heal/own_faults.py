@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis.ledger import in_force, read_ledger
-from labrys.control.nemesis.nemesis import PACKAGES
+from labrys.control.nemesis.nemesis import _NEWER, PACKAGES
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems._roles.stack import as_written
@@ -17,12 +17,13 @@ def undo_own(run: RunDirectory, env: Environment) -> Callable[[str], None]:
     Only faults in the system's file need that: labrys' own end with the processes and rules that it
     removes anyway.
     """
-    kinds = {event.kind for event in in_force(read_ledger(run.ledger))} - PACKAGES.keys()
+    kinds = {event.kind for event in in_force(read_ledger(run.ledger))} - (PACKAGES.keys() - _NEWER)
     if not kinds:
         return lambda node: None
     spec = run.spec()
     system = Scenario.of(spec).system_on(env)
-    faults = [faults_in_file_of(spec.system)[kind](as_written(system)) for kind in sorted(kinds)]
+    own = faults_in_file_of(spec.system)
+    faults = [own[kind](as_written(system)) for kind in sorted(kinds & own.keys())]
 
     def undo(node: str) -> None:
         for fault in faults:

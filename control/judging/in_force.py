@@ -14,6 +14,7 @@ import msgspec
 from labrys.checkers import kinds
 from labrys.checkers.fault import FaultEvent, FaultStage, _event_text
 from labrys.checkers.history import FOREVER, History, Operation
+from labrys.checkers.run._facts.calm import GRADUAL
 from labrys.checkers.run._logs.marks import LOG_TICK_NS
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import node_of
@@ -24,10 +25,12 @@ _PHRASES: Final = {
     "membership:remove": "{} removed from the cluster",
     "restart-storm": "{} restarting repeatedly",
     "power": "power failure on {}",
+    "restart:together": "graceful stop of {}",
+    "restart:rolling": "rolling restart of {}",
 }
 """Faults whose names alone do not say what happened."""
 _ONLY_SLOW: Final = frozenset({"clock", "delay", "bandwidth", "slow-cpu"})
-_STOPS: Final = frozenset({"kill", "restart-storm", "oom", "upgrade"})
+_STOPS: Final = frozenset({"kill", "restart", "restart-storm", "oom", "upgrade"})
 _OF_FILES: Final = frozenset({"power", "corrupt", "disk"})
 
 
@@ -59,6 +62,7 @@ class Applied(NamedTuple):
     event: Mapping[str, Any] | None = None
     """The event at which it fell."""
     has_lost_files: bool = False
+    note: str = ""
 
     @property
     def _harm(self) -> _Harm:
@@ -76,7 +80,8 @@ class Applied(NamedTuple):
     def words(self, node: str | None) -> str:
         """Return the fault, and whether its effect was looked for in vain."""
         event = f" ({_event_text(self.event, is_brief=True)})" if self.event else ""
-        return self._what(node) + event + (" (no effect seen)" if self.is_unseen else "")
+        note = "no effect seen" if self.is_unseen else self.note
+        return self._what(node) + event + (f" ({note})" if note else "")
 
     def _what(self, node: str | None) -> str:
         """Return it as `partition n1 | n2,n3` or `disk:full n2`; `node` is the one concerned."""
@@ -160,8 +165,21 @@ def applied(events: Sequence[FaultEvent], _lost_files: Collection[int] = ()) -> 
         start_ns = at[FaultStage.APPLIED]
         fell_at = next((event.at for event in story if "place" in event.at), None)
         kind, has_lost = story[0].kind, story[0].id in _lost_files
-        faults.append(Applied(kind, targets, plan, start_ns, end_ns, is_unseen, fell_at, has_lost))
+        if kind in GRADUAL:
+            start_ns = story[0].time + round(story[1].at.get("waited_s", 0) * 1e9)
+        faults.append(
+            Applied(
+                kind, targets, plan, start_ns, end_ns, is_unseen, fell_at, has_lost, _note(story)
+            )
+        )
     return sorted(faults, key=lambda fault: fault.start_ns)
+
+
+def _note(story: Sequence[FaultEvent]) -> str:
+    """Return what a reader has to know about the outcome of a fault, if anything."""
+    seen = [(node, facts) for event in story for node, facts in event.observed.items()]
+    late = [node for node, facts in seen if isinstance(facts, dict) and facts.get("grace_ran_out")]
+    return f"{','.join(late)} killed when the grace period ran out" if late else ""
 
 
 def _place(

@@ -132,6 +132,8 @@ class FaultPackage(ABC):
     """Whether it needs the database as a process of the node, not in a container of its own."""
     nodes_min: ClassVar[int] = 1
     """The smallest cluster that this fault works on."""
+    _within_s: ClassVar[float] = 60.0
+    """How long applying or undoing it may take before the nemesis is given up."""
     _leaders_error: Exception | None = None
     """What kept the system from naming its leaders, when it was last asked."""
 
@@ -211,10 +213,15 @@ class FaultPackage(ABC):
     @classmethod
     def not_in_all(cls, system: type) -> str | None:
         """Return why `--faults all` leaves this fault out for a system, or None."""
-        survived = getattr(system, "survives_faults", None)
-        if survived is not None and cls.kind not in survived:
+        if not cls._is_survived_by(system):
             return "the system does not list this fault in survives_faults"
         return cls.refusal(system, {}) or getattr(system, "_faults_only_by_name", {}).get(cls.kind)
+
+    @classmethod
+    def _is_survived_by(cls, system: type) -> bool:
+        """Whether the system's `survives_faults` covers this fault."""
+        survived = getattr(system, "survives_faults", None)
+        return survived is None or cls.kind in survived
 
     @property
     def knows_leaders(self) -> bool:

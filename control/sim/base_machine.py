@@ -4,14 +4,15 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Set
 from enum import Enum, auto
 from pathlib import Path
+from signal import SIGTERM
 from typing import Any, Final, Generic, Protocol, TypeVar
 
-from labrys.checkers.run._logs.marks import STARTED, End
+from labrys.checkers.run._logs.marks import GRACE_S, KILLED, STARTED, STOPPING, End, is_orderly
 from labrys.control.environments.process import State
 from labrys.control.sim._inspection.debugging import Session
 from labrys.control.sim.clock import EPOCH_MS, Clock
 from labrys.control.sim.cpu import Cpu
-from labrys.control.sim.simulator import MS_NS, World
+from labrys.control.sim.simulator import MS_NS, SECOND_NS, Signal, World
 from labrys.control.store._files.inspection import Inspection, Thread
 from labrys.control.store._files.trace import Kind
 
@@ -48,6 +49,9 @@ class Stoppable(Protocol):
 
     def release(self, hold: Hold) -> None:
         """Remove this reason, and let it continue if no other is left."""
+
+    def _signal(self, number: int) -> None:
+        """Send a signal that asks it to exit to its main process."""
 
     def _threads(self) -> Iterable[Thread]:
         """Return what its threads are doing; none while it starts."""
@@ -90,6 +94,11 @@ class BaseMachine(ABC, Generic[ProcessT]):
         self._born_ns = 0
         self._during: set[str] = set()
         """What goes on, for the record of an end."""
+        self._stop_signal: int = SIGTERM
+        self._grace_ns = GRACE_S * SECOND_NS
+        self._stopping: Signal | None = None
+        """Is set when the process exits during a graceful stop."""
+        self._last_code: int | None = None
 
     @property
     def state(self) -> State:
@@ -101,6 +110,17 @@ class BaseMachine(ABC, Generic[ProcessT]):
     @abstractmethod
     def kill(self) -> None:
         """End the process at once."""
+
+    def _stop(self) -> int | None:
+        """Stop the process gracefully; see `Supervisor._stop`."""
+        process, self._last_code = self.process, None
+        if process is not None:
+            self._stopping, self._last_code = Signal(), KILLED
+            process._signal(self._stop_signal)
+            self.world.wait(self._stopping, self._grace_ns)
+            self._stopping = None
+        self.kill()
+        return self._last_code
 
     def pause(self) -> None:
         """Pause the process."""
@@ -189,7 +209,13 @@ class BaseMachine(ABC, Generic[ProcessT]):
 
     def _note_end(self, code: int | None) -> None:
         """Write to the log that the process has ended by itself."""
-        self.write_text(End(self._lives, code, self._age_ms(), self._during).line())
+        during = self._during
+        if self._stopping is not None:
+            self._last_code, during = code, {*during, STOPPING}
+            self.world.set(self._stopping)
+            if is_orderly(code, self._stop_signal):
+                return
+        self.write_text(End(self._lives, code, self._age_ms(), during).line())
 
     # ---- the disk, which each kind of machine has in its own way --------------------------------
 

@@ -1,7 +1,7 @@
 """Supervises the programs of simulated machines."""
 
 from collections.abc import Callable
-from signal import SIGCONT, SIGSTOP, Signals
+from signal import SIGCONT, SIGSTOP, SIGTERM, Signals
 from typing import Any, Generic, TypeVar
 
 from labrys.control.environments.process import State
@@ -14,7 +14,7 @@ _MachineT = TypeVar("_MachineT", bound=BaseMachine[Any])
 
 
 class SimSupervisor(Supervisor, Generic[_MachineT]):
-    """See `Supervisor`. Simulated programs handle no signals, so SIGTERM kills."""
+    """See `Supervisor`."""
 
     def __init__(
         self, env: BaseEnvironment[_MachineT], start: Callable[[_MachineT, Launch], None]
@@ -28,7 +28,11 @@ class SimSupervisor(Supervisor, Generic[_MachineT]):
 
     def signal(self, node: str, signal: Signals) -> None:
         machine = self._env.awake(node)
-        {SIGSTOP: machine.pause, SIGCONT: machine.resume}.get(signal, machine.kill)()
+        actions = {SIGSTOP: machine.pause, SIGCONT: machine.resume, SIGTERM: machine._stop}
+        actions.get(signal, machine.kill)()
+
+    def _stop(self, node: str) -> int | None:
+        return self._env.awake(node)._stop()
 
     def state(self, node: str) -> State:
         return self._env.machines[node].state

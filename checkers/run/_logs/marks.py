@@ -30,6 +30,7 @@ ASSERTIONS: Final = "properties-"
 
 SET_UP: Final = "set-up"
 OOM: Final = "oom"
+STOPPING: Final = "graceful-stop"
 OWN_FAULT: Final = "own-fault"
 """What may go on when a process ends: the cluster was never healthy yet, or a fault is in force.
 The name of a user's own fault follows after a colon."""
@@ -38,6 +39,9 @@ LOG_TICK_NS: Final = 10**6
 """The times in a log are rounded down to milliseconds."""
 BY_SIGNAL: Final = 128
 """Shells and Docker report a signal as the exit code that is higher by so much."""
+KILLED: Final = BY_SIGNAL + Signals.SIGKILL
+GRACE_S: Final = 10
+"""How long a graceful stop waits before it kills, unless a container has its own limit."""
 _FIELD: Final = re.compile(r" (life|code|age_ms)=(\d{1,18})\b")
 _DURING: Final = re.compile(r" during=(\S+)")
 _TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z ")
@@ -72,6 +76,11 @@ class End(msgspec.Struct, frozen=True):
         words = [f"{name}={value}" for name, value in numbers.items() if value is not None]
         words += [f"during={what}" for what in sorted(self.during)]
         return f"{ENDED}: {' '.join(words)}" if words else ENDED
+
+
+def is_orderly(code: int | None, stop_signal: int) -> bool:
+    """Whether this exit code is a normal result of a graceful stop, which needs no record."""
+    return code in (0, BY_SIGNAL + stop_signal, BY_SIGNAL + Signals.SIGTERM, KILLED)
 
 
 def read_end(line: str) -> End:

@@ -23,7 +23,7 @@ from labrys.checkers.run._logs.marks import (
 )
 
 _CUTS: Final = frozenset({"partition", "flap", "loss", "reset"})
-_RESTARTS: Final = frozenset({"kill", "power"})
+_RESTARTS: Final = frozenset({"kill", "power", "restart"})
 _SLACK_NS: Final = 10**9
 """How much later than the ledger or the history says a process may start or serve."""
 _BACK_WITHIN_NS: Final = 10 * 10**9

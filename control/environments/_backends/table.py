@@ -167,7 +167,8 @@ SIM_RAFTKV: Final = replace(
     refused_faults={
         "answers": (
             "the simulated clients of raftkv do not use the network; use --env netns or docker"
-        )
+        ),
+        "upgrade": "the simulated raftkv has only one version",
     },
     refused_events=dict.fromkeys(
         ("file", *_SIMULATED_EVENTS),
@@ -186,6 +187,7 @@ SIM_CONTAINERS: Final = replace(
     description="compose services or a container image, simulated in virtual time",
     shares_files=False,
     simulates_containers=True,
+    refused_faults={"upgrade": "labrys cannot install another version in a container"},
 )
 
 _DEFAULTS: Final = {each.env: each for each in (DOCKER, NETNS, SSH, SIM, COMPOSE, ATTACH, LOCAL)}

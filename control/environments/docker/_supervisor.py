@@ -49,6 +49,11 @@ class ContainerSupervisor(Supervisor):
             self._programs[node].stop()
         {SIGSTOP: self._env.pause, SIGCONT: self._env.resume}.get(signal, self._env.kill)(node)
 
+    def _stop(self, node: str) -> int | None:
+        was_dead = self.state(node) is State.DEAD
+        self.signal(node, SIGTERM)
+        return None if was_dead else int(self._programs[node].container.attrs["State"]["ExitCode"])
+
     def state(self, node: str) -> State:
         return self._env.state(node)
 

@@ -9,6 +9,7 @@ import requests
 from docker.errors import APIError, DockerException
 from docker.models.containers import Container
 
+from labrys.checkers.run._logs.marks import GRACE_S
 from labrys.checkers.run.logs import ENDED, STARTED
 from labrys.control.environments.docker._containers.lives import EVENTS, Lives, marked_log, time_ns
 from labrys.control.environments.process import KILL_TIMEOUT_S, State
@@ -88,11 +89,12 @@ class Program:
         self.state()
 
     def stop(self) -> None:
-        """End it in order, or kill it if that takes too long."""
+        """Send its stop signal, and kill it if it outlasts its grace period."""
         if self.state() is not State.DEAD:
             self._was_killed = True
-            with self._asked("stopping"):
-                self.container.stop(timeout=int(KILL_TIMEOUT_S))
+            grace_s = self.container.attrs["Config"].get("StopTimeout")
+            with self._asked("stopping"):  # With a negative limit, Docker would wait for ever.
+                self.container.stop(timeout=GRACE_S if grace_s is None or grace_s < 0 else grace_s)
 
     def pause(self) -> None:
         """Stop all its processes for a while."""

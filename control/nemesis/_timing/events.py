@@ -17,7 +17,7 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.package import deal
 
-KINDS: Final = ("kill", "power", "pause", "answers")
+KINDS: Final = ("kill", "power", "pause", "answers", "restart")
 """The faults that know events. The plans of others may use the same fields in their own way."""
 TIME, REQUEST, ACK, LOG, FILE = "time", "request", "ack", "log", "file"
 SEND, UNFLUSHED, STALL, MAINTENANCE = "send", "unflushed", "stall", "maintenance"

@@ -6,12 +6,10 @@ in a rolling upgrade. The undo brings all nodes back in the same way.
 
 import random
 from collections.abc import Iterable, Mapping
-from functools import partial
 from typing import Any, Final
 
-from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import ClusterError, UsageError
-from labrys.control.nemesis._timing.polling import poll
+from labrys.control.nemesis._timing.polling import poll_health
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned
 from labrys.control.systems.process_system import ProcessSystem
@@ -20,7 +18,6 @@ OPTION: Final = "version"
 """The option of a system that such a fault changes."""
 HEALTHY_TIMEOUT_S: Final = 10.0
 """How long a node may take until it is healthy, before the next one is stopped."""
-_POLL_S: Final = 0.1
 
 
 class UpgradeOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -50,14 +47,10 @@ class Upgrade(AimedFault):
     options_type = UpgradeOptions
     choices = "to"
     needs_process = True
-    without = "upgrades cannot be simulated; use --env netns or docker"
+    _within_s = 3600.0
+    """Each node has its own limits."""
     system: ProcessSystem
     _options: UpgradeOptions
-
-    @classmethod
-    def is_offered(cls, environment: str) -> bool:
-        """Whether there are real nodes."""
-        return not backend_of(environment).is_simulated
 
     @classmethod
     def refusal(cls, system: type[ProcessSystem], given: Mapping[str, Any]) -> str | None:
@@ -105,7 +98,11 @@ class Upgrade(AimedFault):
                 self.down.keep(node, self.kind)
                 self.system.stop(node)
                 self.system.change_version(node, version)
-                problem = self._problem(node) if self.start(node) else KEPT_DOWN
+                problem = (
+                    poll_health(self.system, node, HEALTHY_TIMEOUT_S)
+                    if self.start(node)
+                    else KEPT_DOWN
+                )
             except ClusterError as error:
                 errors[node] = str(error).removeprefix(f"{node}: ")
             else:
@@ -119,9 +116,3 @@ class Upgrade(AimedFault):
             for seen in observed.values()
         )
         return Outcome(done, observed, bit, errors)
-
-    def _problem(self, node: str) -> str | None:
-        """Wait until a node is healthy; return why it is not."""
-        health = partial(self.system.health, node)
-        problem = poll(self.system, health, HEALTHY_TIMEOUT_S, _POLL_S, lambda found: found is None)
-        return None if problem is None else f"not healthy after {HEALTHY_TIMEOUT_S:g} s: {problem}"

@@ -1,7 +1,7 @@
 """The common part of kills and power failures: they can also wait for events of files."""
 
-from collections.abc import Mapping
-from typing import Any, cast
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar, cast
 
 from labrys.control.disks.layer import Layer
 from labrys.control.nemesis._timing import events
@@ -15,7 +15,7 @@ from labrys.control.systems.base import DataSystem, KeepsData
 class CrashFault(EventFault, ProcessFault):
     """Ends the database of some nodes, at a time or at an event."""
 
-    _events = events.EVENTS
+    _events: ClassVar[Sequence[str]] = events.EVENTS
 
     @classmethod
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:

@@ -7,7 +7,7 @@ from labrys.control.report.data.tracks import UNTOLD
 from labrys.control.report.schema import FaultData, RoleData, Track
 from labrys.control.store._files.roles import RoleChange
 
-_KILLING: Final = ("kill", "power")
+_KILLING: Final = ("kill", "power", "restart")
 """A node that these hit cannot log that it has lost its role."""
 
 

@@ -100,6 +100,7 @@ def interpreter_for(
     record: Callable[[Op], Op],
     nemesis: Callable[[Op], Op],
     stop: threading.Event,
+    nemesis_timeout_s: float = 60.0,
 ) -> Interpreter:
     """Return an interpreter that gives up on an operation `margin_s` after its limit."""
     spec = scenario.spec
@@ -114,6 +115,7 @@ def interpreter_for(
         op_timeout_s=spec.op_timeout + margin_s,
         is_read=scenario.workload.has_no_effect,
         stop=stop,
+        nemesis_timeout_s=nemesis_timeout_s,
         crew=crew,
         sleep=sleep,
     )

@@ -77,6 +77,7 @@ class ContainerMachine(OwnMachine):
     ) -> None:
         """Prepare its files; `volumes` has the place of each by its key. Raises MachineError."""
         self.service, self.around, self._native = service, around, native
+        self._stop_signal, self._grace_ns = service.stop_signal, service.grace_ns
         self.health = None if service.check is None else Health(self.world, service.check)
         folder = self.zygote.root / f"{self.name}.layer"
         try:
@@ -127,6 +128,8 @@ class ContainerMachine(OwnMachine):
         self.exit_code, policy = code, self.service.restart
         if code or self.is_node:  # a job is meant to end
             super().has_exited(code)
+        if self._stopping is not None:  # No restart policy applies after `docker stop`.
+            return
         is_wanted = policy.after_failure if code else policy.after_success
         if is_wanted and not 0 < policy.attempts_max <= self._restarts:
             self._restarts += 1

@@ -95,6 +95,9 @@ class NativeProcess(GuestProcess):
         if self._unfinished:
             self._on_output(b"\n")
 
+    def _signal(self, number: int) -> None:
+        self.add_event("signal", int(number))
+
     def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
         wish = wish | {"announces_programs": self._world._on_first_line is not None}
         self._first = first_frame(

@@ -9,6 +9,7 @@ from typing import Final
 
 from labrys.control.nemesis.cluster.leadership import Leadership
 from labrys.control.nemesis.cluster.membership import Membership
+from labrys.control.nemesis.cluster.upgrade import Upgrade
 from labrys.control.nemesis.network.bandwidth import Bandwidth
 from labrys.control.nemesis.network.delay import Delay
 from labrys.control.nemesis.network.flap import Flap
@@ -17,6 +18,7 @@ from labrys.control.nemesis.network.partition import Partition
 from labrys.control.nemesis.network.reset import Reset
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.storage.corrupt import Corrupt
+from labrys.control.sim.faults._routine import SimRestart
 from labrys.control.sim.faults.clock import SimClock
 from labrys.control.sim.faults.disk import SimDiskFault, SimPower
 from labrys.control.sim.faults.network import SimAnswers
@@ -51,6 +53,8 @@ SIM_FAULTS: Final[Mapping[str, type[FaultPackage]]] = {
         Leadership,
         Membership,
         SimAnswers,
+        Upgrade,
+        SimRestart,
     )
 }
 """By kind: the faults that can be simulated."""

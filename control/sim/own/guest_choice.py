@@ -132,6 +132,11 @@ class _WatchedProcess(OwnProcess):
         with self._guests._refusing():
             super()._on_escape(what, lines)
 
+    def _signal(self, number: int) -> None:
+        """Only the native kernel runs the program's handler, so the run begins again there."""
+        with self._guests._refusing():
+            super()._signal(number)
+
     def _report_busy(self) -> NoReturn:
         with self._guests._refusing():
             super()._report_busy()

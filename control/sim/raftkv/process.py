@@ -8,8 +8,10 @@ import traceback
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from functools import partial
+from signal import Signals
 from typing import TYPE_CHECKING, Final
 
+from labrys.checkers.run._logs.marks import BY_SIGNAL
 from labrys.control.disks import fuse
 from labrys.control.sim._inspection.debugging import Session
 from labrys.control.sim.disk_fault import Crash
@@ -124,6 +126,13 @@ class Process(Inbox):
             self.write_text("".join(traceback.format_exception(error)))
             self._die()
             self.machine.has_exited(EXIT_INTERNAL)
+
+    def _signal(self, number: int) -> None:
+        if self.engine is None:  # It is still starting, and has no handler yet.
+            self.machine.kill()
+            self.machine.has_exited(BY_SIGNAL + number)
+        else:
+            self.deliver(self.engine.stop, Signals(number).name)
 
     def crash(self) -> None:
         """End at once; see `Machine.kill`."""

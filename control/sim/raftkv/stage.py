@@ -7,8 +7,8 @@ from typing import Final
 
 import requests
 
+from labrys.control.environments._backends.table import SIM_RAFTKV
 from labrys.control.errors import ClusterError
-from labrys.control.nemesis.network.net import Mute
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.report._wording.progress import Routine
 from labrys.control.sim.base_stage import COLLECT_EVERY as COLLECT_EVERY
@@ -30,7 +30,11 @@ LIVENESS_S: Final = 20.0
 that have work left after the last operation."""
 REST_POLL_S: Final = 0.1
 SIM_PACKAGES: Final[Mapping[str, type[FaultPackage]]] = {
-    **{kind: package for kind, package in SIM_FAULTS.items() if kind != Mute.kind},
+    **{
+        kind: package
+        for kind, package in SIM_FAULTS.items()
+        if kind not in SIM_RAFTKV.refused_faults
+    },
     SimCorrupt.kind: SimCorrupt,
 }
 """The faults by kind; the files of these nodes are in memory."""

@@ -91,7 +91,7 @@ class Maelstrom(ProcessSystem):
         "oom": "Maelstrom nodes have no memory limit; use --faults kill",
     }
     _faults_only_by_name: ClassVar = {
-        **dict.fromkeys(("kill", "restart-storm", "disk", "power", "corrupt"), _FORGETS),
+        **dict.fromkeys(("kill", "restart", "restart-storm", "disk", "power", "corrupt"), _FORGETS),
         **dict.fromkeys(("loss", "bandwidth"), _KEEPS_MESSAGES),
         "clock": _TRUSTS_CLOCKS,
     }

@@ -90,7 +90,7 @@ def test_environment_that_is_not_there_says_why_once_for_all_its_faults(
 
 
 def test_the_simulation_needs_no_trying(capsys: pytest.CaptureFixture[str]) -> None:
-    assert {*SIM_PACKAGES} == {*ALL}
+    assert {*SIM_PACKAGES} == {*ALL, "restart"}
     assert fault_support.print_table("sim", as_json=False) == 0
     lines = printed(capsys)[1 : 1 + len(PACKAGES)]
     assert [line.split()[:2] for line in lines] == [

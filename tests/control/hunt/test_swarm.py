@@ -53,7 +53,7 @@ def test_only_every_fifth_seed_can_lose_old_data_and_the_files_of_the_set_up():
 def test_every_choice_comes_up_and_can_be_run() -> None:
     drawn = [vary(PLAIN, seed, ()) for seed in range(300)]
     assert {spec.nodes for spec in drawn} == {*NODES}
-    assert {kind for spec in drawn for kind in spec.fault_kinds} == {*SIM_PACKAGES}
+    assert {kind for spec in drawn for kind in spec.fault_kinds} == {*SIM_PACKAGES} - {"restart"}
     assert all(spec.fault_kinds for spec in drawn)
     assert any("snapshot-entries" in spec.system_options for spec in drawn)
     assert not all("snapshot-entries" in spec.system_options for spec in drawn)

@@ -164,10 +164,8 @@ def test_what_cannot_be_simulated_is_refused_by_name(folder: Path) -> None:
 
 
 def test_every_kind_of_fault_can_be_simulated() -> None:
-    """But for what needs several programs."""
-    real = {"upgrade"}
-    assert PACKAGES.keys() - SIM_FAULTS.keys() == real
-    assert SIM_FAULTS.keys() - SIM_PACKAGES.keys() == {"answers"}, (
-        "raftkv's clients have no network"
+    assert PACKAGES.keys() == SIM_FAULTS.keys()
+    assert SIM_FAULTS.keys() - SIM_PACKAGES.keys() == {"answers", "upgrade"}, (
+        "raftkv's clients have no network, and it has only one version"
     )
-    assert {kind for kind in PACKAGES if not PACKAGES[kind].is_offered("sim")} == real
+    assert all(package.is_offered("sim") for package in PACKAGES.values())

@@ -16,7 +16,7 @@ import requests
 import urllib3
 from docker.errors import DockerException
 
-from labrys.checkers.run._logs.marks import SET_UP, STARTED, End
+from labrys.checkers.run._logs.marks import SET_UP, STARTED, STOPPING, End, is_orderly
 
 EVENTS: Final = ["start", "kill", "die"]
 _KNOWN_WITHIN_S: Final = 10.0
@@ -28,7 +28,7 @@ class Ending(NamedTuple):
     at_ns: int
     """By the clock of the engine."""
     end: End | None
-    """None: it was killed or stopped through the engine."""
+    """None: the engine killed it, or stopped it with a normal result."""
 
 
 class Lives:
@@ -38,12 +38,14 @@ class Lives:
         """`on_change` is called in a thread of its own after each start and end."""
         self.during = {SET_UP}
         """What goes on, for the record of an end."""
-        self._stops = {SIGKILL, SIGTERM, _number(stop_signal or "TERM")}
+        self._stop_signal = signal_number(stop_signal or "TERM")
+        self._signals: set[int] = set()
+        """The signals that the engine has sent to the current process."""
         self._on_change = on_change
         self._endings: list[Ending] = []
         self._changed = threading.Condition()
         self._threads: list[threading.Thread] = []
-        self._is_dead = self._was_stopped = False
+        self._is_dead = False
         self._born_ns: int | None = None
         self._born_mono_ns = time.monotonic_ns()
 
@@ -65,18 +67,24 @@ class Lives:
         facts, at_ns = event["Actor"]["Attributes"], event["timeNano"]
         with self._changed:
             if event["Action"] == "kill":
-                self._was_stopped |= _number(facts["signal"]) in self._stops
+                self._signals.add(signal_number(facts["signal"]))
                 return
             self._is_dead = event["Action"] == "die"
             if self._is_dead:
                 age_ms = None if self._born_ns is None else max(0, at_ns - self._born_ns) // 10**6
-                end = End(len(self._endings) + 1, int(facts["exitCode"]), age_ms, (*self.during,))
-                self._endings.append(Ending(at_ns, None if self._was_stopped else end))
-                self._was_stopped = False
+                self._endings.append(Ending(at_ns, self._end(int(facts["exitCode"]), age_ms)))
+                self._signals.clear()
             else:
                 self._born_ns, self._born_mono_ns = at_ns, time.monotonic_ns()
             self._changed.notify_all()
         self._spawn(self._on_change)
+
+    def _end(self, code: int, age_ms: int | None) -> End | None:
+        was_stopped = not self._signals.isdisjoint((SIGTERM, self._stop_signal))
+        if SIGKILL in self._signals or (was_stopped and is_orderly(code, self._stop_signal)):
+            return None
+        during = (*self.during, *[STOPPING] * was_stopped)
+        return End(len(self._endings) + 1, code, age_ms, during)
 
     def current(self) -> tuple[int, int | None]:
         """Return the number of the last life, and its age in ms unless it has ended."""
@@ -134,7 +142,7 @@ def time_ns(stamp: str) -> int | None:
         return None
 
 
-def _number(signal: str) -> int:
+def signal_number(signal: str) -> int:
     """Return the number of a signal; 0 for a name that only Docker knows."""
     if signal.isdecimal():
         return int(signal)

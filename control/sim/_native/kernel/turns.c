@@ -6,6 +6,7 @@
 #include "turns.h"
 #include "clocks.h"
 #include "container.h"
+#include "signals.h"
 #include "sockets.h"
 #include "stacks.h"
 #include "threads.h"
@@ -82,6 +83,10 @@ static void on_kill(void) {
     answer_question = request_digest;
 }
 
+static void on_signal(void) {
+    post_signal(find_process(setup.first_pid), NULL, take_number(), (Cause){.code = SI_USER});
+}
+
 static void on_clock(void) {
     has_clock_jumped = true;
 }
@@ -106,12 +111,13 @@ static const struct {
     const char *word;
     void (*take)(void);
 } events[] = {
-    {"tick", on_tick},   {"received", on_received}, {"operated", on_operated},
-    {"room", on_room},   {"accepted", on_accepted}, {"connected", on_connected},
-    {"ended", on_ended}, {"broken", on_broken},     {"call", on_client_call},
-    {"disk", on_disk},   {"report", on_report},     {"watch", on_watch},
-    {"stall", on_stall}, {"inspect", on_inspect},   {"messages", on_messages},
-    {"check", on_check}, {"kill", on_kill},         {"clock", on_clock},
+    {"tick", on_tick},     {"received", on_received}, {"operated", on_operated},
+    {"room", on_room},     {"accepted", on_accepted}, {"connected", on_connected},
+    {"ended", on_ended},   {"broken", on_broken},     {"call", on_client_call},
+    {"disk", on_disk},     {"report", on_report},     {"watch", on_watch},
+    {"stall", on_stall},   {"inspect", on_inspect},   {"messages", on_messages},
+    {"check", on_check},   {"kill", on_kill},         {"clock", on_clock},
+    {"signal", on_signal},
 };
 
 static void take_event(void) {

@@ -522,6 +522,10 @@ class GuestProcess(ABC):
         """Start the real process; return its pid, and the file by which it talks to labrys."""
 
     @abstractmethod
+    def _signal(self, number: int) -> None:
+        """See `Stoppable`."""
+
+    @abstractmethod
     def _ask_for_threads(self) -> Iterable[Thread]:
         """Ask the guest, which waits for a turn."""
 

@@ -1,0 +1,1 @@
+"""Faults that are part of routine operation: deployments, and the passing of time."""

@@ -1,0 +1,133 @@
+"""Graceful restarts, as in a deployment: SIGTERM, a grace period, SIGKILL, and a new start."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Any, Final, cast
+
+from labrys.checkers.run._logs.marks import KILLED
+from labrys.control.environments.process import State
+from labrys.control.environments.supervisor import supervisor_of
+from labrys.control.nemesis._timing import events
+from labrys.control.nemesis._timing.events import MAINTENANCE, REQUEST, TIME, EventOptions
+from labrys.control.nemesis._timing.polling import poll_health
+from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, deal, each
+from labrys.control.nemesis.process.kill import Kill
+from labrys.control.node_names import role_of
+from labrys.control.systems._roles.stack import classes_of, parts_of
+from labrys.control.systems.process_system import ProcessSystem
+
+TOGETHER, ROLLING = "together", "rolling"
+_HEALTHY_WITHIN_S: Final = 10.0
+"""How long a rolling restart waits for a node, unless the system asks for more time."""
+
+
+class RestartOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """Options of `faults: {restart: ...}`."""
+
+    modes: tuple[str, ...] = (TOGETHER, ROLLING)
+    """The modes, which take turns. `together` stops all targets, and starts them when the fault
+    ends. `rolling` restarts one target at a time, and waits until it is healthy."""
+
+    def check(self, nodes: Sequence[str] | None) -> None:
+        """Raise UsageError for an unknown mode."""
+        super().check(nodes)
+        self._check_words("modes", (TOGETHER, ROLLING))
+
+
+class Restart(Kill):
+    """Stops the targets gracefully, as `docker stop` does, and starts them again."""
+
+    kind = "restart"
+    start_f = "stop-gracefully"
+    stop_f = "start-stopped"
+    shade = "#9fd0c4"
+    mechanism = "SIGTERM to the main process, and SIGKILL after the grace period"
+    evidence = "state and exit code of the process"
+    options_type = RestartOptions
+    _events = tuple(event for event in events.EVENTS if event != MAINTENANCE)
+    _mix = (TIME, REQUEST, REQUEST)
+    _within_s = 3600.0
+    """Each node has its own limits, and a compose file can make them long."""
+    system: ProcessSystem
+    _options: RestartOptions
+
+    @classmethod
+    def _is_survived_by(cls, system: type) -> bool:
+        """A program that may be killed at any moment may also be asked to stop."""
+        lists = (getattr(its, "survives_faults", None) for its in _classes(system))
+        return all(kinds is None or cls.kind in kinds or Kill.kind in kinds for kinds in lists)
+
+    def plan(self, turn: int, seed: str) -> dict[str, Any]:
+        """Return the targets, the event and the mode."""
+        mode = deal([(mode,) for mode in self._options.modes], turn, f"{seed}/mode")
+        return super().plan(turn, seed) | {"mode": mode}
+
+    @contextmanager
+    def _at_event(self, planned: Planned) -> Iterator[dict[str, Any]]:
+        """Let the program continue after the event, because it has to handle the signal."""
+        with super()._at_event(planned) as at:
+            pass
+        yield at
+
+    def apply(self, planned: Planned) -> Outcome:
+        """Stop the targets. A rolling restart ends at the first node that stays unhealthy."""
+        is_rolling = planned.plan["mode"] == ROLLING
+        observed: dict[str, dict[str, Any]] = {}
+        errors: dict[str, str] = {}
+        for nodes in self._batches(planned.targets, is_rolling=is_rolling):
+            found, failed = each(nodes, self._restart if is_rolling else self._stop)
+            observed |= found
+            errors |= failed
+            if is_rolling and (failed or any(facts["problem"] for facts in found.values())):
+                break
+        return Outcome(
+            done={node: _in_words(facts) for node, facts in observed.items()},
+            observed=observed,
+            bit=any(facts["before"] is not State.DEAD for facts in observed.values()),
+            errors=errors,
+        )
+
+    def _batches(self, targets: Sequence[str], *, is_rolling: bool) -> list[Sequence[str]]:
+        """Return the nodes that stop at once. As in Compose, a role stops before those it needs."""
+        parts = reversed(parts_of(self.system))
+        roles = [[node for node in targets if node in part.nodes] for part in parts]
+        return [[node] for role in roles for node in role] if is_rolling else [*filter(None, roles)]
+
+    def _stop(self, node: str) -> dict[str, Any]:
+        system, code = self.system, None
+        before, began_s = system.state(node), system.monotonic_s()
+        self.down.keep(node, self.kind)
+        system.resume(node)  # As Docker does; a paused process could not handle the signal.
+        its_class = classes_of(type(system)).get(role_of(node), type(system))
+        if cast(Any, its_class).stop is ProcessSystem.stop:
+            code = supervisor_of(self.env, system.process_name)._stop(node)
+        else:  # The system's file has its own way to stop the program.
+            system.stop(node)
+            system.kill(node)
+        return {
+            "before": before,
+            "exit_code": code,
+            "stop_s": round(system.monotonic_s() - began_s, 3),
+            "grace_ran_out": code == KILLED,
+        }
+
+    def _restart(self, node: str) -> dict[str, Any]:
+        facts = self._stop(node)
+        if not self.start(node):
+            return facts | {"problem": KEPT_DOWN}
+        within_s = max(_HEALTHY_WITHIN_S, self.system.healthy_within_s)
+        return facts | {"problem": poll_health(self.system, node, within_s)}
+
+
+def _classes(system: type) -> Sequence[type]:
+    return [*classes_of(system).values()] or [system]
+
+
+def _in_words(facts: Mapping[str, Any]) -> str:
+    if facts["before"] is State.DEAD:
+        words = "was already down"
+    elif facts["grace_ran_out"]:
+        words = f"killed when the grace period ran out after {facts['stop_s']:.1f} s"
+    else:
+        words = "stopped gracefully"
+    return f"{words}; {facts['problem'] or 'restarted'}" if "problem" in facts else words
