@@ -12,24 +12,21 @@ Words behind `--` go to `labrys hunt` as they are. After Ctrl-C the totals so fa
 """
 
 import argparse
-import signal
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
 import yaml
+from benchmarks._measuring.command_line import BETWEEN, positive, run_main
+from benchmarks._measuring.running import each
 from benchmarks.yardstick import _goals
-from benchmarks.yardstick._hunts import SHRINK_S, Plan, Result, each, hunt_bugs, hunt_correct
+from benchmarks.yardstick._hunts import SHRINK_S, Plan, Result, hunt_bugs, hunt_correct
 from benchmarks.yardstick._labrys import Labrys, Seed, of_commit
 from benchmarks.yardstick._stores import BUILT_IN, Bug, bugs_of, stores
 
 _TRIES: Final = 10
 """A script fixes faults and operations, but not who wins an election or how long a flush takes."""
-_BETWEEN: Final = 1000
-"""The distance between two first seeds."""
-_EXIT_INTERRUPTED: Final = 130
 
 
 def scripted(bug: Bug) -> tuple[Seed, Seed]:
@@ -107,7 +104,7 @@ def main(arguments: Sequence[str]) -> int:
         return show(bugs, options.jobs)
     with TemporaryDirectory(prefix="yardstick-") as folder:
         before = [of_commit(options.before, Path(folder))] if options.before else []
-        first_seeds = [options.seed + _BETWEEN * number for number in range(options.first_seeds)]
+        first_seeds = [options.seed + BETWEEN * number for number in range(options.first_seeds)]
         plan = Plan([*before, Labrys()], first_seeds, more, options.jobs)
         if options.command == "hunt":
             return hunt(plan, bugs, options.budget, shrinks=options.shrink)
@@ -134,7 +131,7 @@ def _parser() -> argparse.ArgumentParser:
         choices = [*stores(), *BUILT_IN]
         one.add_argument("--store", nargs="+", choices=choices, help="default: the yardstick's")
     for one in (showing, hunting, checking, measuring):
-        one.add_argument("--jobs", type=_positive, default=1, help="commands that run at once")
+        one.add_argument("--jobs", type=positive, default=1, help="commands that run at once")
     for one in (showing, hunting):
         one.add_argument("--bug", nargs="+", default=[], metavar="NAME", help="default: all")
         which = one.add_mutually_exclusive_group().add_argument
@@ -145,33 +142,21 @@ def _parser() -> argparse.ArgumentParser:
         one.add_argument("--seed", type=int, default=1, help="the first seed (default: 1)")
         one.add_argument(
             "--first-seeds",
-            type=_positive,
+            type=positive,
             default=3 if one is measuring else 1,
             metavar="N",
-            help=f"hunt from N first seeds, {_BETWEEN} apart (default: %(default)s)",
+            help=f"hunt from N first seeds, {BETWEEN} apart (default: %(default)s)",
         )
         one.add_argument("--before", metavar="COMMIT", help="also with the labrys of this commit")
     hunting.add_argument(
-        "--budget", type=_positive, default=_goals.BUDGET_S, help="CPU s (default: %(default)s)"
+        "--budget", type=positive, default=_goals.BUDGET_S, help="CPU s (default: %(default)s)"
     )
     hunting.add_argument(
         "--shrink", action="store_true", help=f"also shrink each finding, for {SHRINK_S} CPU s"
     )
-    checking.add_argument("--seeds", type=_positive, default=500, help="in all (default: 500)")
+    checking.add_argument("--seeds", type=positive, default=500, help="in all (default: 500)")
     return parser
 
 
-def _positive(text: str) -> int:
-    if not text.isdecimal() or not int(text):
-        raise argparse.ArgumentTypeError(f"must be a whole number above 0, not {text}")
-    return int(text)
-
-
 if __name__ == "__main__":
-    sys.stdout.reconfigure(line_buffering=True)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        sys.exit(main(sys.argv[1:]))
-    except KeyboardInterrupt:
-        print("Interrupted: the totals cover only the hunts that had finished.", file=sys.stderr)
-        sys.exit(_EXIT_INTERRUPTED)
+    run_main(main)

@@ -2,20 +2,17 @@
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor, as_completed
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
-from benchmarks.yardstick._labrys import STOPPING, Hunt, Labrys
+from benchmarks._measuring.running import each
+from benchmarks.yardstick._labrys import Hunt, Labrys
 from benchmarks.yardstick._stores import Bug
 
 SHRINK_S: Final = 20
 """The CPU time for shrinking one finding."""
-
-_Item = TypeVar("_Item")
-_Result = TypeVar("_Result")
 
 
 class Plan(NamedTuple):
@@ -89,22 +86,6 @@ def alarms(hunts: Sequence[Hunt]) -> str:
         f"{counts['invalid']} false alarms in {counts.total()} seeds; {counts['unknown']} unknown, "
         f"{counts['error']} errors; {sum(hunt.cpu_s for hunt in hunts):.0f} CPU s"
     )
-
-
-def each(
-    do: Callable[[_Item], _Result], items: Sequence[_Item], jobs: int
-) -> Iterator[tuple[_Item, _Result]]:
-    """Yield each item with its result, in the order in which they finish."""
-    # A counter of CPU time belongs to the thread that opens it, so hunts do not count each other.
-    with ThreadPoolExecutor(jobs) as pool:
-        futures = {pool.submit(do, item): item for item in items}
-        try:
-            for future in as_completed(futures):
-                yield futures[future], future.result()
-        except BaseException:
-            STOPPING.set()
-            pool.shutdown(cancel_futures=True)
-            raise
 
 
 def _warm_up(plan: Plan, stores: Sequence[str]) -> None:

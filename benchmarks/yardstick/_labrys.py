@@ -2,29 +2,17 @@
 
 import json
 import math
-import os
-import signal
 import subprocess
 import sys
-import sysconfig
-import threading
-import time
-import venv
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 import yaml
-from benchmarks.native import open_counter
-from benchmarks.yardstick._stores import HERE, system, with_bug
-
-STOPPING: Final = threading.Event()
-"""Once this is set, the hunts of all threads end."""
-
-_POLL_S: Final = 0.1
-_STOP_S: Final = 60
-"""How long a hunt may take to clean up."""
+from benchmarks._measuring.commits import install_commit
+from benchmarks._measuring.running import json_lines, run_until
+from benchmarks.yardstick._stores import system, with_bug
 
 
 class Seed(NamedTuple):
@@ -94,7 +82,7 @@ class Labrys(NamedTuple):
             is_found = Hunt(_seeds(printed), cpu_s).is_found
             return cpu_s >= budget_s or (is_found and budget_s < math.inf)
 
-        ended = _run_until(is_over, command, folder)
+        ended = run_until(is_over, command, folder)
         seeds = _seeds(ended.in_time)
         if not seeds and not ended.was_stopped:
             sys.exit(f"labrys hunt of {store} has finished no seed:\n{ended.errors}")
@@ -104,8 +92,8 @@ class Labrys(NamedTuple):
         """Shrink a run. When it is stopped at the budget, labrys keeps the smallest test so far."""
         command = self._command("shrink", str(run), "--jobs", "1", "--runs-dir", str(folder))
         command += ["--time", "3600"]  # On a busy machine its own limit would come first.
-        ended = _run_until(lambda _, cpu_s: cpu_s >= budget_s, command, folder)
-        sizes = [line["after"] for line in _lines(ended.printed) if "after" in line]
+        ended = run_until(lambda _, cpu_s: cpu_s >= budget_s, command, folder)
+        sizes = [line["after"] for line in json_lines(ended.printed) if "after" in line]
         if not sizes:
             return Shrunk(math.inf, math.inf, ended.cpu_s)
         return Shrunk(sizes[-1]["faults"], sizes[-1]["operations"], ended.cpu_s)
@@ -122,76 +110,12 @@ class Labrys(NamedTuple):
 
 
 def of_commit(commit: str, folder: Path) -> Labrys:
-    """Install the labrys of a commit in an empty folder, with the dependencies of today's."""
-    source, home = folder / "source", folder / "venv"
-    source.mkdir()
-    archive = _output("git", "-C", HERE.parent.parent, "archive", commit)
-    subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
-    venv.create(home, symlinks=True)
-    packages = Path(sysconfig.get_path("purelib", "venv", {"base": str(home)}))
-    _output(sys.executable, "-m", "pip", "install", "--no-deps", "--target", packages, source)
-    # Python reads no .pth files in a folder that it knows from one: today's labrys stays out.
-    (packages / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
-    return Labrys(commit, home / "bin" / "python")
-
-
-def _output(*command: str | Path) -> bytes:
-    done = subprocess.run(command, capture_output=True, check=False)
-    if done.returncode:
-        sys.exit(f"{' '.join(map(str, command))}: {done.stderr.decode().strip()}")
-    return done.stdout
-
-
-class _Ended(NamedTuple):
-    in_time: str
-    """What the command had printed when it ended, or when it was told to."""
-    cpu_s: float
-    """Until then."""
-    was_stopped: bool
-    printed: str
-    errors: str
-
-
-def _run_until(
-    is_over: Callable[[str, float], bool], command: Sequence[str], folder: Path
-) -> _Ended:
-    """Run a command until it ends, or until its output and its CPU time say that it is over."""
-    out, errors = folder / "out", folder / "errors"
-    counter, own_ns = open_counter(), time.thread_time_ns()
-    with out.open("w") as stdout, errors.open("w") as stderr:
-        process = subprocess.Popen(command, stdout=stdout, stderr=stderr)
-    try:
-        while not STOPPING.wait(_POLL_S):
-            has_ended = process.poll() is not None
-            all_ns = int.from_bytes(os.read(counter, 8), sys.byteorder)
-            cpu_s = (all_ns - (time.thread_time_ns() - own_ns)) / 1e9
-            in_time = out.read_text()
-            if has_ended or is_over(in_time, cpu_s):
-                break
-        else:
-            raise KeyboardInterrupt
-    finally:
-        os.close(counter)
-        _stop(process)
-    return _Ended(in_time, cpu_s, not has_ended, out.read_text(), errors.read_text())
-
-
-def _stop(process: subprocess.Popen[bytes]) -> None:
-    process.send_signal(signal.SIGTERM)
-    try:
-        process.wait(_STOP_S)
-    except subprocess.TimeoutExpired:
-        process.kill()
-        process.wait()
-
-
-def _lines(printed: str) -> list[dict[str, Any]]:
-    """Return the whole lines that a command with `--json` has printed so far."""
-    return [json.loads(line) for line in printed.split("\n")[:-1]]
+    """Return the labrys of a commit, installed in an empty folder."""
+    return Labrys(commit, install_commit(commit, folder))
 
 
 def _seeds(printed: str) -> list[Seed]:
-    return [_seed(line) for line in _lines(printed) if "seed" in line and "verdict" in line]
+    return [_seed(line) for line in json_lines(printed) if "seed" in line and "verdict" in line]
 
 
 def _seed(line: Mapping[str, Any]) -> Seed:

@@ -1,0 +1,1 @@
+"""What the benchmarks that hunt bugs share."""
