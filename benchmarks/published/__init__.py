@@ -1,0 +1,1 @@
+"""Real, published bugs that `labrys hunt` should find. See README.md."""
