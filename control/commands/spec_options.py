@@ -249,7 +249,8 @@ _OPTIONS: Final = (
         type=int,
         metavar="N",
         help="In system-call simulation: stall a thread for up to 200 ms at one in every N "
-        "system calls. 0 disables stalls.  [default: chosen by the seed]",
+        "system calls, and provoke races by delaying threads where they synchronize. 0 disables "
+        "both.  [default: stalls chosen by the seed, and no delays]",
     ),
     click.option(
         "--date",

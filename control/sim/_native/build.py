@@ -41,6 +41,8 @@ class Schedule(NamedTuple):
     """The longest such while."""
     traces: bool = False
     """Whether each system call is written to the standard error of the real process."""
+    races: bool = False
+    """Whether threads are also delayed where they synchronize; see `kernel/races.c`."""
 
 
 class Container(NamedTuple):
@@ -95,7 +97,8 @@ def first_frame(
         *(wish["mono_ns"], wish["wall_ns"], wish["random"], wish["node"], wish["host"], hosts),
         *(place, wish["data"], wish["home"], list(argv)),
         [f"{name}={value}" for name, value in wish["environ"].items()],
-        *(int(wish["asks"]), *schedule[:4], _AHEAD_NS, _SLACK_NS, int(schedule.traces)),
+        *(int(wish["asks"]), *schedule[:4], int(schedule.races)),
+        *(_AHEAD_NS, _SLACK_NS, int(schedule.traces)),
         int(wish.get("announces_programs", False)),
         wish.get("first_pid", FIRST_PID),
         *(int(x) if isinstance(x, bool) else x for x in wish.get("container", Container())),

@@ -37,7 +37,7 @@ def schedule_of(spec: Spec) -> Schedule:
     drawn = [rng.choice(among) for among in (_CORES, _PREEMPT_EVERY, _STALL_EVERY)]
     given = (spec.cores, spec.preempt_every, spec.stall_every)
     cores, preempt, stall = (d if g is None else g for d, g in zip(drawn, given, strict=True))
-    return Schedule(cores=cores, preempt=preempt, stall=stall)
+    return Schedule(cores=cores, preempt=preempt, stall=stall, races=bool(spec.stall_every))
 
 
 class NativeGuest:

@@ -8,6 +8,7 @@
  *   a call          traps.c, calls.c, and the table at the end of each file
  *   labrys          turns.c, frames.c
  *   threads         threads.c, futex.c, signals.c, posix_timers.c, spins.c
+ *   races           races.c, elf.c, atomics.c, cpython.c
  *   processes       processes.c, exit_wait.c, exec.c, memory.c, shm.c
  *   open files      files.h, descriptors.c, read_write.c, poll.c, epoll.c, fifos.c, sendfile.c,
  *                   eventfd_timerfd_signalfd.c

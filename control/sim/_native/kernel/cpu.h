@@ -48,6 +48,9 @@ typedef struct {
 
 /* Does what a system call does, without a trap; returns to the address in rcx. */
 void enter_kernel(void);
+/* Calls `serve_delay` from the program's stack. */
+void enter_delay(void);
+void enter_evaluation(void); /* see cpython.c */
 NORETURN void leave_kernel(Registers *registers);
 /* Continue where `switch_stacks` left the other stack. It has saved so many registers there. */
 void switch_stacks(u64 *saved_sp, u64 other_sp);

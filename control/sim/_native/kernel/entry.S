@@ -64,7 +64,7 @@ function _start
     call boot
 
 /* Like `syscall`, it may destroy rcx and r11, and it does not touch the program's stack. */
-function enter_kernel
+.macro enter service
     mov current(%rip), %r11
     each_register store
     mov %rsp, RSP(%r11)
@@ -73,7 +73,26 @@ function enter_kernel
     pushfq
     popq FLAGS(%r11)
     cld
-    call serve_call
+    call \service
+.endm
+
+function enter_kernel
+    enter serve_call
+
+function enter_delay
+    pop %rcx
+    enter serve_entered_delay
+
+/* Stands before CPython's evaluation loop, which has three arguments. */
+function enter_evaluation
+    push %rdi
+    push %rsi
+    push %rdx
+    call before_evaluation
+    pop %rdx
+    pop %rsi
+    pop %rdi
+    jmp *%rax
 
 function leave_kernel
     mov %rdi, %r11

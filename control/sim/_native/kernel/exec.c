@@ -7,6 +7,7 @@
 #include "container.h"
 #include "memory.h"
 #include "path_resolution.h"
+#include "races.h"
 #include "signals.h"
 #include "traps.h"
 #include <elf.h>
@@ -55,6 +56,7 @@ static void map_part(int real, const Elf64_Phdr *part, u64 base) {
         }
         if (protection & PROT_EXEC) {
             disarm_random_instructions(start, part->p_filesz, protection);
+            instrument_code(real, offset, low, file_end - low, protection);
         }
     }
     if (start + part->p_memsz > zeros) {
@@ -204,6 +206,7 @@ static void drop_old_program(void) {
             (Action){.handler = stays_ignored ? HANDLER_IGNORE : HANDLER_DEFAULT};
     }
     clear_address_space();
+    forget_instrumentation();
     renew_capabilities();
 
     current->tid = self->pid;

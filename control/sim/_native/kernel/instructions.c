@@ -102,7 +102,7 @@ void disarm_random_instructions(u64 start, u64 size, int protection) {
 
 /* ---- carrying them out ---- */
 
-static u64 *register_numbered(Registers *all, int number) {
+u64 *register_numbered(Registers *all, int number) {
     u64 *first_eight[] = {&all->rax, &all->rcx, &all->rdx, &all->rbx,
                           &all->rsp, &all->rbp, &all->rsi, &all->rdi};
     return number < 8 ? first_eight[number] : (u64 *)all + (number - 8);

@@ -3,6 +3,7 @@
 #include "calls.h"
 #include "container.h"
 #include "disk.h"
+#include "races.h"
 #include "traps.h"
 
 #define MAP_BYTES_MAX (MAPS_TOP - MAPS_BOTTOM)
@@ -156,6 +157,7 @@ static long sys_mmap(u64 start, u64 size, int protection, int flags, int fd, lon
     } else if (protection & PROT_EXEC) {
         long content_size = MAX(size_of(file) - offset, 0);
         disarm_random_instructions(at, MIN(size, (u64)content_size), protection);
+        instrument_code(file->real, offset, at, MIN(size, (u64)content_size), protection);
     }
     return at;
 }

@@ -5,11 +5,14 @@
 #include "files.h"
 
 /* As ../stacks/threads.py numbers them. */
-enum { IS_READY, WAITS, WAITS_FOR_LABRYS, IS_STALLED };
+enum { IS_READY, WAITS, WAITS_FOR_LABRYS, IS_STALLED, IS_DELAYED };
 
 static long wait_of(const Thread *thread) {
     if (!thread->waits) {
         return IS_READY;
+    }
+    if (thread->race.delay) {
+        return IS_DELAYED;
     }
     if (thread->is_interruptible || thread->condition) {
         return WAITS;

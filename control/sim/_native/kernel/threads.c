@@ -11,6 +11,7 @@
 #include "clocks.h"
 #include "files.h"
 #include "memory.h"
+#include "races.h"
 #include "signals.h"
 #include "watch.h"
 #include <linux/futex.h>
@@ -134,6 +135,9 @@ static Thread *pick_thread(void) {
         has_news = false;
         if (ready_count) {
             return ready[ready_count > 1 ? draw(FOR_SCHEDULE) % ready_count : 0];
+        }
+        if (setup.races && begin_next_step()) {
+            continue;
         }
         /* Go's monitor thread sleeps 20 microseconds at a time; each would be a turn. */
         if (until_ns - told_ns <= setup.ahead_ns) {
@@ -275,6 +279,9 @@ long count_threads(const Process *process) {
 /* Before each call: maybe another thread runs first, or this one loses its core for a while. */
 void maybe_preempt(void) {
     watch_call();
+    if (setup.races) {
+        maybe_delay_call();
+    }
     u64 chance = draw(FOR_SCHEDULE);
     u32 for_stall = chance;
     u32 for_rest = chance >> 32;

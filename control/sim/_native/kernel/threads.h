@@ -85,6 +85,9 @@ typedef struct Process {
 /* What a thread waits for. Any process may evaluate it, so it reads only the kernel's memory. */
 typedef bool Condition(void *argument);
 
+/* How races.c delays a thread. */
+typedef enum { NOT_DELAYED, SLEEPS, GATHERS, STEPS } DelayKind;
+
 typedef struct Thread {
     Registers registers; /* of the program, while the thread is in the kernel */
     u64 stack_top;
@@ -107,6 +110,19 @@ typedef struct Thread {
     long free_calls; /* in a row; see installation.c */
     bool reads_module;
     int readings; /* of the clock, since its last other call */
+
+    struct {
+        DelayKind planned;
+        DelayKind delay;
+        long until_ns;
+        struct Point *point; /* at which it gathers */
+        int steps_left;      /* in lockstep */
+        int busy_points;     /* since its last call or rest */
+        u64 python_state;    /* the id of its thread state once it is traced; otherwise 0 */
+        u64 python_event;    /* the last one */
+        long untraced_calls;
+        bool was_in_own_code;
+    } race;
 
     struct {
         u32 *word;

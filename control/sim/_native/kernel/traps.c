@@ -8,6 +8,7 @@
 #include "calls.h"
 #include "clocks.h"
 #include "memory.h"
+#include "races.h"
 #include "signals.h"
 
 #define SET_SYSCALL_USER_DISPATCH 59
@@ -37,6 +38,9 @@ static bool is_at_halt(void) {
 static NORETURN void serve_fault(void) {
     siginfo_t info = last_fault.info;
     clean_flags(&current->registers);
+    if (pass_atomic(&info)) {
+        return_to_program();
+    }
     witness(current->registers.rip);
     if (!emulate_instruction(&info)) {
         self->has_raised_abort = self->has_raised_abort && is_at_halt();

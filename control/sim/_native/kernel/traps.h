@@ -28,6 +28,8 @@ void trap_host_instructions(void);
 void disarm_random_instructions(u64 start, u64 size, int protection);
 /* Carry out the instruction that faulted, if it is one whose result would come from the host. */
 bool emulate_instruction(const siginfo_t *fault);
+/* By the number that instructions use for it. */
+u64 *register_numbered(Registers *all, int number);
 
 #define INSTRUCTION_BYTES_MAX 15
 /* Return the size of an instruction, and where its opcode is; or 0 for bytes that no compiler

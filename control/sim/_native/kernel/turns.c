@@ -59,6 +59,7 @@ void receive_setup(void) {
     setup.preempt = take_number();
     setup.stall = take_number();
     setup.stall_ns = take_number();
+    setup.races = take_number();
     setup.ahead_ns = take_number();
     setup.slack_ns = take_number();
     setup.traces = take_number();

@@ -17,6 +17,7 @@ typedef struct {
     long preempt;
     long stall;
     long stall_ns;
+    bool races;
     long ahead_ns;
     long slack_ns;
     bool traces;

@@ -17,7 +17,7 @@ from labrys.control.sim._native.stacks.symbols import Call
 from labrys.control.sim._native.stacks.unwind import FP, PC, SP, Registers
 from labrys.control.store._files.inspection import Frame, Thread
 
-_READY, _WAITS, _WAITS_FOR_LABRYS, _STALLED = range(4)
+_READY, _WAITS, _WAITS_FOR_LABRYS, _STALLED, _DELAYED = range(5)
 _NUMBERS: Final = (*range(8, 16), 5, 4, FP, 3, 1, 0, 2, SP, PC)
 """DWARF's numbers of the registers, in the order of `Registers` in `cpu.h`."""
 _VDSO: Final = range(0x700000000000 - 4096, 0x700000000000)
@@ -142,6 +142,8 @@ def _name(told: Told) -> str:
 def _doing(told: Told, more: Callable[[int, int], str]) -> str:
     if told.state == _READY:
         return _IS_READY
+    if told.state == _DELAYED:
+        return "is delayed to provoke a race"
     doing = {_WAITS: "waits in", _WAITS_FOR_LABRYS: "is held up in", _STALLED: "is stalled at"}
     words = f"{doing[told.state]} {told.call}"
     if told.file:
