@@ -26,6 +26,7 @@ from labrys.checkers.run._logs.marks import (
     OWN_FAULT,
     SET_UP,
     STOPPING,
+    TIME_SKIP,
     End,
     read_end,
     simulated_time_ns,
@@ -135,6 +136,8 @@ class LogPatterns:
         # Many correct programs exit with 1 or with a stack trace, but none aborts or panics.
         if STOPPING in end.during and end.signal not in _ABORTS and not life.reports:
             return f"a graceful stop ended it with {end.how}"
+        if TIME_SKIP in end.during and not (life.reports or life.fatal):
+            return "skipped time may have looked like a stall to its watchdog"
         if OOM in end.during and (end.signal is SIGKILL or excuses.had_oom_kills()):
             return "the oom fault made it run out of memory"
         own = [what.partition(":")[2] for what in end.during if what.startswith(OWN_FAULT)]

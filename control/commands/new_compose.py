@@ -45,6 +45,8 @@ _OFFERS: Final = """\
 """
 _ETCD_ADVICE: Final = "`labrys docs containers` says what happens to the containers."
 _SYSTEM: Final = '''\
+import math
+
 from labrys.system import Access, JsonClient, ProcessSystem{imports}
 
 
@@ -52,6 +54,7 @@ class {name}(ProcessSystem):
     """The containers know how to start, so only clients are missing."""
 
     port = {port}  # the port for clients, inside the containers
+    keeps_data_s = math.inf  # if data expires: after how many seconds
 {offers}
     def client(self, node: str, access: Access) -> "{name}Client":
         """A client for one worker, connected to the node."""
@@ -67,12 +70,15 @@ _IMAGE: Final = '''\
 {advice}
 """
 
+import math
+
 from labrys.system import Access, JsonClient, ProcessSystem{imports}
 
 
 class {name}(ProcessSystem):
     image = "{image}"
     port = {port}  # the port for clients, inside the container
+    keeps_data_s = math.inf  # if data expires: after how many seconds
 {offers}\
     # For a cluster, remove this and add `command(self, node)`: it returns the words after
     # `docker run IMAGE`, which tell a node of the others. Their host names are `self.nodes`.

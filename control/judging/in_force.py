@@ -86,6 +86,8 @@ class Applied(NamedTuple):
     def _what(self, node: str | None) -> str:
         """Return it as `partition n1 | n2,n3` or `disk:full n2`; `node` is the one concerned."""
         grudge = self.plan.get("grudge")
+        if "hours" in self.plan:
+            return f"{self.kind} ({self.plan['hours']:g} hours pass)"
         if not isinstance(grudge, dict):
             mode = f":{self.plan['mode']}" if isinstance(self.plan.get("mode"), str) else ""
             towards = self.plan.get("towards")

@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -168,9 +168,11 @@ def _judge_whole(
     losses: "Sequence[PowerLoss]",
 ) -> dict[str, CheckResult]:
     """Run the checkers of a run or a scripted test, and apply the rules to their results."""
+    from labrys.checkers._responses.calls_file import read_with_calls
     from labrys.checkers.run.agreement import Agreement
     from labrys.control.judging._names import uniquely_named
     from labrys.control.judging._rules.facts import Facts
+    from labrys.control.judging._rules.lifetimes import Lifetimes, may_expire
     from labrys.control.judging._rules.order import amended
     from labrys.control.store._files.masked import restored
     from labrys.control.systems.file_names import is_file
@@ -187,12 +189,14 @@ def _judge_whole(
         if is_file(spec.system) or is_file(spec.workload):  # their models may know a credential
             history = restored(history, masking.Masker())
         results = _judge(checkers, history, evidence)
+        whole_history = partial(History, history.ops)
     else:
         from labrys.control.judging._large.long_run import judge_long, with_named
 
         assert main is not None, "a long history has operations"
         with no_collection():
             results = judge_long(main, checkers[1:], history, evidence)
+        whole_history = partial(read_with_calls, history.path)
         history = with_named(results, history)
     facts = Facts(
         spec,
@@ -204,6 +208,10 @@ def _judge_whole(
         is_scripted=is_scripted,
         losses=losses,
         line_time=_line_time(evidence, started_at),
+        checkers=checkers,
+        whole_history=whole_history,
+        lifetimes=Lifetimes(scenario, evidence.faults) if may_expire(scenario) else None,
+        promise=scenario.declared.promise,
     )
     return {name: _masked(result) for name, result in amended(results, facts).items()}
 

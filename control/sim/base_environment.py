@@ -43,6 +43,10 @@ class BaseEnvironment(ABC, Generic[_MachineT]):
         self._started_at = started_at
         self._hosts = {node: host for host, node in network.nodes.items()}
 
+    def _all_machines(self) -> list[_MachineT]:
+        """Return the machines of the nodes, and any others."""
+        return [*self.machines.values()]
+
     def awake(self, node: str) -> _MachineT:
         """Return the machine of a node; raises ClusterError if it is frozen."""
         machine = self.machines[node]

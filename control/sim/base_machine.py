@@ -91,7 +91,7 @@ class BaseMachine(ABC, Generic[ProcessT]):
         """(wall clock in ms, the rest of the line). This is the true time: by the clocks of the
         nodes, lines of several nodes could not be sorted."""
         self._lives = 0
-        self._born_ns = 0
+        self._born_ns = self._born_at_ns = 0
         self._during: set[str] = set()
         """What goes on, for the record of an end."""
         self._stop_signal: int = SIGTERM
@@ -202,10 +202,19 @@ class BaseMachine(ABC, Generic[ProcessT]):
     def _begin_life(self) -> None:
         self._lives += 1
         self._born_ns = self.world.now_ns
+        self._born_at_ns = self.world.now_ns + self.world._skipped_ns
         self._trace(Kind.START)
 
     def _age_ms(self) -> int:
         return (self.world.now_ns - self._born_ns) // MS_NS
+
+    def _uptime_ns(self) -> int:
+        """Return the age of the process, including skipped time."""
+        return self.world.now_ns + self.world._skipped_ns - self._born_at_ns
+
+    def _waits_ns(self) -> list[int]:
+        """Return the time that is left on each pending timer, as far as they can be seen."""
+        return []
 
     def _note_end(self, code: int | None) -> None:
         """Write to the log that the process has ended by itself."""

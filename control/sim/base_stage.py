@@ -8,14 +8,17 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import UTC, datetime
-from typing import Final
+from typing import Any, Final
 
 from labrys.control.clients.worker import Crew
 from labrys.control.environments.base import Environment, side_by_side
+from labrys.control.nemesis._routine.age import Age
+from labrys.control.node_names import by_role
 from labrys.control.report._wording.progress import Routine
 from labrys.control.sim._fence import fenced
 from labrys.control.sim.base_environment import simulated
-from labrys.control.sim.simulator import World
+from labrys.control.sim.clock import EPOCH_MS
+from labrys.control.sim.simulator import SECOND_NS, World
 from labrys.control.sim.worker_pool import GreenletCrew
 from labrys.control.spec.spec import Spec
 from labrys.reaching import REACHED
@@ -23,6 +26,11 @@ from labrys.reaching import REACHED
 COLLECT_EVERY: Final = 100_000
 """How many new objects trigger a garbage collection. A simulation creates reference cycles only
 for a process or a connection, so collections can be rare."""
+_TIMERS_NS: Final = range(30 * SECOND_NS, 8 * 86400 * SECOND_NS)
+"""The waits that are reported as timers. Longer ones are a way to sleep for ever."""
+_AGE_OFFSET_MS: Final = 20_000
+"""When time is skipped, the clocks start this much after midnight. Timers with round periods then
+do not fire at a full minute, when quotas may be reset."""
 _spectator: "ContextVar[Callable[[BaseStage], None]]" = ContextVar("spectator")
 """Is called before the first step of a run, so that a replay can trace or stop it."""
 
@@ -42,6 +50,8 @@ class BaseStage:
         self.world = World(spec.seed)
         if spec.date is not None:
             self.world._date_ms = calendar.timegm(spec.date.timetuple()) * 1000
+        if Age.kind in spec.fault_kinds:
+            self.world._date_ms = (self.world._date_ms or EPOCH_MS) + _AGE_OFFSET_MS
         self._say = say
 
     @contextmanager
@@ -84,6 +94,18 @@ class BaseStage:
         logs = (machine.log for machine in simulated(self.env).machines.values())
         found = (REACHED.search(line) for log in logs for _, line in log)
         return dict(Counter(state[1] for state in found if state is not None))
+
+    def _timers(self) -> dict[str, Any]:
+        """See `Stage`. A timer was reached if the fault `age` skipped at least as much time."""
+        machines, found = simulated(self.env).machines, {}
+        for role, nodes in by_role(self.env.nodes).items():
+            waits_ns = (wait for node in nodes for wait in machines[node]._waits_ns())
+            if longest_ns := max((each for each in waits_ns if each in _TIMERS_NS), default=0):
+                found[role] = {
+                    "longest_s": round(longest_ns / SECOND_NS, 1),
+                    "was_reached": longest_ns <= self.world._skipped_ns,
+                }
+        return found
 
     def _needs_native(self) -> bool:
         return False

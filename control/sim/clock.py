@@ -84,6 +84,12 @@ class Clock:
         self._settings += 1
         self._report_jump(self._settings)
 
+    def _skip(self, length_ns: int) -> None:
+        """Let time pass on both clocks. That is not an error of the clock, so no undo resets it."""
+        self._mono_ns += length_ns
+        self._booted_ns += length_ns
+        self._wall_off_ns += length_ns
+
     def _watch(self, on_jump: Callable[[], None]) -> None:
         """Call a function whenever the wall clock may have jumped, in place of the earlier one."""
         self._on_jump = on_jump

@@ -68,6 +68,8 @@ class World:
         """The number of events so far."""
         self._date_ms: int | None = None
         """The time of day at which it begins, if the test names a date."""
+        self._skipped_ns = 0
+        """How far the fault `age` has put the clocks of all machines ahead."""
         self._tracer: Tracer | None = None
         """Is told what the nodes do, if a diagram is wanted."""
         self._on_violation: Callable[[], None] = lambda: None

@@ -56,6 +56,8 @@ class Results(msgspec.Struct, frozen=True):
     """How often nodes reached rare states."""
     not_recovered: dict[str, Any] | None = None
     """Of a cluster that stayed down after the heal: what the liveness checker is given."""
+    timers: dict[str, Any] = {}
+    """By role: the longest timer that was pending at the end of a simulated run."""
 
     def __post_init__(self) -> None:
         checkers = {name: migrated(result, name) for name, result in self.checkers.items()}

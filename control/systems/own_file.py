@@ -344,6 +344,9 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     for name, _ in inspect.getmembers(ProcessSystem, inspect.ismethod):
         if not (inspect.ismethod(getattr(system, name)) or _is_static(system, name)):
             raise wrong(name, f"{name} must be a class method; write @classmethod above it")
+    is_lifetime = system.keeps_data_s is None or system.keeps_data_s > 0
+    if not is_lifetime and own_names.is_used(system, "keeps_data_s"):
+        own_names.set_apart(system, "keeps_data_s")  # In its own code, 0 may mean "for ever".
     for name, value, fits, told in (
         ("offers", system.offers, is_words(system.offers), "a set of names, e.g. {'get', 'put'}"),
         ("image", system.image, isinstance(system.image, str | None), "a string, e.g. 'redis:7'"),
@@ -364,6 +367,12 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
             system.progress_within_s,
             system.progress_within_s is None or _is_seconds(system.progress_within_s),
             "a number of seconds above 0, or None",
+        ),
+        (
+            "keeps_data_s",
+            system.keeps_data_s,
+            system.keeps_data_s is None or system.keeps_data_s > 0,
+            "a number of seconds above 0, math.inf, or None",
         ),
         (
             "keeps_data_mib",

@@ -15,7 +15,7 @@ from labrys.checkers.history import FINAL, FOREVER, Operation
 FAILED_REQUEST: Final = "failed-request"
 """The error code for an assertion that failed because of a server error or a closed connection. It
 is a violation only if no fault can account for it."""
-GRADUAL: Final = frozenset({"restart"})
+GRADUAL: Final = frozenset({"restart", "age"})
 """The faults that act on the nodes for seconds before the ledger calls them applied."""
 _SETTLE_NS: Final = 2_000_000_000
 """For this long after a fault, nodes may still be starting or changing their leader."""

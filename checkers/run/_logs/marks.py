@@ -30,6 +30,7 @@ ASSERTIONS: Final = "properties-"
 
 SET_UP: Final = "set-up"
 OOM: Final = "oom"
+TIME_SKIP: Final = "time-skip"
 STOPPING: Final = "graceful-stop"
 OWN_FAULT: Final = "own-fault"
 """What may go on when a process ends: the cluster was never healthy yet, or a fault is in force.

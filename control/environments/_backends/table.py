@@ -169,6 +169,7 @@ SIM_RAFTKV: Final = replace(
             "the simulated clients of raftkv do not use the network; use --env netns or docker"
         ),
         "upgrade": "the simulated raftkv has only one version",
+        "age": "the simulated raftkv does not run its timers by the clocks of its nodes",
     },
     refused_events=dict.fromkeys(
         ("file", *_SIMULATED_EVENTS),

@@ -4,10 +4,12 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from labrys.checkers.checker import DataChecker, Evidence
+from labrys.checkers._promises.promise import Promise
+from labrys.checkers.checker import Checker, DataChecker, Evidence
 from labrys.checkers.history import History
 from labrys.checkers.run._facts.losses import PowerLoss
 from labrys.checkers.verdict import CheckResult
+from labrys.control.judging._rules.lifetimes import Lifetimes
 from labrys.control.judging.in_force import LineTime
 from labrys.control.spec.spec import Spec
 
@@ -31,6 +33,13 @@ class Facts(msgspec.Struct, frozen=True):
     """Whether the code of a test chose the operations and the faults."""
     losses: Sequence[PowerLoss] = ()
     line_time: LineTime = lambda node, line: None
+    checkers: Sequence[Checker] = ()
+    whole_history: Callable[[], History] = lambda: History(())
+    """Returns all operations, even those of a long run."""
+    lifetimes: Lifetimes | None = None
+    """None if no data may expire."""
+    promise: Promise | None = None
+    """What the client's marked methods promise, if it has any."""
 
 
 Rule = Callable[[Results, Facts], Results]

@@ -6,7 +6,15 @@ leaves the results as they are.
 
 from typing import Final
 
-from labrys.control.judging._rules import causes, coverage, outage, regression, simulation, unusual
+from labrys.control.judging._rules import (
+    causes,
+    coverage,
+    expiry,
+    outage,
+    regression,
+    simulation,
+    unusual,
+)
 from labrys.control.judging._rules.facts import Facts, Results, Rule
 from labrys.control.judging._rules.finding_evidence import with_evidence
 from labrys.control.judging.in_force import with_faults
@@ -30,6 +38,7 @@ def _add_time_of_loss(results: Results, facts: Facts) -> Results:
 VERDICT_RULES: Final[tuple[Rule, ...]] = (
     simulation.excuse_unknown_calls,  # liveness: invalid to unknown
     outage.excuse_loss_after_test,  # the model's checker: invalid to valid or unknown
+    expiry.excuse_expiry,  # checkers of the history: invalid or unknown to valid
     coverage.excuse_silent_nodes,  # coverage: unknown to valid
     coverage.require_events,  # coverage: valid to unknown
     regression.accept_regression,  # checkers that saw too little: unknown to valid

@@ -101,6 +101,7 @@ def interpreter_for(
     nemesis: Callable[[Op], Op],
     stop: threading.Event,
     nemesis_timeout_s: float = 60.0,
+    is_held: Callable[[], bool] = bool,
 ) -> Interpreter:
     """Return an interpreter that gives up on an operation `margin_s` after its limit."""
     spec = scenario.spec
@@ -118,4 +119,5 @@ def interpreter_for(
         nemesis_timeout_s=nemesis_timeout_s,
         crew=crew,
         sleep=sleep,
+        _is_held=is_held,
     )

@@ -157,6 +157,9 @@ class NativeProcess(GuestProcess):
             if word in ("change", "digest"):
                 self._method(word)(*args)
 
+    def _ask_for_deadlines(self) -> list[int]:
+        return [due_ns for (due_ns,) in self._ask("timers", "timer")]
+
     def _ask_for_threads(self) -> Iterable[Thread]:
         from labrys.control.sim._native.stacks.threads import Told, threads_of  # few runs need it
 

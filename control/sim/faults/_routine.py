@@ -1,8 +1,21 @@
 """Routine operation in the simulation: deployments, and the passing of time."""
 
+from typing import Final
+
+from labrys.checkers.op import Op
+from labrys.control.environments.base import Environment
+from labrys.control.nemesis._routine.age import Age, AgeOptions
 from labrys.control.nemesis._routine.restart import Restart
 from labrys.control.nemesis._timing.watches import Watch
+from labrys.control.nemesis.package import Outcome, Planned, each
+from labrys.control.sim._aging.passage import Passage
+from labrys.control.sim._aging.traffic import Traffic
+from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.faults._shared import watches
+from labrys.control.sim.simulator import SECOND_NS
+from labrys.control.systems.base import System
+
+_HOUR_NS: Final = 3600 * SECOND_NS
 
 
 class SimRestart(Restart):
@@ -14,3 +27,34 @@ class SimRestart(Restart):
 
     def _has_disks(self) -> bool:
         return False
+
+
+class SimAge(Age):
+    """Skips time; see `labrys.control.sim._aging.passage`."""
+
+    def __init__(self, env: Environment, system: System, options: AgeOptions) -> None:
+        super().__init__(env, system, options)
+        self._traffic = Traffic()
+
+    def see(self, op: Op, *, is_write: bool) -> None:
+        """See `Age`."""
+        self._traffic.see(op, is_write=is_write)
+
+    def apply(self, planned: Planned) -> Outcome:
+        """Let the time of the plan pass."""
+        env = simulated(self.env)
+        running = [node for node in env.nodes if env.machines[node].process is not None]
+
+        def hold_clients(is_held: bool) -> None:
+            self.holds_clients = is_held
+
+        def revive() -> None:
+            each((node for node in running if env.machines[node].process is None), self.start)
+
+        passage = Passage(env, self._traffic, hold_clients, revive)
+        facts = passage.run(round(planned.plan["hours"] * _HOUR_NS))
+        facts["is_volatile"] = not Restart._is_survived_by(type(self.system))
+        words = f"{facts['skipped_s'] / 3600:.3g} hours passed"
+        if facts["was_cut_short"]:
+            words += "; more would have cost too much, because the program catches up on its ticks"
+        return Outcome(dict.fromkeys(env.nodes, words), {"clocks": facts}, bit=bool(facts["hops"]))

@@ -18,7 +18,7 @@ from labrys.control.nemesis.network.partition import Partition
 from labrys.control.nemesis.network.reset import Reset
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.storage.corrupt import Corrupt
-from labrys.control.sim.faults._routine import SimRestart
+from labrys.control.sim.faults._routine import SimAge, SimRestart
 from labrys.control.sim.faults.clock import SimClock
 from labrys.control.sim.faults.disk import SimDiskFault, SimPower
 from labrys.control.sim.faults.network import SimAnswers
@@ -55,6 +55,7 @@ SIM_FAULTS: Final[Mapping[str, type[FaultPackage]]] = {
         SimAnswers,
         Upgrade,
         SimRestart,
+        SimAge,
     )
 }
 """By kind: the faults that can be simulated."""

@@ -6,6 +6,7 @@ class is accepted: in case of doubt, the file is needed.
 """
 
 import ast
+import math
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Final
@@ -31,6 +32,7 @@ _SETTINGS: Final[Mapping[str, Callable[[Any], bool]]] = {
     "harmless_exit_codes": _is_codes,
     "harmless_errors": is_words,
     "progress_within_s": _is_seconds,
+    "keeps_data_s": lambda value: value == math.inf or _is_seconds(value),
     "followers_refuse": lambda value: isinstance(value, bool),
 }
 """The attributes of a system that bear on a verdict, each with the test of a valid value."""
@@ -82,7 +84,8 @@ def _settings_in(module: ast.Module, name: str) -> dict[str, Any] | None:
                 | ast.AnnAssign(target=ast.Name(id=member), value=ast.expr() as value)
             ):
                 if member in _SETTINGS:
-                    settings[member] = ast.literal_eval(value)
+                    is_infinite = ast.unparse(value) == "math.inf"
+                    settings[member] = math.inf if is_infinite else ast.literal_eval(value)
                 elif member in _JUDGING:
                     return None
             case ast.FunctionDef(name=member) if member not in _JUDGING:

@@ -299,6 +299,8 @@ def stacked(owner: type, find: Callable[[str], type[ProcessSystem]]) -> type[Pro
     stated = [each.survives_faults for each in classes.values()]
     if survived := [frozenset(kinds) for kinds in stated if kinds is not None]:
         facts["survives_faults"] = frozenset.intersection(*survived)
+    lifetimes_s = (each.keeps_data_s for each in classes.values())
+    facts["keeps_data_s"] = min(filter(None, lifetimes_s), default=None)
     stack: type[Stack] = type(owner.__name__, (Stack,), facts)
     stack.__module__ = owner.__module__  # only now, or its private facts would count as the user's
     defaults = {

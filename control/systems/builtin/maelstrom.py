@@ -93,7 +93,7 @@ class Maelstrom(ProcessSystem):
     _faults_only_by_name: ClassVar = {
         **dict.fromkeys(("kill", "restart", "restart-storm", "disk", "power", "corrupt"), _FORGETS),
         **dict.fromkeys(("loss", "bandwidth"), _KEEPS_MESSAGES),
-        "clock": _TRUSTS_CLOCKS,
+        **dict.fromkeys(("clock", "age"), _TRUSTS_CLOCKS),
     }
 
     def __init__(self, env: Environment, **settings: Any) -> None:

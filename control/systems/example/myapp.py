@@ -1,5 +1,6 @@
 """What myapp promises, and how labrys starts it. `labrys docs promises` explains this file."""
 
+import math
 from pathlib import Path
 
 from labrys.system import Access, JsonClient, ProcessSystem, creates, invariant, operation
@@ -8,6 +9,7 @@ from labrys.system import Access, JsonClient, ProcessSystem, creates, invariant,
 class MyApp(ProcessSystem):
     port = 8000  # where the service listens, on 0.0.0.0 rather than 127.0.0.1
     only_nodes = 1
+    keeps_data_s = math.inf  # if data expires: after how many seconds
 
     def install(self, node: str) -> None:  # copies the program to the node's home
         program = Path(__file__).with_name("myapp_service.py")

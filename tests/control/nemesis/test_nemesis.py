@@ -606,7 +606,7 @@ def test_only_the_wanted_targets_are_hit() -> None:
         ({"kill": {"targets": []}}, "kill: targets: give at least one"),
         ({"pause": {"interval_s": 0}}, "pause: interval_s: must be more than 0"),
         ({"pause": {"interval_s": "5"}}, "faults: pause: interval_s: must be a number, not"),
-        (["meteor"], "unknown fault 'meteor'; known: answers, bandwidth, clock, "),
+        (["meteor"], "unknown fault 'meteor'; known: age, answers, bandwidth, clock, "),
         ({"pause": {"weight": 0}}, "faults: pause: weight: must be from 1 to 1000, not 0"),
     ],
 )  # fmt: skip

@@ -180,6 +180,24 @@ long fire_timers(void) {
     return next_timer_ns;
 }
 
+static void describe_timer(long due_ns) {
+    if (due_ns > 0 && due_ns != NEVER) {
+        request("timer", "n", due_ns);
+    }
+}
+
+void describe_timers(void) {
+    for (int i = 0; i < thread_count; i++) {
+        describe_timer(threads[i]->waits ? threads[i]->until_ns : 0);
+    }
+    for (Process *process = processes; process; process = process->next) {
+        describe_timer(process->alarm_ns);
+    }
+    for (File *file = simulated_files; file; file = file->next) {
+        describe_timer(file->due_ns);
+    }
+}
+
 static long alarm_left_ns(void) {
     return self->alarm_ns ? MAX(self->alarm_ns - now_ns, US) : 0;
 }

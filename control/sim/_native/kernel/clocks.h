@@ -60,4 +60,6 @@ void follow_wall_clock(long step_ns, bool has_jumped);
 long fire_timers(void);
 /* Make sure that `fire_timers` looks at all timers at this time. */
 void expect_timer(long due_ns);
+/* Add a request for each pending deadline. */
+void describe_timers(void);
 void map_vdso(void);

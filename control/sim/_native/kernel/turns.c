@@ -96,6 +96,10 @@ static void on_inspect(void) {
     answer_question = describe_threads;
 }
 
+static void on_timers(void) {
+    answer_question = describe_timers;
+}
+
 static void on_disk(void) {
     setup.has_disk_fault = take_number();
 }
@@ -118,7 +122,7 @@ static const struct {
     {"disk", on_disk},     {"report", on_report},     {"watch", on_watch},
     {"stall", on_stall},   {"inspect", on_inspect},   {"messages", on_messages},
     {"check", on_check},   {"kill", on_kill},         {"clock", on_clock},
-    {"signal", on_signal},
+    {"signal", on_signal}, {"timers", on_timers},
 };
 
 static void take_event(void) {

@@ -226,6 +226,19 @@ class GuestProcess(ABC):
             for each in self._ask_for_threads()
         ]
 
+    def _waits_ns(self) -> list[int]:
+        """Return the time that is left on each of its timers. It gets no turn for that."""
+        clock = self._machine.clock
+        deadlines_ns = self._ask_for_deadlines() if self._is_waiting else ()
+        return [int((each - clock.now_ns()) / clock.rate) for each in deadlines_ns if each]
+
+    def _skip(self, length_ns: int) -> None:
+        """Wake it earlier, because its clock has skipped this much time."""
+        if self._due_ns != NEVER_NS:
+            earlier_ns = self._due_ns - round(length_ns / self._machine.clock.rate)
+            self._due_ns = max(earlier_ns, self._world.now_ns)
+            self._plan_wake()
+
     def _wait_in_words(self, link: int, until_ns: int) -> str:
         """Return the socket of a wait, and its end on the node's clock; 0: it has none."""
         left_s = max(until_ns - self._machine.clock.now_ns(), 0) / 1e9
@@ -524,6 +537,10 @@ class GuestProcess(ABC):
     @abstractmethod
     def _signal(self, number: int) -> None:
         """See `Stoppable`."""
+
+    @abstractmethod
+    def _ask_for_deadlines(self) -> Iterable[int]:
+        """Ask the guest when its timers are due on the monotonic clock; 0 means never."""
 
     @abstractmethod
     def _ask_for_threads(self) -> Iterable[Thread]:

@@ -1,6 +1,7 @@
 """Keeps notes behind HTTP. Its argument names a function below, which adds one habit or bug."""
 
 import ctypes
+import itertools
 import json
 import os
 import signal
@@ -77,6 +78,59 @@ def leaves_child():
     on_term(lambda: (child, time.sleep(0.1), os._exit(0)))
 
 
+# ---- the passing of time ----
+
+
+def timer_wipes():
+    threading.Timer(777, remove).start()
+
+
+def poll_wipes():
+    """It shows only its next tick, and notices the hour up to 20 s late."""
+    due = [STARTED_AT + 3600]
+    every(20, lambda: due and time.time() > due[0] and (due.clear(), remove()))
+
+
+def expires():
+    every(30, lambda: remove(older_than_s=600))
+
+
+def resets_hourly():
+    def reset():
+        while True:
+            time.sleep(3600 - time.time() % 3600)
+            remove()
+
+    threading.Thread(target=reset, daemon=True).start()
+
+
+def crashes_daily():
+    every(86400, lambda: ctypes.string_at(0))
+
+
+def stale_token(refreshes=False):
+    """Its own token for another service is valid for an hour."""
+    issued = [time.time()]
+    refusals.append(lambda request: 503 if time.time() - issued[-1] > 3600 else None)
+    if refreshes:
+        every(1800, lambda: issued.append(time.time()))
+
+
+def fresh_token():
+    stale_token(refreshes=True)
+
+
+def ends_sessions():
+    """The credentials that the clients were given are valid for an hour."""
+    refusals.append(lambda request: 401 if time.time() - STARTED_AT > 3600 else None)
+
+
+def has_watchdog():
+    ticks = [time.monotonic()]
+    every(0.2, lambda: ticks.append(time.monotonic()))
+    every(0.1, lambda: time.monotonic() - ticks[-1] > 60 and os._exit(3))
+
+
 class Handler(BaseHTTPRequestHandler):
     protocol_version, disable_nagle_algorithm, wbufsize = "HTTP/1.1", True, -1
 
@@ -95,6 +149,21 @@ class Handler(BaseHTTPRequestHandler):
         with lock:
             Path("new").write_text(str(time.time()))
             Path("new").rename(NOTES / key)
+
+    def number(self, _):
+        """Add a note with the lowest free number."""
+        with lock:
+            free = next(each for each in itertools.count() if not (NOTES / str(each)).exists())
+            (NOTES / str(free)).write_text(str(time.time()))
+            return free
+
+    def compact(self, key):
+        """With the key `careless`, it loses the notes that are added meanwhile."""
+        kept = {*NOTES.iterdir()}
+        time.sleep(0.2)
+        with lock:
+            for note in {*NOTES.iterdir()} - kept if key == "careless" else ():
+                note.unlink()
 
     def has(self, key):
         with lock:

@@ -1,0 +1,208 @@
+"""Does not convict a system for what the expiry of old data can explain.
+
+Models have no clock, so they expect every object to live for ever. When a run has violations and
+data may expire (see `Lifetimes`), its checkers judge it again without the operations on objects
+that may have expired. What they still find is a violation. If the system has not said how long it
+keeps data, the rest becomes a note.
+"""
+
+import re
+from collections.abc import Collection, Sequence
+from typing import Any, Final
+
+import msgspec
+
+from labrys.checkers.checker import Checker, run_checker
+from labrys.checkers.history import FINAL, History, Operation
+from labrys.checkers.run import evidence as _evidence
+from labrys.checkers.run import liveness as _liveness
+from labrys.checkers.run.assertions import Assertions
+from labrys.checkers.run.availability import Availability
+from labrys.checkers.run.errors import UnhandledErrors, _is_mistake, error_code, was_answered
+from labrys.checkers.run.stats import Stats
+from labrys.checkers.text import json_text
+from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.wording import ended, key_name
+from labrys.control.judging._rules.facts import Facts, Results
+from labrys.control.judging._rules.lifetimes import Lifetimes, in_words
+
+NAME: Final = "expiry"
+_OF_OUTCOMES: Final = (Stats.name, Availability.name, UnhandledErrors.name)
+_CREDENTIALS: Final = re.compile(
+    r"\b(401|403|419)\b|unauth|forbidden|certificate|credential|(token|session).{0,20}(expir|invalid)"
+    r"|(expired|invalid).{0,20}(token|session)",
+    re.IGNORECASE,
+)
+_GONE: Final = re.compile(r"\b(404|410)\b|not.?found|expired|assert|not-yet", re.IGNORECASE)
+_SERVER_ERROR: Final = re.compile(r"http-5|\b5\d\d (Server|Internal)")
+_HINT: Final = (
+    "if data must never expire, set keeps_data_s = math.inf in the system's class, which makes "
+    "this a failure; otherwise set keeps_data_s to its lifetime in seconds"
+)
+_LAPSED_HINT: Final = "to test what happens after that, let the client log in again"
+_EXCUSED: Final = "nothing is wrong but what the expiry of data can explain"
+
+
+def excuse_expiry(results: Results, facts: Facts) -> Results:
+    """Judge again, without the operations that may have met expired data or credentials."""
+    lifetimes = facts.lifetimes
+    failed = [
+        name for name, one in results.items() if one.verdict in (Verdict.INVALID, Verdict.UNKNOWN)
+    ]
+    if lifetimes is None or not failed:
+        return results
+    history = facts.whole_history()
+    lapse = _lapse(history, lifetimes)
+    heirs = _heirs(history, facts, lifetimes)
+    late = lifetimes.late_calls(
+        history, lambda one: one.key in heirs or _is_locked_out(one, lapse, lifetimes)
+    )
+    if not late:
+        return results
+    old = {one.key for one in history.operations if one.call in late}
+    # Operations without a key may concern any object, unless marked methods promise otherwise.
+    is_all_old = None in old and facts.promise is None
+    while_young = _without(history, late)
+    of_young = _without(
+        history, {one.call for one in history.operations if is_all_old or one.key in old}
+    )
+    amended = dict(results)
+    for checker in (each for each in facts.checkers if each.name in failed):
+        found = results[checker.name]
+        if checker.name in facts.of_history or checker.name == Assertions.name:
+            amended[checker.name] = _of_data(
+                checker, while_young, of_young, facts, is_lapsed=bool(lapse)
+            )
+        elif checker.name in _OF_OUTCOMES:
+            again = (run_checker(checker, each, facts.evidence) for each in (while_young, of_young))
+            if lapse or any(each.verdict is Verdict.VALID for each in again):
+                amended[checker.name] = _excused(found)
+    amended |= _of_final_phase(results, history, old, is_lapsed=lapse is not None)
+    excused = [results[name] for name in failed if amended[name].verdict is Verdict.VALID]
+    is_passed = all(one.verdict is not Verdict.INVALID for one in amended.values())
+    if excused and is_passed and (lapse or not lifetimes.is_stated):
+        amended[NAME] = _note(excused, history, late, lifetimes, lapse)
+    return amended
+
+
+def _heirs(history: History, facts: Facts, lifetimes: Lifetimes) -> set[str | None]:
+    """Return the objects that got the id of an object that may have expired.
+
+    Calls that are meant for the old object reach the new one, so nothing is known about it.
+    """
+    methods = facts.promise.methods if facts.promise is not None else {}
+    born_ns: dict[str, int] = {}
+    heirs: set[str | None] = set()
+    for one in history.operations:
+        if one.is_ok and one.f in methods and methods[one.f].returns_id:
+            first_ns = born_ns.setdefault(json_text(one.value), one.invoke.time)
+            if first_ns < one.invoke.time and lifetimes.may_be_gone(first_ns, ended(one).time):
+                heirs.add(one.key)
+    return heirs
+
+
+def _without(history: History, calls: Collection[int]) -> History:
+    dropped = (one for one in history.operations if one.call in calls)
+    indices = {op.index for one in dropped for op in (one.invoke, ended(one))}
+    return History(op for op in history.ops if op.index not in indices)
+
+
+def _excused(found: CheckResult) -> CheckResult:
+    return CheckResult(Verdict.VALID, _EXCUSED, data=found.data)
+
+
+def _of_data(
+    checker: Checker, while_young: History, of_young: History, facts: Facts, *, is_lapsed: bool
+) -> CheckResult:
+    """Judge all objects while they were young, and then those that never grew old."""
+    early = run_checker(checker, while_young, facts.evidence)
+    is_final = getattr(checker, "is_final", lambda finding: False)
+    if early.verdict is Verdict.INVALID and (certain := tuple(filter(is_final, early.findings))):
+        return msgspec.structs.replace(early, findings=certain)
+    if early.is_vacuous and not any(one.is_ok for one in while_young.operations):
+        return early
+    rest = run_checker(checker, of_young, facts.evidence)
+    if rest.verdict is Verdict.INVALID or not (
+        rest.verdict is Verdict.VALID or rest.is_vacuous or is_lapsed
+    ):
+        return rest
+    return early if early.verdict is Verdict.VALID else CheckResult(Verdict.VALID, _EXCUSED)
+
+
+def _of_final_phase(
+    results: Results, history: History, old: Collection[str | None], *, is_lapsed: bool
+) -> Results:
+    """Accept final reads and writes that failed because their objects were gone."""
+    final = [one for one in history.operations if history.phase_of(one.call) == FINAL]
+    refused = [one for one in final if not one.is_ok]
+    gone = {one.key for one in refused if one.key in old and _is_gone(one)}
+    is_all_gone = bool(refused) and all(one.key in gone for one in refused)
+    amended: Results = {}
+    if (is_lapsed or is_all_gone) and "not_recovered" in results[_liveness.NAME].data:
+        amended[_liveness.NAME] = CheckResult(Verdict.VALID, _EXCUSED)
+    items: dict[str, Any] = dict(results[_evidence.NAME].data)
+    for name, item in items.items():
+        keys = [*item.get("unread", ()), *item.get("read_only_keys", ())]
+        is_of_gone = keys and gone.issuperset(keys) and not item.get("read_only_nodes")
+        is_excused = is_lapsed or is_of_gone or (is_all_gone and name not in ("whole", "checkers"))
+        if item["holds"] is False and is_excused:
+            items[name] = {**item, "holds": True, "says": "expired objects were not read back"}
+    if items != results[_evidence.NAME].data:
+        amended[_evidence.NAME] = CheckResult(Verdict.VALID, _EXCUSED, data=items)
+    return amended
+
+
+def _says(pattern: re.Pattern[str], operation: Operation) -> bool:
+    """Whether an error matches. A failure of the server itself never does."""
+    error = json_text(ended(operation).error) if ended(operation).error else ""
+    return pattern.search(error) is not None and _SERVER_ERROR.search(error) is None
+
+
+def _is_gone(operation: Operation) -> bool:
+    """Whether an operation failed as it may on a missing object, even in a careless client."""
+    is_said = _says(_GONE, operation) or _says(_CREDENTIALS, operation)
+    return is_said or was_answered(operation) or _is_mistake(error_code(ended(operation)))
+
+
+def _is_locked_out(operation: Operation, lapse: Operation | None, lifetimes: Lifetimes) -> bool:
+    if lapse is not None and operation.call >= lapse.call:
+        return True
+    return lifetimes.skipped_ns(operation.invoke.time) > 0 and _says(_CREDENTIALS, operation)
+
+
+def _lapse(history: History, lifetimes: Lifetimes) -> Operation | None:
+    """Return the operation from which on the clients' own credentials were refused, if any."""
+    served = max((one.call for one in history.operations if one.is_ok), default=-1)
+    rest = [one for one in history.operations if one.call > served]
+    refused = [one for one in rest if _is_locked_out(one, None, lifetimes)]
+    is_lapsed = 2 * len(refused) > len(rest) and len({one.key for one in refused}) > 1
+    return refused[0] if is_lapsed else None
+
+
+def _note(
+    excused: Sequence[CheckResult],
+    history: History,
+    late: Collection[int],
+    lifetimes: Lifetimes,
+    lapse: Operation | None,
+) -> CheckResult:
+    """Say what disappeared after how long, and how to state whether it may."""
+    if lapse is not None:
+        after = in_words(lifetimes.skipped_ns(lapse.invoke.time))
+        says = f"the clients' credentials were refused after {after}: {error_code(ended(lapse))}"
+        return CheckResult(Verdict.VALID, says, _LAPSED_HINT)
+    findings = (each for one in excused if one.verdict is Verdict.INVALID for each in one.findings)
+    moments = [each.moment for each in findings if each.moment is not None]
+    doubtful = [one for one in history.operations if one.call in late]
+    shown = [one for one in doubtful if not {one.call, ended(one).index}.isdisjoint(moments)]
+    operation = (shown or [one for one in doubtful if not one.is_ok] or doubtful[-1:])[0]
+    first = next(one for one in history.operations if one.key == operation.key)
+    age_ns = lifetimes.between_ns(first.invoke.time, ended(operation).time)
+    what = "data" if operation.key is None else key_name(operation.key)
+    says = (
+        f"{what} was gone or changed after at most {in_words(age_ns)} ({operation.f}, op "
+        f"{ended(operation).index}); it may have expired, so this is not counted as a bug"
+    )
+    return CheckResult(
+        Verdict.VALID, says, _HINT, data={"key": operation.key, "age_s": round(age_ns / 1e9)}
+    )

@@ -1,0 +1,81 @@
+"""The passing of time: its options and plans. `labrys.control.sim._aging` carries it out."""
+
+import random
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from labrys.checkers.op import Op
+from labrys.control.environments._backends.table import backend_of
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.package import FaultPackage, Options, Outcome, Planned
+
+_HOURS_MAX: Final = 24 * 400
+
+
+class AgeOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """Options of `faults: {age: ...}`."""
+
+    hours: tuple[float | str, ...] = (26.0,)
+    """How many hours pass; each fault draws one value."""
+
+    def check(self, nodes: Sequence[str] | None) -> None:
+        """Raise UsageError for an invalid number of hours."""
+        super().check(nodes)
+        try:
+            are_valid = self.hours and all(0 < float(each) <= _HOURS_MAX for each in self.hours)
+        except ValueError:
+            are_valid = False
+        if not are_valid:
+            raise UsageError(
+                f"hours: give at least one number, each above 0 and at most {_HOURS_MAX}"
+            )
+
+
+class Age(FaultPackage):
+    """Lets hours pass on all clocks, so that data expires and long timers fire."""
+
+    kind = "age"
+    start_f = "pass-time"
+    stop_f = "keep-time"
+    undo_order = 2
+    strike_order = 0
+    """First: it waits for quiet moments, which other faults can prevent."""
+    holds = 0.1
+    shade = "#e6d8a8"
+    mechanism = "advancing all clocks from one pending timer to the next"
+    evidence = "the time that was skipped"
+    cure_word = "nothing: time does not run backwards"
+    options_type = AgeOptions
+    choices = "hours"
+    without = "only simulated time can be skipped; use --env sim"
+    _within_s = 600.0
+    _options: AgeOptions
+    holds_clients = False
+    """Whether no client may begin an operation now, because time is being skipped."""
+
+    @classmethod
+    def is_offered(cls, environment: str) -> bool:
+        """Whether time is simulated."""
+        return backend_of(environment).is_simulated
+
+    @classmethod
+    def _is_survived_by(cls, system: type) -> bool:
+        """To a program, skipped time looks like a pause of all nodes."""
+        survived = getattr(system, "survives_faults", None)
+        is_stated = getattr(system, "keeps_data_s", None) is not None
+        return survived is None or is_stated or not {cls.kind, "pause"}.isdisjoint(survived)
+
+    def plan(self, turn: int, seed: str) -> dict[str, Any]:
+        """Return how much time passes."""
+        return {"hours": float(random.Random(f"{seed}/{turn}").choice(self._options.hours))}
+
+    def settle(self, plan: Mapping[str, Any]) -> Planned:
+        """Time passes for all nodes."""
+        return Planned(targets=self.env.nodes, plan=dict(plan))
+
+    def see(self, op: Op, *, is_write: bool) -> None:
+        """Learn that a client's operation has begun or ended."""
+
+    def undo(self) -> Outcome:
+        """Do nothing."""
+        return Outcome()

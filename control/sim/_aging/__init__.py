@@ -1,0 +1,1 @@
+"""Lets hours pass in a simulation, for the fault `age`."""

@@ -1,0 +1,135 @@
+"""The fault `age`, and what counts as a violation when data may expire."""
+
+import pytest
+from tests.control.sim.routine.notes_runs import invalid, notes_with, run_notes
+
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.nemesis import assert_possible, parse_faults, possible
+from labrys.control.sim._aging.stops import Stop, Stops
+from labrys.control.sim.simulator import SECOND_NS
+from labrys.control.systems.registry import find_system
+
+SIMULATED = pytest.mark.integration(needs="simulator")
+FOR_EVER = 'keeps_data_s = float("inf")'
+
+
+def aged(folder, habit, members="pass", *words, hours=1.2):
+    faults = ("--faults", f"age:{hours}", "--fault-rounds", "1")
+    return run_notes(folder, habit, *faults, *words, system=notes_with(folder, members))[0]
+
+
+@SIMULATED
+@pytest.mark.parametrize(
+    ("habit", "members", "convicted_by"),
+    [
+        ("timer-wipes", "pass", "assertions"),
+        ("poll-wipes", "pass", "assertions"),
+        ("expires", "keeps_data_s = 3000", "assertions"),
+        ("stale-token", "pass", "liveness"),
+    ],
+)
+def test_what_no_expiry_explains_is_a_violation(tmp_path, habit, members, convicted_by):
+    assert invalid(aged(tmp_path, habit, members)) == {convicted_by}
+
+
+@pytest.mark.integration(needs="native")
+def test_a_daily_job_crashes_on_the_native_kernel(tmp_path):
+    assert invalid(aged(tmp_path, "crashes-daily", "pass", "--native", hours=26)) == {"logs"}
+
+
+@SIMULATED
+@pytest.mark.parametrize(
+    ("habit", "members", "has_note"),
+    [
+        ("expires", "pass", True),
+        ("expires", "keeps_data_s = 600", False),
+        ("resets-hourly", "pass", True),
+        ("timer-wipes", "survives_faults = ['pause']", True),
+        ("ends-sessions", "pass", True),
+        ("fresh-token", FOR_EVER, False),
+        ("has-watchdog", FOR_EVER, False),
+    ],
+)
+def test_a_correct_service_passes(tmp_path, habit, members, has_note):
+    results = aged(tmp_path, habit, members)
+    assert (results["verdict"], "expiry" in results["checkers"]) == ("valid", has_note)
+
+
+@SIMULATED
+def test_a_run_records_the_timer_that_never_fired(tmp_path):
+    results, _ = run_notes(tmp_path, "timer-wipes", "--faults", "none", "--time-limit", "1")
+    ((longest_s, was_reached),) = (timer.values() for timer in results["timers"].values())
+    assert (round(longest_s, -1), was_reached) == (780, False)
+
+
+@SIMULATED
+@pytest.mark.parametrize(("members", "verdict"), [("pass", "valid"), (FOR_EVER, "invalid")])
+def test_the_id_of_an_expired_object_may_be_used_again(tmp_path, members, verdict):
+    client = """\
+class Numbered(JsonClient):
+    @creates
+    def add(self):
+        return self.call("POST", "/number/next")
+
+    @invariant
+    def is_kept(self, key):
+        assert self.call("POST", f"/has/{key}")
+"""
+    file = notes_with(tmp_path, members)
+    source = file.read_text()
+    begin, end = source.index("class NotesClient"), source.index("class Notes(")
+    file.write_text(source[:begin] + client + source[end:].replace("NotesClient", "Numbered"))
+    results, _ = run_notes(
+        tmp_path, "expires", "--faults", "age:0.3", "--fault-rounds", "1", system=file
+    )
+    assert results["verdict"] == verdict
+
+
+def test_a_repeating_timer_gets_few_stops_and_a_daily_one_gets_its_own():
+    stops, found = Stops([]), []
+    daily_ns = 86_000 * SECOND_NS
+    for now_ns in range(0, 90_000 * SECOND_NS, 30 * SECOND_NS):
+        stops.learn(now_ns, [now_ns + 30 * SECOND_NS, daily_ns])
+        if (stop := stops.next(now_ns)) and stop.from_ns <= now_ns + 30 * SECOND_NS:
+            stops.visited(stop)
+            found.append(stop)
+    assert len(found) < 6
+    assert found[-1] == Stop(daily_ns, daily_ns)
+
+
+@pytest.mark.parametrize("env", ["netns", "sim"])
+def test_real_nodes_and_the_simulated_raftkv_refuse_it(env):
+    with pytest.raises(UsageError, match="--faults age: not available"):
+        assert_possible(["age"], env)
+
+
+@pytest.mark.parametrize("hours", [[], [0], ["soon"], [1e9]])
+def test_hours_are_checked(hours):
+    with pytest.raises(UsageError, match="age: hours:"):
+        parse_faults({"age": {"hours": hours}})
+
+
+@pytest.mark.parametrize(
+    ("members", "kinds"),
+    [
+        ("pass", ["age"]),
+        ("survives_faults = ['pause']", ["age"]),
+        ("survives_faults = ['kill']", []),
+        ("survives_faults = ['kill']; keeps_data_s = 60", ["age"]),
+    ],
+)
+def test_which_systems_get_it_by_default(tmp_path, members, kinds):
+    assert possible(["age"], "sim", str(notes_with(tmp_path, members)))[0] == kinds
+
+
+def test_a_lifetime_has_to_be_positive(tmp_path):
+    with pytest.raises(UsageError, match="keeps_data_s must be"):
+        find_system(str(notes_with(tmp_path, "keeps_data_s = 0")))
+
+
+@pytest.mark.parametrize("value", ["0", "'a week'"])
+def test_a_class_may_use_the_name_for_its_own_purpose(tmp_path, value):
+    members = f"keeps_data_s = {value}\n    def own(self): return self.keeps_data_s"
+    file = notes_with(tmp_path, f"{members}\n    survives_faults = ['kill']")
+    assert possible(["age"], "sim", str(file))[0] == []
+    assert repr(find_system(str(file)).keeps_data_s) == value
