@@ -1,6 +1,5 @@
 """How labrys starts mydb and talks to it. `labrys docs own-system` explains each part."""
 
-import math
 from pathlib import Path
 
 from labrys.system import Access, JsonClient, ProcessSystem
@@ -10,7 +9,6 @@ class MyDb(ProcessSystem):
     port = 8000  # where the program listens for clients
     offers = frozenset({"get", "put", "cas"})  # the operations of the client below
     option_defaults = {"strict": False}  # for --system-option strict=true
-    keeps_data_s = math.inf  # if data expires: after how many seconds
 
     def install(self, node: str) -> None:  # copies the program to the node's home
         program = Path(__file__).with_name("mydb_service.py")
