@@ -1,9 +1,12 @@
 """The base class of faults in a user's file."""
 
 import re
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
-from labrys.control.systems.process_system import ProcessSystem
+from labrys.control.systems.process_system import Access, ProcessSystem
+from labrys.workloads._promises.client import CONNECT, DISCONNECT
 
 
 class Fault:
@@ -22,15 +25,37 @@ class Fault:
         raise NotImplementedError
 
     def undo(self, node: str) -> None:
-        """Undo the fault. This is called repeatedly, and also on nodes without the fault."""
-        raise NotImplementedError
+        """Undo the fault. This is called repeatedly, and also on nodes without the fault.
+
+        A fault that only sends requests may omit it.
+        """
 
     def evidence(self, node: str) -> Any:
         """Return a JSON value that shows that the fault took effect on a target node.
 
-        Return None if there is no evidence. This is called just before `undo`.
+        Return None if there is no evidence. This is called just before `undo`. If you omit this
+        method, it is evidence enough that `apply` returned.
         """
         raise NotImplementedError
+
+    @contextmanager
+    def client(self, node: str, timeout_s: float = 10.0) -> Iterator[Any]:
+        """Connect a new client of the system to `node`, for use in a `with` statement.
+
+        If the role of that node does not serve clients, a node of the serving role is used.
+        """
+        from labrys.control.systems._clients.marked import as_called  # It imports this module.
+
+        serving, access = self.system.nodes, Access(timeout_s)
+        client = as_called(
+            self.system.client(node if node in serving else serving[0], access), access
+        )
+        access.begin()
+        try:
+            getattr(client, CONNECT, getattr(client, "open", bool))()
+            yield client
+        finally:
+            getattr(client, DISCONNECT, getattr(client, "close", bool))()
 
 
 def name_of(fault: type[Fault]) -> str:

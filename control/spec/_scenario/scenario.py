@@ -15,6 +15,7 @@ from labrys.control.environments._backends.table import Backend, backend_for
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import build_packages, packages_for
+from labrys.control.nemesis.own import OwnFault
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.node_names import by_role, role_of
 from labrys.control.spec._scenario.timing import Timing, timing_of
@@ -192,5 +193,7 @@ class Scenario:
         self, system: ProcessSystem, kinds: Mapping[str, type[FaultPackage]] | None = None
     ) -> tuple[FaultPackage, ...]:
         """Construct the faults of the test. A simulator has classes of its own for the `kinds`."""
-        classes = kinds or packages_for(self.spec.system)
+        usual = packages_for(self.spec.system)
+        own = {kind: each for kind, each in usual.items() if issubclass(each, OwnFault)}
+        classes = {**(kinds or usual), **own}
         return build_packages(self.spec.fault_options, system.env, system, classes)

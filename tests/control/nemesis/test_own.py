@@ -49,8 +49,7 @@ def test_fault_is_chosen_by_the_name_of_its_class(file: Path) -> None:
         resolve({"system": str(file), "faults": ["clear-cash"]})
     with pytest.raises(UsageError, match="unknown fault 'clear-cache'"):
         resolve({"faults": ["clear-cache"]})
-    with pytest.raises(UsageError, match="custom faults cannot be simulated"):
-        assert_possible(["clear-cache"], "sim", str(file))
+    assert_possible(["clear-cache"], "sim", str(file))
 
 
 @pytest.mark.parametrize(

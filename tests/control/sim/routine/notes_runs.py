@@ -15,7 +15,7 @@ def run_notes(folder, habit, *words, system=NOTES, env="sim"):
     output = run.end()
     assert (run.directory / "results.json").is_file(), output
     events = map(json.loads, (run.directory / "faults.jsonl").read_text().splitlines())
-    return run.results(), [event["observed"] for event in events if "bit" in event]
+    return run.results(), [event.get("observed") for event in events if "bit" in event]
 
 
 def invalid(results):

@@ -1,0 +1,79 @@
+"""A user's own faults in the simulator."""
+
+import pytest
+from tests.control.sim.routine.notes_runs import notes_with, run_notes
+
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.nemesis import assert_possible, possible
+
+FAULTS = """\
+import time
+
+from labrys.system import Fault
+
+
+class Careful(Fault):
+    def apply(self, node):
+        with self.client(node) as client:
+            client.call("POST", f"/compact/{type(self).__name__.lower()}")
+
+
+class Careless(Careful):
+    pass
+
+
+class Hangs(Fault):
+    def apply(self, node):
+        time.sleep(1000)
+
+
+class Touches(Fault):
+    def apply(self, node):
+        self.system.run(node, "true")
+
+    undo = apply
+
+
+class Limits(Touches):
+    def apply(self, node):
+        self.system.limit(node)
+"""
+SIMULATED = pytest.mark.integration(needs="simulator")
+
+
+@pytest.fixture
+def file(tmp_path):
+    return notes_with(tmp_path, "def limit(self, node): return self.pid(node)", FAULTS)
+
+
+def once(folder, file, kind):
+    plan = f"[{{at_s: 0.3, hold_s: 0.3, kind: {kind}}}]"
+    return run_notes(folder, "plain", "--time-limit", "1.5", "--fault-plan", plan, system=file)[0]
+
+
+@SIMULATED
+def test_a_compaction_runs_under_load_and_repeats_exactly(tmp_path, file):
+    assert once(tmp_path, file, "careful")["verdict"] == "valid"
+    folders = tmp_path / "first", tmp_path / "second"
+    assert [once(each, file, "careless")["verdict"] for each in folders] == ["invalid"] * 2
+    first, second = ((each / "runs/latest/history.jsonl").read_text() for each in folders)
+    assert first == second
+
+
+@SIMULATED
+def test_a_fault_that_never_returns_has_no_effect(tmp_path, file):
+    results = once(tmp_path, file, "hangs")
+    assert results["verdict"] == "unknown"
+    assert results["checkers"]["coverage"]["data"]["kinds"]["hangs"]["failed"] == 1
+
+
+def test_only_a_fault_that_needs_a_real_process_is_refused(file):
+    assert_possible(["careful", "touches"], "sim", str(file))
+    with pytest.raises(UsageError, match="--faults limits: not available with --env sim"):
+        assert_possible(["limits"], "sim", str(file))
+
+
+def test_commands_are_not_run_by_default_and_not_in_given_containers(file):
+    kinds = ["careful", "touches", "limits"]
+    assert possible(kinds, "sim", str(file))[0] == ["careful"]
+    assert possible(kinds, "containers", str(file))[0] == ["careful"]
