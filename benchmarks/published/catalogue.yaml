@@ -17,3 +17,48 @@
   reference: redis-py issue 2624 (CVE-2023-28858)
   summary: A cancelled request returns its connection to the pool, and the next request reads its response.
   system: redis_client.py
+- number: 5
+  name: httpcore-pool-timeout
+  program: httpcore
+  category: connection pool
+  broken: 0.14.6
+  fixed: 0.14.7
+  reference: httpcore pull request 502, in the changelog of 0.14.7
+  summary: A request that times out while it waits for a connection stays in the queue, and the pool stops serving.
+  system: http_gateway.py
+- number: 6
+  name: rq-worker-exits
+  program: rq
+  category: job queue
+  broken: 1.7.0
+  fixed: 1.8.0
+  reference: the changelog of RQ 1.8.0
+  summary: A worker that waits for a job exits when Redis restarts.
+  system: rq_jobs.py
+- number: 8
+  name: etcd-responds-before-log
+  program: etcd
+  category: storage
+  broken: 3.4.16
+  fixed: debian
+  reference: etcd pull request 14423, in the changelog of 3.4.21; Debian 12 has 3.4.23
+  summary: A single server responds to a write before it has flushed its log, so a crash loses the write.
+  system: etcd_alone.py
+- number: 10
+  name: redis-manifest-not-flushed
+  program: redis-server
+  category: storage
+  broken: 7.0.0
+  fixed: 7.0.4
+  reference: Redis pull request 10737, in the release notes of 7.0.3
+  summary: After it rewrites its log, Redis does not flush the directory, so a power failure can lose every later write.
+  system: redis_alone.py
+- number: 11
+  name: redis-py-pool-deadlock
+  program: redis-py
+  category: connection pool
+  broken: 5.0.1
+  fixed: 5.0.2
+  reference: redis-py pull request 2997
+  summary: If connecting fails, the blocking asyncio pool waits for a lock that it holds itself, and never gets the connection back.
+  system: redis_client.py

@@ -8,3 +8,30 @@
   reference: sqlitedict commit 39e2020
   summary: With autocommit, a write returns before the background thread has executed it, so a kill loses it.
   system: p02.py
+- number: 4
+  name: portalocker-unlinks-late
+  program: portalocker
+  category: lock
+  broken: 3.2.0
+  fixed: 4.0.0
+  reference: portalocker issue 115, in the changelog of 4.0.0
+  summary: TemporaryFileLock unlocks its file before it removes it, so two holders can lock different files of one name.
+  system: p04.py
+- number: 7
+  name: huey-file-lock-race
+  program: huey
+  category: lock
+  broken: 3.0.1
+  fixed: 3.0.2
+  reference: the changelog of huey 3.0.2
+  summary: The file storage checks for a lock and takes it in two steps, so two tasks can hold it.
+  system: p07.py
+- number: 9
+  name: dramatiq-threads-die
+  program: dramatiq
+  category: job queue
+  broken: 1.5.0
+  fixed: 1.6.0
+  reference: Dramatiq issue 207, in the changelog of 1.6.0
+  summary: A worker thread dies if Redis is down when it acknowledges a job, until the worker has no threads left.
+  system: p09.py
