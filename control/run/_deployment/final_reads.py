@@ -9,7 +9,7 @@ from typing import Final
 from labrys.checkers._promises.promise import Kind
 from labrys.checkers.history import History
 from labrys.checkers.live.long_history import LongHistory, paired
-from labrys.checkers.op import Op
+from labrys.checkers.op import Op, OpType
 from labrys.checkers.run._facts.after_heal import AfterHeal
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
@@ -20,7 +20,8 @@ from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads import generator
 from labrys.workloads._eventual.converging import ConvergingReads
 from labrys.workloads._final.writes import Writes
-from labrys.workloads.generator import Generator, Source
+from labrys.workloads.generator import Generator, Pending, Source, Step
+from labrys.workloads.generator.context import Context
 from labrys.workloads.keyed_workload import FINAL_RETRY_S
 
 _SHARE_OF_RUN: Final = 0.1
@@ -57,6 +58,7 @@ class FinalReads:
         self._recorded = recorded
         self._clock_ns = clock_ns
         self._is_scripted = is_scripted
+        self._answered_ns = 0
 
     def read(
         self, within_s: float, without: Collection[str] = (), router: Router | None = None
@@ -68,9 +70,12 @@ class FinalReads:
         node is asked, but the clients of one that refuses soon move on.
         """
         needed_s = self._scenario.system.healthy_within_s, self._spec.time_limit * _SHARE_OF_RUN
-        until_s = self._clock_ns() / 1e9 + max(within_s, *needed_s) + self._waiting_s()
+        waiting_s, backlog_s = self._waiting_s()
+        usual_s = max(within_s, *needed_s) + waiting_s
+        self._answered_ns = began_ns = self._clock_ns()
 
         def left_s() -> float:
+            until_s = min(began_ns / 1e9 + backlog_s, self._answered_ns / 1e9) + usual_s
             return until_s - self._clock_ns() / 1e9
 
         after = self._read(left_s, without, router)
@@ -78,12 +83,20 @@ class FinalReads:
             return after
         return self._write(within_s, without)
 
-    def _waiting_s(self) -> float:
-        """Return the additional time for conditions to hold, and for a backlog to be worked off."""
+    def _waiting_s(self) -> tuple[float, float]:
+        """Return the additional time for conditions to hold, and for a backlog to be worked off.
+
+        A system gets the time for a backlog only as long as it answers.
+        """
         promise = self._scenario.declared.promise
         if promise is None or not promise.of_kind(Kind.EVENTUALLY):
-            return 0.0
-        return float(self._scenario.options.eventually_within_s + self._spec.time_limit)
+            return 0.0, 0.0
+        return float(self._scenario.options.eventually_within_s), self._spec.time_limit
+
+    def _see(self, op: Op) -> None:
+        promise = self._scenario.declared.promise
+        if promise is not None and op.type is not OpType.INVOKE and promise.is_answer(op):
+            self._answered_ns = op.time
 
     def _write(self, within_s: float, without: Collection[str]) -> AfterHeal | None:
         """Perform the final writes, unless a key or a node could not be read.
@@ -114,7 +127,12 @@ class FinalReads:
             reads = reads.at([node for node in self._nodes if node not in without])
             summary = self._play(generator.clients(reads), without=without, by_node=True)
             return self._after_heal() if summary.fail else None
-        reads = generator.time_limit(max(left_s(), FINAL_RETRY_S), generator.clients(reads))
+        least_ns = self._clock_ns() + FINAL_RETRY_S * 1e9
+
+        def limit_ns() -> int:
+            return round(max(self._clock_ns() + left_s() * 1e9, least_ns))
+
+        reads = _Until(generator.clients(reads), limit_ns, self._see)
         summary = self._play(reads, without=without, _router=router)
         if not summary.fail and not summary.info:
             return None
@@ -162,6 +180,27 @@ class FinalReads:
         for operation in paired(history.ops):
             after.see(operation, history.phases.of(operation.call))
         return after
+
+
+class _Until(Generator, frozen=True):
+    """The ops of `child`, until a deadline that `see` may move."""
+
+    child: Generator
+    deadline_ns: Callable[[], int]
+    see: Callable[[Op], None]
+
+    def op(self, ctx: Context) -> Step | None:
+        deadline_ns = self.deadline_ns()
+        if ctx.time >= deadline_ns or (step := self.child.op(ctx)) is None:
+            return None
+        op, child = step
+        if type(op) is Pending and op.until > deadline_ns:
+            op = Pending(deadline_ns)
+        return op, _Until(child, self.deadline_ns, self.see)
+
+    def update(self, ctx: Context, event: Op) -> Generator:
+        self.see(event)
+        return _Until(self.child.update(ctx, event), self.deadline_ns, self.see)
 
 
 def _until_answered(thread: int, failed: Op) -> Generator:
