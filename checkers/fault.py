@@ -14,6 +14,8 @@ _EVENT_WORDS: Final = {
     "file": "with {node} {place}",
     "maintenance": "with {node} {place}",
     "send": "right after {node} sent {place}",
+    "call": "just before a {place}",
+    "reply": "just before a {place}",
     "unflushed": "after {node} sent {place} unflushed",
     "step": "when {node} had {place}",
     "stall": "with a thread of {node} stalled: {place}",
@@ -56,7 +58,8 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     at: dict[str, Any] = {}
     """On applied, if the fault waited for an event: `event` and `waited_s`; and if it came, `node`
     and `place`, and for a request `after_s`. For maintenance also the kinds of file operations
-    so far, in `routine` and `maintenance`. A fault at the end of a move has no `waited_s`."""
+    so far, in `routine` and `maintenance`. `passed` lists the places that were passed for the first
+    time during the wait. A fault at the end of a move has no `waited_s`."""
 
 
 def _event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:

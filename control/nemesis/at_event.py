@@ -8,11 +8,18 @@ from labrys.checkers.op import Op
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis._timing import events
-from labrys.control.nemesis._timing.events import ACK, LOG, REQUEST, TIME, EventOptions
-from labrys.control.nemesis._timing.watches import AckWatch, LogWatch, RequestWatch, Watch, Wish
+from labrys.control.nemesis._timing.events import ACK, CALL, LOG, REQUEST, TIME, EventOptions
+from labrys.control.nemesis._timing.watches import (
+    AckWatch,
+    LogWatch,
+    RequestWatch,
+    Sighting,
+    Watch,
+    Wish,
+)
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.package import Planned
-from labrys.control.systems.base import System
+from labrys.control.systems.base import KeepsData, System
 
 _PLACE_CHARS_MAX: Final = 200
 
@@ -21,8 +28,8 @@ class EventFault(AimedFault):
     """A fault that is injected at a time or at an event."""
 
     options_type: ClassVar[type[EventOptions]] = EventOptions
-    _events: ClassVar[Sequence[str]] = (TIME, REQUEST, ACK, LOG)
-    """The events that its options may name."""
+    _hits_only_servers: ClassVar[bool] = False
+    """Whether the fault has no effect on the side that makes a call."""
     _mix: ClassVar[Sequence[str]] = (TIME,)
     """The events to draw from by default, if all of them can be seen."""
     _options: EventOptions
@@ -33,6 +40,8 @@ class EventFault(AimedFault):
         self._asked = events.asked({"at": self._options.at})
         self._watches = self._make_watches()
         self._waiting: Watch | None = None
+        self._sighting: Sighting | None = None
+        """The event at which the fault is being applied, if it has come."""
         for event in self._asked:
             if event not in self._watches:
                 raise UsageError(
@@ -42,10 +51,10 @@ class EventFault(AimedFault):
 
     @classmethod
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
-        """See `FaultPackage`; also for an event that is only for other kinds of faults."""
+        """See `FaultPackage`; some events need the data folder."""
         for event in events.asked(given):
-            if event not in cls._events:
-                return f"at: {event}: {cls.kind} can only wait for {', '.join(cls._events)}"
+            if event in events.OF_FILES and not issubclass(system, KeepsData):
+                return f"at: {event}: {system.__name__} has no data_dir"
         return super().refusal(system, given)
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
@@ -54,9 +63,14 @@ class EventFault(AimedFault):
         event = events.draw(self._options, self._mix if has_mix else (TIME,), turn, seed)
         return super().plan(turn, seed) | event
 
-    def _free_events(self) -> Collection[str]:
-        """Return the events that can be seen, unless the options name some."""
-        return () if self._options.at else (TIME, *self._watches)
+    def _free_events(self, nodes: Collection[str]) -> list[str]:
+        """Return the events that occur on these nodes, unless the options name some."""
+        seen = (event for event, watch in self._watches.items() if any(map(watch.occurs_on, nodes)))
+        return [] if self._options.at else [TIME, *seen]
+
+    def _last_calls_s(self) -> Mapping[str, float]:
+        """Return when each node last sent a request to another node, if labrys can see that."""
+        return self._watches[CALL].last_seen_s() if CALL in self._watches else {}
 
     @contextmanager
     def _at_event(self, planned: Planned) -> Iterator[dict[str, Any]]:
@@ -75,17 +89,18 @@ class EventFault(AimedFault):
             plan.get("after_s"),
             plan.get("within_writes"),
             plan.get("prefer"),
+            self._hits_only_servers,
         )
         began_s, self._waiting = self.system.monotonic_s(), watch
         try:
-            seen = watch.wait(wish)
+            seen = self._sighting = watch.wait(wish)
             at = {"event": event, "waited_s": round(self.system.monotonic_s() - began_s, 6)}
             if seen is not None:
                 at |= {"node": seen.node, "place": seen.place[:_PLACE_CHARS_MAX]}
                 at |= {} if seen.after_s is None else {"after_s": seen.after_s}
             yield at | watch.facts()
         finally:
-            self._waiting = None
+            self._waiting = self._sighting = None
             watch.end()
 
     def _acknowledged(self, op: Op) -> None:

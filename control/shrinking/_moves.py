@@ -195,6 +195,9 @@ def _with_moves(spec: Spec, moves: Sequence[Move]) -> Spec:
     """Return the test with these moves, and only the kinds of faults that they need."""
     given = spec.faults if isinstance(spec.faults, dict) else {}
     faults = {kind: given.get(kind) or {} for kind in kinds_of(moves)}
+    assert isinstance(spec.moves, list)
+    role = next((move.role for move in spec.moves if move.role), None)
+    moves = [replace(move, role=role) for move in moves]
     return replace(spec, moves=[*moves], faults=faults if any(faults.values()) else [*faults])
 
 

@@ -54,6 +54,7 @@ class Condition(fuse.Condition):
         """`wish` is the command for a real disk."""
         super().__init__(dict(wish), 0)
         self._world = world
+        self._fails_once = bool(wish.get("once"))
         self._waits: dict[_Wait, None] = {}
         self._flushed: set[_File] = set()
         """The files that were flushed already, in the mode `lost-flush`."""
@@ -74,7 +75,7 @@ class Condition(fuse.Condition):
             if what != "read":
                 self._fail(errno.EROFS)
         elif self.operations & _KINDS[what]:
-            if self.mode == fuse.ERROR:
+            if self.mode == fuse.ERROR and not (self._fails_once and self.failed):
                 self._fail(errno.EIO)
             if self.mode == fuse.HANG:
                 self._wait(float("inf"))

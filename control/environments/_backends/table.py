@@ -64,7 +64,7 @@ class Backend(msgspec.Struct, frozen=True, kw_only=True):
         return self.is_simulated or not self.has_network
 
 
-_SIMULATED_EVENTS: Final = ("send", "unflushed", "stall", "maintenance")
+_SIMULATED_EVENTS: Final = ("send", "unflushed", "stall", "maintenance", "call", "reply")
 _REAL: Final = Backend(
     name="",
     env="",
@@ -181,6 +181,7 @@ SIM_MAELSTROM: Final = replace(
     name="sim-maelstrom",
     description="programs written for Maelstrom, in virtual time",
     has_network=False,
+    refused_events=dict.fromkeys(("call", "reply"), "Maelstrom nodes have no TCP connections"),
 )
 SIM_CONTAINERS: Final = replace(
     SIM,

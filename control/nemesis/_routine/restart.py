@@ -7,8 +7,7 @@ from typing import Any, Final, cast
 from labrys.checkers.run._logs.marks import KILLED
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import supervisor_of
-from labrys.control.nemesis._timing import events
-from labrys.control.nemesis._timing.events import MAINTENANCE, REQUEST, TIME, EventOptions
+from labrys.control.nemesis._timing.events import REQUEST, TIME, EventOptions
 from labrys.control.nemesis._timing.polling import poll_health
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, deal, each
 from labrys.control.nemesis.process.kill import Kill
@@ -44,7 +43,6 @@ class Restart(Kill):
     mechanism = "SIGTERM to the main process, and SIGKILL after the grace period"
     evidence = "state and exit code of the process"
     options_type = RestartOptions
-    _events = tuple(event for event in events.EVENTS if event != MAINTENANCE)
     _mix = (TIME, REQUEST, REQUEST)
     _within_s = 3600.0
     """Each node has its own limits, and a compose file can make them long."""

@@ -17,16 +17,19 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.package import deal
 
-KINDS: Final = ("kill", "power", "pause", "answers", "restart")
-"""The faults that know events. The plans of others may use the same fields in their own way."""
+KINDS: Final = ("kill", "power", "pause", "answers", "restart", "reset", "disk")
+"""The faults that can wait for events. Other plans may use the same fields in their own way."""
 TIME, REQUEST, ACK, LOG, FILE = "time", "request", "ack", "log", "file"
 SEND, UNFLUSHED, STALL, MAINTENANCE = "send", "unflushed", "stall", "maintenance"
-EVENTS: Final = (TIME, ACK, LOG, FILE, SEND, UNFLUSHED, STALL, REQUEST, MAINTENANCE)
+CALL, REPLY = "call", "reply"
+EVENTS: Final = (TIME, ACK, LOG, FILE, SEND, UNFLUSHED, STALL, REQUEST, MAINTENANCE, CALL, REPLY)
+OF_ONE_THREAD: Final = (FILE, MAINTENANCE, STALL, CALL, REPLY)
+"""The events at which a single thread or connection can be stalled."""
 OF_FILES: Final = (FILE, SEND, UNFLUSHED, STALL, MAINTENANCE)
 """The events that need to know the data folder."""
 _OF_MAINTENANCE: Final = ("within_writes", "prefer")
 _OF_EVENT: Final = ("within_s", "matching", "after_s", *_OF_MAINTENANCE)
-PLAN_FIELDS: Final = ("at", *_OF_EVENT, "draw", "optional")
+PLAN_FIELDS: Final = ("at", *_OF_EVENT, "draw", "optional", "thread")
 
 _WITHIN_S: Final = 2.0
 _OPTIONAL_WITHIN_S: Final = 0.5
@@ -38,10 +41,10 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     """Options of faults that can fall at an event."""
 
     at: tuple[str, ...] | None = None
-    """The events that can trigger the fault: `request`, `ack`, `log`, or `time` to wait for no
-    event. `kill` and `power` also accept `file`, `send`, `unflushed`, `stall` and `maintenance`.
-    The default is `time`. Applications, and crashes of simulated programs other than raftkv,
-    default to a mix of events."""
+    """The events that can trigger the fault: `request`, `ack`, `log`, `file`, `call`, `reply`,
+    `send`, `unflushed`, `stall`, `maintenance`, or `time` to wait for no event. The default is
+    `time`. Applications, and crashes of simulated programs other than raftkv, default to a mix of
+    events."""
     within_s: float | None = None
     """How long a fault waits for its event before it is injected anyway. The default is 2 s, or 0.5
     s in the default mix of events, or 20 s for `maintenance`."""

@@ -47,10 +47,16 @@ class MaintenanceRounds(TakingTurns):
             yield from pace.strike(package, plan | {"within_s": min(events.within_s(plan), left_s)})
             if has_place := pace.done.get("has_event"):
                 oks_at_place = progress.oks
+            if (
+                package.kind == "disk"
+            ):  # its undo takes a while, in which a rewrite could repair all
+                pace.rate_max = _REST_RATE
             yield from pace.sleep(
                 round((package.hold_s or package.interval_s or _HOLD_S) * SECOND_NS)
             )
             yield from pace.undo([package])
+            pace.rate_max = math.inf
+            yield from self._crash_after_disk_errors(package)
             if not has_place or pace.rng.random() >= _DURING_START:
                 yield from pace.wait(lambda: bool(progress.answers), pace.long_wait_ns)
                 if not progress.answers:

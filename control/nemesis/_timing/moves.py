@@ -98,6 +98,9 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     """Whether most operations time out after a few dozen latencies instead of `op_timeout`."""
     draw: int = 0
     """The seed of its remaining choices."""
+    role: str | None = None
+    """The role on which it acts, which is the same for all moves of a list (default: the role with
+    the most nodes)."""
 
     @property
     def given(self) -> dict[str, Any]:

@@ -71,7 +71,7 @@ class Pace:
         self.progress = progress
         self.rng = rng
         self.rate = rate
-        self._keeps_rate = keeps_rate
+        self.keeps_rate = keeps_rate
         self.now_ns = 0
         self.in_force: list[FaultPackage] = []
         self.awaits_failover = True
@@ -81,7 +81,11 @@ class Pace:
         self.rate_max = math.inf
         """Clients slow down to this rate, unless they have to keep theirs."""
         self.burst = 0
-        """So many operations begin at once."""
+        """The number of operations to start at once."""
+        self.has_only_bursts = False
+        """Whether hardly any other operations begin."""
+        self.is_overloading = False
+        """Whether the clients keep their rate although they get no answers."""
         self.is_dead = False
         """Whether the cluster was given up, which ends the rounds."""
         self._gap_ns = 0
@@ -98,7 +102,7 @@ class Pace:
             self.progress.see(op)
             if op.type is OpType.INVOKE:
                 self.burst = max(0, self.burst - 1)
-                rate = self.rate if self._keeps_rate else min(self.rate, self.rate_max)
+                rate = self.rate if self.keeps_rate else min(self.rate, self.rate_max)
                 self._gap_ns = int(self.rng.random() * 2 * SECOND_NS / rate)
         elif op.f not in MARKS:
             self._completion = op
@@ -112,7 +116,10 @@ class Pace:
         progress = self.progress
         gap_ns = 0 if self.burst else self._gap_ns
         has_enough = self.writes_max is not None and len(progress.writes) >= self.writes_max
-        if not (self.burst or self._keeps_rate) and (has_enough or progress.unanswered >= _OUTAGE):
+        may_slow_down = not (self.burst or self.keeps_rate or self.is_overloading)
+        if may_slow_down and self.has_only_bursts:
+            gap_ns = SECOND_NS
+        elif may_slow_down and (has_enough or progress.unanswered >= _OUTAGE):
             outage_ns = progress.begun_ns - progress.answered_ns
             gap_ns = max(gap_ns, min(max(self.election_ns, outage_ns) // _LOOKS, SECOND_NS))
         step_ns = self._completion.time + _STEP_NS // 2 if self._completion else 0

@@ -220,7 +220,7 @@ class Pivots:
         pace = self._pace
         package = self._rng.choice(self._crashes)
         plan = self._at(self._plan(package), nodes)
-        if visible := package._free_events():
+        if visible := package._free_events(package.env.nodes):
             plan = _events.without_event(plan)
             if event not in visible:
                 event = self._rng.choice((LOG, TIME)) if is_early else ACK

@@ -17,12 +17,15 @@ class Progress:
         dead_after_s: float | None = None,
         *,
         has_one_node: bool = False,
+        clients: int = 1,
     ) -> None:
         """`started_ns`: when the nodes were started. A cluster counts as dead if it answers no
         write for `dead_after_s` without a fault; None: it never does."""
         self.dead_after_s = dead_after_s
         self.has_one_node = has_one_node
         """Whether all clients ask the same node."""
+        self.clients = clients
+        self.in_flight = 0
         self.started_ns = started_ns
         self.oks = 0
         self.ended = 0
@@ -62,6 +65,7 @@ class Progress:
         """Take the next op of a client."""
         if op.type is OpType.INVOKE:
             self.begun_ns = op.time
+            self.in_flight += 1
             self.unanswered += 1
             self.is_answered.setdefault(op.f, False)
             self._asking.add(op.process)
@@ -71,6 +75,7 @@ class Progress:
         is_ok = op.type is OpType.OK
         self.oks += is_ok
         self.ended += 1
+        self.in_flight -= 1
         self.asked.add(op.node)
         if _is_answer(op):
             self.is_answered[op.f], self.answered_ns, self.unanswered = True, op.time, 0

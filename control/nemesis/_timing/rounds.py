@@ -19,6 +19,7 @@ from labrys.control.node_names import by_role
 
 _WRITES: Final = (1, 2, 4, 8)
 """How many acknowledged writes end a round."""
+_WRITES_AFTER_ERRORS: Final = (0, 1, 4)
 _AT_ONCE: Final = 2
 """How many faults may be in force together, unless the timetable says."""
 _BRIEF: Final = 0.5
@@ -35,7 +36,7 @@ _DRAWS: Final = 8
 """Among so many plans of a kind, each group of its targets comes up."""
 EXTRA_ROUNDS: Final = 4
 """How many more rounds a kind of fault gets, if it has not shown all that was asked for."""
-_STOPPING: Final = frozenset({"kill", "power", "pause", "freeze"})
+_STOPPING: Final = frozenset({"kill", "power", "pause", "freeze", "restart"})
 """The kinds of faults whose targets do nothing at all."""
 
 
@@ -69,6 +70,29 @@ class TakingTurns:
                 for package in list(self._packages.values()) * EXTRA_ROUNDS:
                     if not self._pace.has_shown(package):
                         yield package
+
+    def _possible_plans(self, package: FaultPackage) -> list[dict[str, Any]]:
+        """Return plans for the next fault of a kind, among which each group of targets comes up."""
+        seed = f"{self._seed}/{package.kind}/{self._turns[package.kind]}"
+        roles = len(by_role(package.env.nodes))
+        return [package.plan(number, seed) for number in range(_DRAWS * roles)]
+
+    def _crash_after_disk_errors(self, package: FaultPackage) -> Steps:
+        """Kill the nodes whose disks have just returned errors, if the test has kills for them.
+
+        A program that survives a failed write may go on from memory. Only a restart shows what it
+        has lost.
+        """
+        pace, kill = self._pace, self._packages.get("kill")
+        observed = pace.done.get("observed", {}) if package.kind == "disk" else {}
+        nodes = {node for node, facts in observed.items() if facts["failed"] or facts["short"]}
+        if kill is None or not nodes:
+            return
+        plans = [plan for plan in self._possible_plans(kill) if nodes <= {*plan.get("nodes", ())}]
+        if plans:
+            yield from pace.await_writes(pace.rng.choice(_WRITES_AFTER_ERRORS), SECOND_NS)
+            yield from pace.strike(kill, without_event(min(plans, key=lambda p: len(p["nodes"]))))
+            yield from pace.undo([kill])
 
 
 class MixedRounds(TakingTurns):

@@ -9,7 +9,7 @@ import random
 import re
 import threading
 from collections import defaultdict, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
@@ -44,6 +44,8 @@ class Wish(NamedTuple):
     after_s: float | None = None
     within_writes: int | None = None
     prefer: str | None = None
+    only_as_server: bool = False
+    """Whether a request or a response counts only if a target is the server."""
 
     def matches(self, place: str) -> bool:
         """Whether an event at this place may be the one."""
@@ -62,6 +64,9 @@ class Sighting(NamedTuple):
     place: str
     after_s: float | None = None
     """For a request: how long it has been in flight."""
+    caller: str | None = None
+    port: int = 0
+    """For a call or a reply: the node that asks, or None for a client, and the server's port."""
 
 
 class Watch:
@@ -73,6 +78,21 @@ class Watch:
 
     def end(self) -> None:
         """Let go of the nodes, after the fault has fallen."""
+
+    def detain(self) -> Callable[[], None]:
+        """Keep only the thread or connection of the event waiting, also after `end`.
+
+        Returns the function that lets it continue. Only for the events `OF_ONE_THREAD`.
+        """
+        raise NotImplementedError
+
+    def occurs_on(self, node: str) -> bool:
+        """Whether this node has been seen to have such events, or any node can have them."""
+        return True
+
+    def last_seen_s(self) -> Mapping[str, float]:
+        """Return when each node last had such an event, if that is known outside of a wait."""
+        return {}
 
     def facts(self) -> dict[str, Any]:
         """Return what else the ledger says about the last wait."""

@@ -65,6 +65,7 @@ class Answers(EventFault, AimedRuleFault):
     nodes_min = 1
     healed_word = "answers again"
     _net_kind = net.Mute.kind
+    _hits_only_servers = True
 
     @classmethod
     def _out_of_reach(cls, system: type) -> Mapping[str, str]:
@@ -101,12 +102,15 @@ class Answers(EventFault, AimedRuleFault):
 
     def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:
         towards = self._towards(node, plan)
-        return net.Mute(self._ports[node], None if towards is None else frozenset(towards))
+        port = (self._sighting and self._sighting.port) or self._ports[node]
+        return net.Mute(port, None if towards is None else frozenset(towards))
 
     def _towards(self, node: str, plan: Mapping[str, Any]) -> list[str] | None:
         """Return the nodes that `node` does not answer; None: the clients."""
         if "towards" in plan:
             return [peer for peer in plan["towards"] if peer != node]
+        if (seen := self._sighting) is not None and seen.port:
+            return None if seen.caller is None else [seen.caller]
         others = [peer for peer in self.env.nodes if role_of(peer) != role_of(node)]
         serving = getattr(self.system, "serving", role_of(node))  # a system with roles has it
         return others if others and serving != role_of(node) else None

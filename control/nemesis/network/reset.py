@@ -6,12 +6,12 @@ arrived. There is nothing to undo.
 
 from typing import Any
 
-from labrys.control.nemesis.aimed import AimedFault
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.network.rule_fault import NetFault
 from labrys.control.nemesis.package import Outcome, Planned
 
 
-class Reset(NetFault, AimedFault):
+class Reset(NetFault, EventFault):
     """Aborts all connections between the targets and their peers; clients stay connected."""
 
     kind = "reset"

@@ -1,29 +1,17 @@
-"""The common part of kills and power failures: they can also wait for events of files."""
+"""The common part of kills and power failures: on real nodes they can wait for file events."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar, cast
+from typing import cast
 
 from labrys.control.disks.layer import Layer
-from labrys.control.nemesis._timing import events
-from labrys.control.nemesis._timing.events import FILE, OF_FILES
+from labrys.control.nemesis._timing.events import FILE
 from labrys.control.nemesis._timing.watches import DiskWatch, Watch
 from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.process.processes import ProcessFault
-from labrys.control.systems.base import DataSystem, KeepsData
+from labrys.control.systems.base import DataSystem
 
 
 class CrashFault(EventFault, ProcessFault):
     """Ends the database of some nodes, at a time or at an event."""
-
-    _events: ClassVar[Sequence[str]] = events.EVENTS
-
-    @classmethod
-    def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
-        """See `FaultPackage`; some events need the data folder."""
-        for event in events.asked(given):
-            if event in OF_FILES and not issubclass(system, KeepsData):
-                return f"at: {event}: {system.__name__} has no data_dir"
-        return super().refusal(system, given)
 
     def _make_watches(self) -> dict[str, Watch]:
         watches = super()._make_watches()

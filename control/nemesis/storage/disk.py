@@ -15,8 +15,9 @@ from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import supervisor_of
 from labrys.control.errors import UsageError
+from labrys.control.nemesis._timing.events import FILE, MAINTENANCE, EventOptions
 from labrys.control.nemesis._timing.polling import poll_state
-from labrys.control.nemesis.aimed import AimedFault, AimedOptions
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, deal, each
 from labrys.control.systems._roles.stack import without_data
 from labrys.control.systems.base import DataSystem, KeepsData
@@ -27,6 +28,8 @@ OPERATIONS: Final = (fuse.READ, fuse.WRITE, fuse.FSYNC, fuse.NAME, ALL)
 four."""
 _ROOM_BYTES: Final = 4096
 """A disk runs full after at most this number of bytes: the last write is a short one."""
+_ROOM_AT_OPERATION_BYTES: Final = 16
+"""The same for a fault that is aimed at one write."""
 _STOPS_WITHIN_S: Final = 1.0
 """How long a database may take to stop itself after a failed operation."""
 _POLL_S: Final = 0.02
@@ -38,7 +41,7 @@ _WORDS: Final[Mapping[str, str]] = {
 }
 
 
-class DiskOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+class DiskOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """Options of `faults: {disk: ...}`."""
 
     modes: tuple[str, ...] = tuple(mode for mode in fuse.MODES if mode != fuse.LOST_FLUSH)
@@ -57,7 +60,7 @@ class DiskOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only
             raise UsageError("slow_ms: give at least one value, each above 0 and at most 60000")
 
 
-class Disk(AimedFault):
+class Disk(EventFault):
     """Injects errors into the disks of the targets."""
 
     kind = "disk"
@@ -109,6 +112,8 @@ class Disk(AimedFault):
     def apply(self, planned: Planned) -> Outcome:
         """Inject the fault into the disks of the targets, in parallel."""
         command, word = _command(planned.plan)
+        if self._sighting is not None and planned.plan["at"] in (FILE, MAINTENANCE):
+            command, word = _at_operation(command, word)
 
         def inject(node: str) -> None:
             life = supervisor_of(self.env, self.system.process_name).life(node)
@@ -170,3 +175,13 @@ def _command(plan: Mapping[str, Any]) -> tuple[dict[str, Any], str]:
     if mode == fuse.FULL:
         command["room_bytes"] = plan["room_bytes"]
     return command, _WORDS[mode]
+
+
+def _at_operation(command: dict[str, Any], word: str) -> tuple[dict[str, Any], str]:
+    """Change a command so that it hits the file operation at which the program is waiting."""
+    if command["mode"] == fuse.ERROR:
+        changes = [fuse.WRITE, fuse.FSYNC, fuse.NAME]
+        return command | {"operations": changes, "once": True}, "one operation fails"
+    if command["mode"] == fuse.FULL:
+        return command | {"room_bytes": command["room_bytes"] % _ROOM_AT_OPERATION_BYTES}, word
+    return command, word

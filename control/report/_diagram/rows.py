@@ -250,6 +250,7 @@ def _downs(lives: Iterable[Event]) -> list[Span]:
 def _faults(ledger: Iterable[FaultEvent], nodes: Sequence[str]) -> Iterator[Span]:
     events = [*ledger]
     exact_ns = {(event.id, event.time // 1000): event.time for event in reversed(events)}
+    of_threads = {event.id for event in events if event.plan.get("thread")}
     for fault in fault_lives(events, nodes):
         if fault.applied is None:
             continue
@@ -258,7 +259,7 @@ def _faults(ledger: Iterable[FaultEvent], nodes: Sequence[str]) -> Iterator[Span
         words = f"{fault.kind} of {', '.join(fault.targets)}" if fault.targets else fault.kind
         text = cut(one_line(f"{words}: {fault.plan}".rstrip(": ")))
         yield Span("fault", text, since_ns, until_ns, one_line(fault.evidence[:WHOLE_BYTES_MAX]))
-        for node in fault.targets if fault.kind in _HOLDS else ():
+        for node in fault.targets if fault.kind in _HOLDS and fault.id not in of_threads else ():
             yield Span("held", node, since_ns, until_ns)
 
 

@@ -209,6 +209,7 @@ class Player:
             self._at = {"event": stop.event, "node": stop.node, "place": stop.place}
             if stop.event != STEP:
                 self._at["role"] = stop.role
+                self._at |= self._watcher.passed.facts() if stop.event == events.FILE else {}
                 self._crash(stop.node, move.crash or self._worst_crash(stop, move), move.draw)
         elif move.read_last:
             self._watcher.disarm()

@@ -10,8 +10,10 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, NamedTuple, cast
 
 from labrys.checkers.text import counted
+from labrys.control.disks.places import without_numbers
 from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.moves import OTHER, PIVOT, STEP, UNFLUSHED, Move
+from labrys.control.nemesis._timing.passed import Passed
 from labrys.control.sim._moves.crash_places import CrashPlaces
 from labrys.control.sim.base_machine import BaseMachine, Hold
 from labrys.control.sim.kernel._programs.observer import Observer
@@ -44,6 +46,7 @@ class Watcher(Observer):
         self._told: dict[str, tuple[GuestProcess, bool]] = {}
         """By node: its process, and whether that reports its file operations."""
         self._places = CrashPlaces()
+        self.passed = Passed()
         self.stepped_ns = 0
         """When the last step was sent."""
         self.addressee: str | None = None
@@ -160,6 +163,9 @@ class Watcher(Observer):
         role = self._role(node) if self._move.until_file and self._counts(node) else None
         machine = self._machines[node]
         can_tear = bool(role) and verb == "flush" and cast(OwnMachine, machine)._can_tear(name)
+        if role:
+            as_placed = "create" if verb == "truncate" else verb
+            self.passed.add(events.FILE, node, f"{as_placed} {without_numbers(name)}".strip())
         if place := self._places.chosen(process, role, verb, name, can_tear=can_tear):
             self._end(Stop(events.FILE, node, place, str(role)))
 

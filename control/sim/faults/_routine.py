@@ -22,8 +22,7 @@ class SimRestart(Restart):
     """Stops the process gracefully."""
 
     def _make_watches(self) -> dict[str, Watch]:
-        found = watches(self.env, self.system)
-        return {event: watch for event, watch in found.items() if event in self._events}
+        return watches(self.env, self.system)
 
     def _has_disks(self) -> bool:
         return False

@@ -79,6 +79,9 @@ class SimDiskFault(AlwaysAvailable, Disk):
         super().__init__(env, system, options)
         self._layer = SimLayer(env, system)
 
+    def _make_watches(self) -> dict[str, Watch]:
+        return watches(self.env, self.system)
+
 
 class SimPower(AlwaysAvailable, Power):
     """Cuts the power of machines, which lose their unflushed writes."""

@@ -15,9 +15,9 @@ from labrys.control.nemesis.network.delay import Delay
 from labrys.control.nemesis.network.flap import Flap
 from labrys.control.nemesis.network.loss import Loss
 from labrys.control.nemesis.network.partition import Partition
-from labrys.control.nemesis.network.reset import Reset
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.storage.corrupt import Corrupt
+from labrys.control.sim.faults._reset import SimReset
 from labrys.control.sim.faults._routine import SimAge, SimRestart
 from labrys.control.sim.faults.clock import SimClock
 from labrys.control.sim.faults.disk import SimDiskFault, SimPower
@@ -36,7 +36,7 @@ SIM_FAULTS: Final[Mapping[str, type[FaultPackage]]] = {
     for package in (
         Partition,
         Flap,
-        Reset,
+        SimReset,
         Loss,
         Delay,
         Bandwidth,

@@ -14,6 +14,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from labrys.control.sim.kernel._held_ports import HeldPort, TimeWait
+from labrys.control.sim.kernel._programs.exchanges import Exchanges
 from labrys.control.sim.kernel._timeouts import Timeouts
 from labrys.control.sim.network import BaseNetwork
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, Timer
@@ -87,6 +88,11 @@ class OwnNetwork(BaseNetwork):
         return self.world.stream("network/cuts")
 
     @cached_property
+    def _exchanges(self) -> Exchanges:
+        """The requests and responses at which faults can be aimed."""
+        return Exchanges()
+
+    @cached_property
     def _time_waits(self) -> dict[str, TimeWait]:
         """By machine."""
         return defaultdict(TimeWait)
@@ -149,6 +155,8 @@ class Direction:
     new is delivered until one does.
     """
 
+    _is_detained = False
+
     def __init__(
         self,
         network: OwnNetwork,
@@ -199,9 +207,19 @@ class Direction:
         if len(self._unsent) == 1:
             self._transmit()
 
+    def _detain(self) -> Callable[[], None]:
+        """Hold back everything that is sent from now on; return the function that lets it go."""
+
+        def release() -> None:
+            self._is_detained = False
+            self._transmit()
+
+        self._is_detained = True
+        return release
+
     def _transmit(self) -> None:
         network, world = self._network, self._network.world
-        while self._unsent:
+        while self._unsent and not self._is_detained:
             if network.lines and network.is_congested(*self._ends):
                 world.call_at(world.now_ns + RESEND_NS[0], self._transmit)
                 return
@@ -318,6 +336,9 @@ class _Side:
 
 class Connection:
     """A TCP connection."""
+
+    _open_request = b"", 0
+    """The start of the last request that has no response yet, and when it was sent."""
 
     def __init__(
         self, network: OwnNetwork, near: End, far: End, _port: HeldPort | None = None

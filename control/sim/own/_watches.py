@@ -6,27 +6,33 @@ So a program that is stopped at an event has done nothing that comes after it.
 
 import random
 from collections import Counter, defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from labrys.checkers.op import Op
+from labrys.control._secrets.masking import masked
 from labrys.control.disks.places import Places, Steps, without_numbers
 from labrys.control.nemesis._timing.events import (
     ACK,
+    CALL,
     FILE,
     LOG,
     MAINTENANCE,
     OF_FILES,
+    REPLY,
     SEND,
     STALL,
     UNFLUSHED,
 )
 from labrys.control.nemesis._timing.maintenance_places import MaintenancePlaces
+from labrys.control.nemesis._timing.passed import Passed
 from labrys.control.nemesis._timing.watches import Sighting, Watch, Wish, is_the_line
+from labrys.control.node_names import NO_ROLE, role_of
 from labrys.control.sim.base_machine import Hold
+from labrys.control.sim.kernel._programs.exchanges import Exchange
 from labrys.control.sim.kernel._programs.observer import Observer
 from labrys.control.sim.kernel._programs.process import GuestProcess
-from labrys.control.sim.kernel.tcp import CLIENTS
+from labrys.control.sim.kernel.tcp import CLIENTS, Connection
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, Signal, World
 
@@ -52,7 +58,7 @@ def watches(
 ) -> dict[str, Watch]:
     """Return a watch for each event that can be seen."""
     kinds = {ACK: _Ack, LOG: _Log, FILE: _File, SEND: _Send, UNFLUSHED: _Unflushed, STALL: _Stall}
-    kinds[MAINTENANCE] = _Maintenance
+    kinds |= {MAINTENANCE: _Maintenance, CALL: _Call, REPLY: _Reply}
     return {
         event: kind(world, machines)
         for event, kind in kinds.items()
@@ -64,12 +70,17 @@ class _Watch(Watch, Observer):
     def __init__(self, world: World, machines: Mapping[str, OwnMachine]) -> None:
         self._world = world
         self._machines = machines
-        self._places = Places()
+        self._places_by_roles: defaultdict[frozenset[str], Places] = defaultdict(self._new_places)
+        self._passed_places = Passed()
+
+    def _new_places(self) -> Places:
+        return Places()
 
     def wait(self, wish: Wish) -> Sighting | None:
         self._wish, self._rng, self._began_ns = wish, random.Random(wish.seed), self._world.now_ns
         self._news = Signal()
         self._seen: Sighting | None = None
+        self._places = self._places_by_roles[frozenset(map(role_of, wish.nodes))]
         self._places.begin(wish.within_s, wish.matching, wish.seed)
         self._processes = [each for node in wish.nodes if (each := self._machines[node].process)]
         for process in self._processes:
@@ -80,6 +91,9 @@ class _Watch(Watch, Observer):
     def end(self) -> None:
         for process in self._processes:
             process.observe(None)
+
+    def facts(self) -> dict[str, Any]:
+        return self._passed_places.facts()
 
     def _wait(self, within_ns: float) -> None:
         self._world.wait(self._news, within_ns)
@@ -113,7 +127,22 @@ class _Log(_Watch):
             self._see(process.name, line)
 
 
-class _File(_Watch):
+class _AtFile(_Watch):
+    """The base of watches that stop a program before an operation on its data."""
+
+    def occurs_on(self, node: str) -> bool:
+        return self._machines[node].unflushed.number > 0
+
+    def detain(self) -> Callable[[], None]:
+        return self._held.detain_operation()
+
+    def _stop(self, process: GuestProcess, place: str) -> None:
+        self._held = process
+        process.hold(Hold.EVENT)
+        self._see(process.name, place)
+
+
+class _File(_AtFile):
     def _wait(self, within_ns: float) -> None:
         self._steps: defaultdict[str, Steps] = defaultdict(Steps)
         super()._wait(within_ns)
@@ -122,12 +151,12 @@ class _File(_Watch):
         steps = self._steps[process.name]
         can_tear = verb == "flush" and self._machines[process.name]._can_tear(name)
         place = steps.before(verb, name, can_tear=can_tear)
+        self._passed_places.add(FILE, process.name, place)
         if not self._seen and self._places.chooses(place, self._waited_s, is_poor=steps.is_first):
-            process.hold(Hold.EVENT)
-            self._see(process.name, place)
+            self._stop(process, place)
 
 
-class _Maintenance(_Watch):
+class _Maintenance(_AtFile):
     def __init__(self, world: World, machines: Mapping[str, OwnMachine]) -> None:
         super().__init__(world, machines)
         self._maintenance = MaintenancePlaces()
@@ -144,8 +173,7 @@ class _Maintenance(_Watch):
 
     def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
         if not self._seen and (place := self._maintenance.chosen(process.name, verb, name)):
-            process.hold(Hold.EVENT)
-            self._see(process.name, place)
+            self._stop(process, place)
 
     def facts(self) -> dict[str, Any]:
         return self._maintenance.facts()
@@ -154,9 +182,8 @@ class _Maintenance(_Watch):
 class _Send(_Watch):
     """A message that follows a change of the files is a promise, such as a vote: is it kept?"""
 
-    def __init__(self, world: World, machines: Mapping[str, OwnMachine]) -> None:
-        super().__init__(world, machines)
-        self._places = Places(_SEND_CHANCE_MAX)
+    def _new_places(self) -> Places:
+        return Places(_SEND_CHANCE_MAX)
 
     def _wait(self, within_ns: float) -> None:
         self._changed: defaultdict[str, set[str]] = defaultdict(set)
@@ -173,6 +200,85 @@ class _Send(_Watch):
             if not self._seen and self._places.chooses(place, self._waited_s):
                 process.hold(Hold.EVENT)
                 self._see(process.name, place)
+
+
+class _AtExchange(_Watch):
+    """Stops a process before it sends a request or a response that a target takes part in."""
+
+    _event: str
+
+    def __init__(self, world: World, machines: Mapping[str, OwnMachine]) -> None:
+        super().__init__(world, machines)
+        self._exchanges = next(iter(machines.values())).network._exchanges
+        self._held: tuple[GuestProcess, Connection] | None = None
+
+    def _wait(self, within_ns: float) -> None:
+        self._exchanges.listener = self._will_send
+        super()._wait(within_ns)
+
+    def end(self) -> None:
+        held, self._held, self._exchanges.listener = self._held, None, None
+        super().end()
+        if held is not None:
+            held[0].release(Hold.EVENT)
+
+    def detain(self) -> Callable[[], None]:
+        assert self._held is not None, "the event has come"
+        connection = self._held[1]
+        return connection._sides[connection.ends[self._event == REPLY]].outward._detain()
+
+    def _place(self, exchange: Exchange) -> str | None:
+        """Return the place of an exchange, or None if it is not an event of this watch."""
+        raise NotImplementedError
+
+    def _will_send(self, process: GuestProcess, connection: Connection, exchange: Exchange) -> None:
+        sides = [exchange.server] + [exchange.caller] * (not self._wish.only_as_server)
+        node = next((each for each in sides if each in self._wish.nodes), None)
+        if self._seen or node is None or (place := self._place(exchange)) is None:
+            return
+        place = masked(place)
+        self._passed_places.add(self._event, node, place)
+        if self._places.chooses(place, self._waited_s):
+            self._held = process, connection
+            process.hold(Hold.EVENT)
+            caller = None if exchange.caller == CLIENTS else exchange.caller
+            self._seen = Sighting(node, place, caller=caller, port=exchange.port)
+            self._world.set(self._news)
+
+
+class _Call(_AtExchange):
+    _event = CALL
+
+    def occurs_on(self, node: str) -> bool:
+        return node in self._exchanges.called_ns
+
+    def last_seen_s(self) -> Mapping[str, float]:
+        times = self._exchanges.called_ns.items()
+        return {node: at_ns / SECOND_NS for node, at_ns in times if node in self._machines}
+
+    def _place(self, exchange: Exchange) -> str | None:
+        if exchange.is_reply or exchange.caller == CLIENTS:
+            return None
+        return f"call from {_who(exchange.caller)} to {_who(exchange.server)}: {exchange.summary}"
+
+
+class _Reply(_AtExchange):
+    _event = REPLY
+
+    def occurs_on(self, node: str) -> bool:
+        return node in self._exchanges.servers or node in self._exchanges.called_ns
+
+    def _place(self, exchange: Exchange) -> str | None:
+        if not exchange.is_reply:
+            return None
+        return f"reply from {_who(exchange.server)} to {_who(exchange.caller)}: {exchange.summary}"
+
+
+def _who(machine: str) -> str:
+    """Return a name that is the same for all nodes of a role."""
+    if machine == CLIENTS:
+        return "a client"
+    return "a node" if role_of(machine) == NO_ROLE else role_of(machine)
 
 
 class _Unflushed(_Watch):
@@ -249,6 +355,11 @@ class _Stall(_Watch):
 
     def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
         self._has_written |= self._stalled is not None and self._stalled[0] is process
+
+    def detain(self) -> Callable[[], None]:
+        assert self._stalled is not None, "the event has come"
+        (process, thread, _), self._stalled = self._stalled, None
+        return lambda: process.add_event("operated", thread, 0)
 
     def end(self) -> None:
         if self._stalled is not None:

@@ -6,6 +6,8 @@ from collections.abc import Collection, Mapping
 from random import Random
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from labrys.checkers.text import counted
 from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import backend_for, backend_of
@@ -20,6 +22,7 @@ from labrys.control.nemesis._timing.rounds import MixedRounds
 from labrys.control.nemesis.fault_plan import _check_names, check_plan
 from labrys.control.nemesis.nemesis import Faults, Nemesis, packages_for, parse_faults
 from labrys.control.node_names import by_role
+from labrys.control.systems._roles.stack import without_data
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import short_name
 from labrys.control.systems.registry import find_system
@@ -180,8 +183,30 @@ class Moves(FixedTimes):
 
     @property
     def members(self) -> tuple[str, ...]:
-        """The nodes on which moves act: of several roles, the one that has the most nodes."""
-        return max(reversed(by_role(self.spec.node_names).values()), key=len)
+        """The nodes of the role on which the moves act."""
+        return by_role(self.spec.node_names)[self._role]
+
+    @property
+    def _largest_role(self) -> str:
+        roles = by_role(self.spec.node_names)
+        return max(reversed(roles), key=lambda role: len(roles[role]))
+
+    @property
+    def _role(self) -> str:
+        """The role that a list names. Otherwise the seed chooses one, and prefers those with data.
+
+        Faults that isolate a minority need a role that has one.
+        """
+        spec, roles = self.spec, by_role(self.spec.node_names)
+        if isinstance(spec.moves, list):
+            return next((move.role for move in spec.moves if move.role), self._largest_role)
+        needs_minority = not {moves.PARTITION, moves.PAUSE}.isdisjoint(spec.fault_kinds)
+        able = [
+            role for role in roles if len(roles[role]) >= pivots.NODES_MIN or not needs_minority
+        ]
+        bare = without_data(find_system(spec.system))
+        among = [role for role in able if role not in bare] or able or [self._largest_role]
+        return Random(f"{spec.seed}/role").choice(among)
 
     @property
     def moves(self) -> list[moves.Move]:
@@ -190,13 +215,15 @@ class Moves(FixedTimes):
         if not isinstance(spec.moves, int):
             return spec.moves or []
         rng = Random(f"{spec.seed}/moves")
-        return drawn_moves(
+        drawn = drawn_moves(
             spec.moves,
             spec.fault_kinds,
             rng,
             has_minority=self._has_minority,
             has_files=self._has_files,
         )
+        role = None if self._role == self._largest_role else self._role
+        return [msgspec.structs.replace(move, role=role) for move in drawn]
 
     def check_flags(self) -> None:
         """See `FixedTimes`."""
@@ -217,8 +244,12 @@ class Moves(FixedTimes):
         if option := moves.decided_option(faults):
             raise UsageError(f"faults: {option}: --moves sets this option itself; leave it out")
         parse_faults(faults, spec.node_names, packages_for(spec.system))
-        moves.check(spec.moves or 0, [*faults], has_minority=self._has_minority)
         listed = spec.moves if isinstance(spec.moves, list) else ()
+        for role in (named := sorted({move.role for move in listed if move.role})):
+            check_choice("role", role, spec.roles, where="moves")
+        if len(named) > 1:
+            raise UsageError(f"moves: all moves must act on one role, not on {' and '.join(named)}")
+        moves.check(spec.moves or 0, [*faults], has_minority=self._has_minority)
         if any(move.until_file or move.slow_files for move in listed) and not self._has_files:
             raise UsageError(
                 "moves: `until_file` and `slow_files` are not available for "
@@ -277,7 +308,8 @@ def timing_of(spec: Spec) -> Timing:
         return Moves(spec)
     if is_under_load(spec):
         return UnderLoad(spec)
-    if spec.fault_timing == APPLICATION and spec.faults:
+    has_only_bursts = spec.fault_rounds is not None and not (spec.fault_plan or spec.operations)
+    if spec.fault_timing == APPLICATION and (spec.faults or has_only_bursts):
         return OneAtATime(spec)
     if spec.fault_rounds is not None and not repeats_lists(spec):
         return Rounds(spec) if spec.pivots is None else PivotRounds(spec)

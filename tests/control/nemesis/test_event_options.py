@@ -4,7 +4,10 @@ from typing import Any
 
 import pytest
 
+from labrys.control.disks import layer
 from labrys.control.errors import UsageError
+from labrys.control.nemesis.nemesis import assert_possible
+from labrys.control.nemesis.process.pause import Pause
 from labrys.control.run.command import without_impossible
 from labrys.control.spec.spec import resolve
 
@@ -19,6 +22,7 @@ from labrys.control.spec.spec import resolve
         ),
         ("netns", "stall", "at: stall: not available with --env netns: this event needs --env sim"),
         ("netns", "send", "at: send: not available with --env netns: this event needs --env sim"),
+        ("netns", "reply", "at: reply: not available with --env netns: this event needs --env sim"),
         ("docker", "unflushed", "at: unflushed: not available with --env docker"),
     ],
 )
@@ -46,9 +50,17 @@ def test_bad_options_are_refused(options: dict[str, Any], said: str) -> None:
         resolve({"env": "sim", "faults": {"kill": options}})
 
 
-def test_a_pause_cannot_wait_for_a_file() -> None:
-    with pytest.raises(UsageError, match="at: file: pause can only wait for time, request"):
-        resolve({"env": "sim", "faults": {"pause": {"at": ["file"]}}})
+def test_a_pause_cannot_wait_for_a_file_on_real_nodes(monkeypatch) -> None:
+    monkeypatch.setattr(layer, "obstacle", lambda env: None)
+    monkeypatch.setattr(Pause, "obstacle", lambda env: None)
+    with pytest.raises(UsageError, match=r"at: file: .* only a fault that ends the process"):
+        assert_possible({"pause": {"at": ["file"]}}, "netns")
+
+
+@pytest.mark.parametrize("options", [{}, {"at": ["call", "ack"]}])
+def test_a_stall_of_one_thread_needs_an_event_that_names_the_thread(options) -> None:
+    with pytest.raises(UsageError, match="thread: needs an event"):
+        resolve({"env": "sim", "faults": {"pause": {"thread": True, **options}}})
 
 
 def test_a_plan_with_an_unknown_event_is_refused() -> None:

@@ -108,6 +108,7 @@ class GuestProcess(ABC):
         self.sockets = Sockets(self, machine, machine.network)
         self._machine = machine
         self._world = machine.world
+        self._exchanges = machine.network._exchanges
         self._rng = self._world.stream(f"process/{self.name}/{life}")
         self._events: list[tuple[Any, ...]] = []
         self._is_waiting = False
@@ -122,6 +123,8 @@ class GuestProcess(ABC):
         self._methods: dict[str, Callable[..., object]] = {}
         """By the word of a request: what carries it out."""
         self._observer: Observer | None = None
+        self._operating = 0
+        """The thread that has last reported an operation on its data."""
         self._stalled_flushes: list[Callable[[], None]] | None = None
         """The ends of flushes that wait for a fault; None: flushes take their usual time."""
         self._traced: TracedFiles | None = None
@@ -194,6 +197,15 @@ class GuestProcess(ABC):
     def stall_flushes(self) -> None:
         """Let no flush end as long as it is observed."""
         self._stalled_flushes = self._stalled_flushes or []
+
+    def detain_operation(self) -> Callable[[], None]:
+        """Keep only the thread waiting at whose file operation the process is held.
+
+        Returns the function that lets the thread continue.
+        """
+        permission = "operated", self._operating, 0
+        self._events.remove(permission)
+        return lambda: self.add_event(*permission)
 
     def tell_of_disk(self) -> None:
         """Let the guest know whether it has to ask about each operation on its data."""
@@ -323,6 +335,11 @@ class GuestProcess(ABC):
                     self._method(request[0])(*request[1:])
                 return
             word, *args = requests.popleft()
+            if word == "send":
+                self._exchanges.will_send(self, args[0], args[1], self._world.now_ns)
+                if Hold.EVENT in holds:
+                    requests.appendleft((word, *args))
+                    continue
             if word in _MESSAGES:
                 self._machine.log_budget.add_message(*args)
             if self._traced is not None and word in _SENDS:
@@ -443,6 +460,7 @@ class GuestProcess(ABC):
             self._traced.wrote(inode, _name(path))
 
     def _on_operation(self, thread: int, verb: str, path: bytes) -> None:
+        self._operating = thread
         if self._observer is not None:
             self._observer.will_operate(self, verb, _name(path))
             if taken_ns := self._observer.operation_ns:

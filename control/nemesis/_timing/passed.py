@@ -1,0 +1,41 @@
+"""Records the places that programs pass while faults wait, so that a hunt can count the rest."""
+
+from typing import Any, Final
+
+from labrys.control.disks.places import CAN_TEAR
+from labrys.control.nemesis._timing.events import FILE
+from labrys.control.node_names import NO_ROLE, role_of
+
+_PLACES_MAX: Final = 200
+"""The limit for one kind of fault and event in one run."""
+
+
+def name_of(event: str, node: str, place: str) -> str:
+    """Return the name under which a place is counted.
+
+    A file operation is counted once for each role, whatever came before it.
+    """
+    if event != FILE:
+        return place
+    operation = place.partition(", after ")[0].removeprefix("before ").removesuffix(f" {CAN_TEAR}")
+    return operation if role_of(node) == NO_ROLE else f"{role_of(node)}: {operation}"
+
+
+class Passed:
+    """The places of one kind of event."""
+
+    def __init__(self) -> None:
+        self._known: set[str] = set()
+        self._new: list[str] = []
+
+    def add(self, event: str, node: str, place: str) -> None:
+        """Note that a node has passed a place."""
+        name = name_of(event, node, place)
+        if name not in self._known and len(self._known) < _PLACES_MAX:
+            self._known.add(name)
+            self._new.append(name)
+
+    def facts(self) -> dict[str, Any]:
+        """Return the field of a ledger entry with the places that no earlier entry has listed."""
+        new, self._new = self._new, []
+        return {"passed": new} if new else {}
