@@ -281,6 +281,24 @@ NAMES: Final = {
         "labrys.control.heal.leftovers.remove_leftovers"
     ),
     "labrys.control.hunt.command.TELL_EVERY_S": "labrys.control.hunt.command.PROGRESS_EVERY_S",
+    "labrys.control.hunt.swarm.AIMED": "labrys.control.hunt._strategies.steady.AIMED",
+    "labrys.control.hunt.swarm.AT_ONCE_MAX": "labrys.control.hunt._strategies.steady.AT_ONCE_MAX",
+    "labrys.control.hunt.swarm.CONCURRENCY": "labrys.control.hunt._strategies.steady.CONCURRENCY",
+    "labrys.control.hunt.swarm.FEW": "labrys.control.hunt._strategies.steady.FEW",
+    "labrys.control.hunt.swarm.INTERVAL_S": "labrys.control.hunt._strategies.steady.INTERVAL_S",
+    "labrys.control.hunt.swarm.KEPT": "labrys.control.hunt._strategies.steady.KEPT",
+    "labrys.control.hunt.swarm.NARROWED": "labrys.control.hunt._strategies.steady.NARROWED",
+    "labrys.control.hunt.swarm.NODES": "labrys.control.hunt._strategies.steady.NODES",
+    "labrys.control.hunt.swarm.OPERATIONS_MAX": (
+        "labrys.control.hunt._strategies.steady.OPERATIONS_MAX"
+    ),
+    "labrys.control.hunt.swarm.QUIET": "labrys.control.hunt._strategies.steady.QUIET",
+    "labrys.control.hunt.swarm.RATE": "labrys.control.hunt._strategies.steady.RATE",
+    "labrys.control.hunt.swarm.TIMES": "labrys.control.hunt._strategies.steady.TIMES",
+    "labrys.control.hunt.swarm.TIME_LIMIT_S": "labrys.control.hunt._strategies.steady.TIME_LIMIT_S",
+    "labrys.control.hunt.swarm.WORKLOAD_OPTIONS": (
+        "labrys.control.hunt._strategies.draw.WORKLOAD_OPTIONS"
+    ),
     "labrys.control.hunt.swarm.LIMITS": "labrys.control.systems.builtin.raftkv_swarm.LIMITS",
     "labrys.control.hunt.swarm.SYSTEM_OPTIONS": (
         "labrys.control.systems.builtin.raftkv_swarm.SYSTEM_OPTIONS"

@@ -5,6 +5,7 @@ import signal
 from collections import Counter
 from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -174,3 +175,10 @@ def runs(tmp_path: Path) -> Iterator[Runs]:
     made = Runs(tmp_path / "runs")
     yield made
     made.end()
+
+
+@pytest.fixture
+def assumed_kernel(monkeypatch):
+    """Let a hunt draw its seeds as if the native kernel worked, without trying that out."""
+    stand_in = SimpleNamespace(obstacle=lambda: None)
+    monkeypatch.setattr("labrys.control.hunt._strategies.subject.requirements", stand_in)

@@ -95,6 +95,7 @@ def hunt(
               labrys hunt --seeds 5000 --cluster tcp://10.0.0.1:8786
     """
     from labrys.control.hunt._search import stated_promises
+    from labrys.control.hunt._strategies.table import random_lap_start
     from labrys.control.hunt.command import hunt_and_print
     from labrys.control.hunt.swarm import vary
     from labrys.control.hunt.trial import Trial
@@ -114,6 +115,8 @@ def hunt(
     swarm = given["spec_file"] is None if swarm is None else swarm
     # There are only so many hosts.
     asked_for = frozenset(fields).union(["nodes"] if backend.uses_hosts else [])
+    if swarm and fields.get("seed") is None:
+        fields["seed"] = random_lap_start()
     varied = partial(vary, asked_for=asked_for) if swarm else None
     left_out: list[str] = []
     if fields.get("workload") == "all":
@@ -127,6 +130,7 @@ def hunt(
     else:
         trial = Trial(resolve(fields), varied)
     if swarm:
+        trial = msgspec.structs.replace(trial, _asked_for=asked_for)
         left_out += stated_promises.lines(trial.spec, chooses_faults="faults" not in fields)
     return hunt_and_print(
         msgspec.structs.replace(trial, to_the_end=to_the_end, set_aside=set_aside),

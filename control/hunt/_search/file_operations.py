@@ -1,13 +1,12 @@
 """The operations on files that the seeds under load have met, for the summary of a hunt."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import Any
 
 import msgspec
 
 from labrys.checkers.fault import FaultEvent
-from labrys.checkers.text import counted
 
 
 class FileOperations(msgspec.Struct, frozen=True):
@@ -39,15 +38,3 @@ class FileOperations(msgspec.Struct, frozen=True):
     def facts(self) -> dict[str, Any]:
         """Return them as JSON values."""
         return msgspec.structs.asdict(self)
-
-    def lines(self) -> Iterator[str]:
-        """Yield them for people."""
-        if not self.seeds:
-            return
-        yield f"file operations in {counted(self.seeds, 'seed')} under load:"
-        yield f"  routine      {', '.join(self.routine) or 'none'}"
-        told = ", ".join(
-            f"{step} ({count} {'crash' if count == 1 else 'crashes'})" if count else step
-            for step, count in self.maintenance.items()
-        )
-        yield f"  maintenance  {told or 'none was reached'}"

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from labrys.control.hunt import swarm
+from labrys.control.hunt._strategies import steady
 from labrys.control.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
@@ -28,7 +29,7 @@ def test_an_aim_reaches_its_rarest_state(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(RaftKv, "aims", lambda: {name: AIMS[name]})
-    monkeypatch.setattr(swarm, "AIMED", 1.0)
+    monkeypatch.setattr(steady, "AIMED", 1.0)
     rarest = AIMS[name].probes[0].label
     for seed in range(SEEDS_MAX):
         spec = swarm.vary(resolve(FIELDS), seed, FIELDS)

@@ -1,18 +1,16 @@
 """Which seeds of a hunt wait for maintenance."""
 
-from pathlib import Path
-
 import pytest
-from tests.control.hunt.test_application_seeds import CARDS, WALLET
 from tests.control.hunt.test_small_seeds import MYDB, seeds
+from tests.control.hunt.test_strategies import CARDS, JOURNAL, SERVICES
 
 from labrys.control.hunt.swarm import vary
 from labrys.control.spec._scenario.timing import is_under_load
 from labrys.control.spec.spec import resolve
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("assumed_kernel")]
 
-JOURNAL = str(Path(__file__).parents[1] / "sim/maintenance/journal_system.py")
+WALLET = str(SERVICES / "wallet.py")
 SERVER = {"system": JOURNAL, "workload": "read-write"}
 
 
@@ -22,23 +20,24 @@ def under_load(count: int, **fields):
     return {place: spec for place, spec in drawn if is_under_load(spec)}
 
 
-@pytest.mark.parametrize("first", [1, 1000])
+@pytest.mark.parametrize("first", [1, 1001])
 def test_a_single_server_gets_them_early_and_their_faults_and_places_take_turns(first):
-    drawn = under_load(24, seed=first, **SERVER)
-    assert [*drawn] == [2, 6, 10, 14, 18, 22]
-    faults = [(kind, its["prefer"]) for spec in drawn.values() for kind, its in spec.faults.items()]
-    assert [kind for kind, _ in faults] == ["kill", "power"] * 3
-    assert len({*faults}) == 6
+    drawn = under_load(50, seed=first, **SERVER)
+    assert min(drawn) <= 3
+    faults = [next(iter(spec.faults.items())) for spec in drawn.values()][:9]
+    assert [kind for kind, _ in faults] == ["kill", "disk", "power"] * 3
+    assert len({(kind, its["prefer"]) for kind, its in faults if kind != "disk"}) == 6
 
 
-def test_applications_get_them_later_and_clusters_seldom():
-    assert [*under_load(20, system=JOURNAL, workload="cells")] == [8, 17]
-    assert [*under_load(80, system=MYDB)] == [29, 74]
-    assert [spec.workload for spec in seeds([29, 74])] == ["read-write"] * 2
+def test_clusters_get_them_seldom_and_each_lap_continues_with_the_next_fault():
+    drawn = under_load(200, system=MYDB)
+    assert 3 <= len(drawn) <= 6
+    assert [spec.fault_kinds[0] for spec in drawn.values()][:3] == ["kill", "disk", "power"]
+    assert {spec.workload for spec in seeds(drawn)} == {"read-write"}
 
 
 def test_with_roles_they_crash_those_with_data():
-    (spec,) = under_load(9, system=WALLET).values()
+    (spec,) = under_load(5, system=WALLET).values()
     assert spec.faults["kill"]["targets"] == [["db", "redis"]]
 
 
@@ -60,7 +59,7 @@ def test_there_are_none_without_files_to_watch_or_against_a_flag(given):
 
 
 def test_the_options_of_the_user_stay():
-    drawn = under_load(7, faults={"power": {"unsynced": ["keep"]}}, concurrency=2, **SERVER)
-    assert [(s.faults["power"]["unsynced"], s.concurrency) for s in drawn.values()] == [
-        (["keep"], 2)
-    ] * 2
+    drawn = under_load(7, faults={"power": {"unsynced": ["holes"]}}, concurrency=2, **SERVER)
+    assert {(*s.faults["power"]["unsynced"], s.concurrency) for s in drawn.values()} == {
+        ("holes", 2)
+    }

@@ -11,19 +11,22 @@ from labrys.control.hunt.swarm import vary
 from labrys.control.spec.spec import resolve
 from labrys.control.suite.every_workload import trial_of_any
 
+pytestmark = pytest.mark.usefixtures("assumed_kernel")
 
-def test_three_seeds_in_four_play_moves_and_the_others_have_a_steady_load():
-    drawn = seeds(range(12))
-    assert [spec.moves is not None for spec in drawn] == [True, True, True, False] * 3
-    assert [spec.nodes for spec in drawn[:3]] == [3, 3, 5]
-    assert all(spec.fault_rounds and spec.pivots in (None, "snapshots") for spec in drawn[3::4])
+
+def test_most_seeds_of_a_cluster_play_moves_and_pivots_remain_only_for_snapshots():
+    drawn = seeds(range(30))
+    moving = [spec for spec in drawn if spec.moves]
+    assert len(moving) > len(drawn) / 2
+    assert [spec.nodes for spec in moving[:3]] == [3, 3, 5]
+    assert {spec.pivots for spec in drawn} <= {None, "snapshots"}
 
 
 def test_nodes_whose_steps_cannot_be_seen_mostly_keep_their_rounds():
     fields = {"system": "maelstrom", "system_options": {"bin": "/bin/cat"}}
-    fields |= {"env": "sim", "workload": "maelstrom-lin-kv", "seed": 0}
-    drawn = [vary(resolve(fields), seed, fields) for seed in range(8)]
-    assert [spec.moves is not None for spec in drawn] == [False, False, False, True] * 2
+    fields |= {"env": "sim", "workload": "maelstrom-lin-kv", "seed": 1}
+    drawn = [vary(resolve(fields), seed, fields) for seed in range(1, 17)]
+    assert 0 < sum(spec.moves is not None for spec in drawn) <= 4
 
 
 @pytest.mark.parametrize("given", [{"system": "raftkv", "no_invariants": True}, {"system": RAFT}])
@@ -45,7 +48,7 @@ def test_a_seed_leaves_so_few_outcomes_unknown_that_its_check_decides(workload, 
 
 def test_later_seeds_add_the_other_kinds_of_faults():
     placed = {"partition", "pause", "kill", "power"}
-    others = [{*spec.fault_kinds} - placed for spec in seeds(range(20)) if spec.moves]
+    others = [{*spec.fault_kinds} - placed for spec in seeds(range(26)) if spec.moves]
     assert not any(others[:3])
     assert max(map(len, others)) == 3
     assert set().union(*others) >= {"reset", "delay", "clock", "disk"}
@@ -67,7 +70,7 @@ def test_later_seeds_add_the_other_kinds_of_faults():
     ids=str,
 )
 def test_no_seed_plays_moves_against_what_was_given(given):
-    assert all(spec.moves is None for spec in seeds(range(4), **given))
+    assert all(spec.moves is None for spec in seeds(range(8), **given))
 
 
 def test_moves_keep_the_given_faults_nodes_and_clients():
@@ -81,13 +84,13 @@ def test_a_given_number_of_moves_holds_for_every_seed():
 
 
 def test_raftkv_plays_moves_only_without_its_invariants_and_keeps_its_aims():
-    assert not any(spec.moves for spec in seeds(range(4), system="raftkv"))
+    for spec in seeds(range(9), system="raftkv"):
+        assert (spec.moves, spec.fault_rounds, spec.follow_leader) == (None, None, False)
     *moving, aimed = seeds(range(4), system="raftkv", no_invariants=True)
     assert all(spec.moves for spec in moving)
     assert (aimed.moves, aimed.fault_rounds) == (None, None)
 
 
 def test_the_moves_of_a_single_server_only_crash_it():
-    (spec,) = seeds([0], nodes=1)
-    assert spec.moves
+    spec = next(each for each in seeds(range(6), nodes=1) if each.moves)
     assert {*spec.fault_kinds} == {"kill", "power"}

@@ -1,29 +1,32 @@
-"""A hunt without moves begins with small seeds, if the program has no invariants."""
+"""The strategies `rounds` and `steady`, in a hunt without the others."""
 
 from functools import partial
 from pathlib import Path
 
 import pytest
 
-from labrys.control.hunt._search import move_seeds
+from labrys.control.hunt._strategies import moves, table
 from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis._timing.events import asked
-from labrys.control.spec._scenario.timing import is_under_load
-from labrys.control.spec.spec import resolve
 from labrys.control.suite.every_workload import trial_of_any
 from labrys.control.systems import example
+
+pytestmark = pytest.mark.usefixtures("assumed_kernel")
 
 MYDB = str(Path(example.__file__).with_name("mydb.py"))
 
 
 @pytest.fixture(autouse=True)
-def without_moves(monkeypatch):
-    """As on real nodes, which these tests cannot count on."""
-    monkeypatch.setattr(move_seeds, "suit", lambda spec, asked_for: False)
+def only_rounds(monkeypatch):
+    """Without moves, as on real nodes, rounds have all their sorts."""
+    monkeypatch.setattr(moves, "fits", lambda subject: False)
+    monkeypatch.setattr(
+        table, "TABLE", [table.Row(table.ROUNDS, 0, 1), table.Row(table.STEADY, 30, 3)]
+    )
 
 
 def seeds(numbers, **fields):
-    fields = {"env": "sim", "system": MYDB, "seed": 1000, **fields}
+    fields = {"env": "sim", "system": MYDB, "seed": 1001, **fields}
     trial = trial_of_any(fields, partial(vary, asked_for=frozenset(fields)))
     return [trial.spec_of(fields["seed"] + number) for number in numbers]
 
@@ -36,7 +39,7 @@ def test_first_seeds_are_small_and_each_has_a_usual_fault():
 
 
 def test_any_eleven_seeds_from_the_first_have_every_sort():
-    for first in (1, 1000):
+    for first in (1, 1001):
         drawn = seeds(range(11), seed=first)
         assert {spec.pivots for spec in drawn} == {None, "elections", "logs", "snapshots"}
         assert sorted(spec.nodes for spec in drawn) == [3] * 10 + [5]
@@ -53,8 +56,7 @@ def test_any_eleven_seeds_from_the_first_have_every_sort():
     ],
 )
 def test_no_seed_has_pivots_against_what_was_given(given):
-    small = [spec for spec in seeds(range(11), **given) if not is_under_load(spec)]
-    assert all(spec.fault_rounds and not spec.pivots for spec in small)
+    assert all(spec.fault_rounds and not spec.pivots for spec in seeds(range(11), **given))
 
 
 @pytest.mark.parametrize("concurrency", [1, 5, 10])
@@ -81,11 +83,11 @@ def test_given_pivots_hold_for_every_seed():
 
 
 def test_larger_seeds_come_as_the_hunt_continues():
-    later = seeds(range(200, 260))
+    later = seeds(range(230, 290))
     larger = [spec for spec in later if spec.fault_rounds is None]
     assert 5 < len(larger) < 30
     assert {5, 7} & {spec.nodes for spec in larger}
-    assert {spec.seed for spec in later} == {*range(1200, 1260)}
+    assert {spec.seed for spec in later} == {*range(1231, 1291)}
 
 
 @pytest.mark.parametrize("given", [{"time_limit": 7}, {"fault_interval": 0.1}])
@@ -96,7 +98,7 @@ def test_given_times_are_not_replaced_by_rounds(given):
 
 
 def test_given_rounds_hold_for_larger_seeds_too():
-    drawn = seeds(range(200, 220), fault_rounds=4)
+    drawn = seeds(range(230, 250), fault_rounds=4)
     assert {spec.fault_rounds for spec in drawn} == {4}
     assert all(spec.fault_kinds for spec in drawn)
     assert len({spec.nodes for spec in drawn}) > 1
@@ -110,21 +112,10 @@ def test_seed_grows_if_the_given_faults_need_more_nodes():
 @pytest.mark.parametrize(
     ("fields", "events"),
     [
-        ({}, {"maintenance", "ack", "file", "unflushed", "stall"}),
+        ({}, {"ack", "file", "unflushed", "stall"}),
         ({"system": "raftkv", "no_invariants": True}, {"ack"}),
     ],
 )
 def test_seeds_aim_only_at_events_that_can_be_seen(fields, events):
     drawn = seeds(range(66), **fields)
     assert {e for spec in drawn for its in spec.faults.values() for e in asked(its)} == events
-
-
-def test_aims_come_from_the_beginning_also_without_invariants():
-    drawn = seeds(range(22), system="raftkv", no_invariants=True)
-    assert 0 < sum(spec.fault_rounds is None for spec in drawn) < 11
-
-
-def test_invariants_of_raftkv_need_no_small_seeds():
-    plain = resolve({"env": "sim", "seed": 1})
-    drawn = [vary(plain, seed, ()) for seed in range(1, 10)]
-    assert not any(spec.fault_rounds or spec.follow_leader for spec in drawn)

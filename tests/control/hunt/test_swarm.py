@@ -3,12 +3,17 @@
 import msgspec
 import pytest
 
-from labrys.control.hunt.swarm import NODES, OPERATIONS_MAX, TIMES, WORKLOAD_OPTIONS, vary
+from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS
+from labrys.control.hunt._strategies.steady import NODES, OPERATIONS_MAX, TIMES
+from labrys.control.hunt._strategies.subject import ROUTINE
+from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis.schedule import Rounds, Timetable
 from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 from labrys.control.spec.spec import resolve
 from labrys.control.systems.builtin.raftkv_swarm import LIMITS, SYSTEM_OPTIONS
 from labrys.control.systems.example import mydb
+
+pytestmark = pytest.mark.usefixtures("assumed_kernel")
 
 PLAIN = resolve({"env": "sim", "seed": 1})
 
@@ -38,8 +43,8 @@ def test_transactions_are_checked_at_the_level_that_the_system_promises(given, l
 
 
 def disks_of(system: str, **given: object) -> list[tuple[bool | None, float | None]]:
-    spec = resolve({"env": "sim", "seed": 7, "system": system, "faults": {"power": given}})
-    powers = [vary(spec, seed, ["faults"]).faults["power"] for seed in range(7, 17)]
+    spec = resolve({"env": "sim", "seed": 1, "system": system, "faults": {"power": given}})
+    powers = [vary(spec, seed, ["faults"]).faults["power"] for seed in range(1, 11)]
     return [(power.get("flush_set_up"), power.get("expire_s")) for power in powers]
 
 
@@ -53,7 +58,9 @@ def test_only_every_fifth_seed_can_lose_old_data_and_the_files_of_the_set_up():
 def test_every_choice_comes_up_and_can_be_run() -> None:
     drawn = [vary(PLAIN, seed, ()) for seed in range(300)]
     assert {spec.nodes for spec in drawn} == {*NODES}
-    assert {kind for spec in drawn for kind in spec.fault_kinds} == {*SIM_PACKAGES} - {"restart"}
+    assert {kind for spec in drawn for kind in spec.fault_kinds} == {*SIM_PACKAGES} - {*ROUTINE} - {
+        "restart"
+    }
     assert all(spec.fault_kinds for spec in drawn)
     assert any("snapshot-entries" in spec.system_options for spec in drawn)
     assert not all("snapshot-entries" in spec.system_options for spec in drawn)

@@ -173,6 +173,7 @@ def test_what_is_not_there_is_named(labrys, line, error):
     assert error in said
 
 
+@pytest.mark.usefixtures("assumed_kernel")
 def test_a_hunt_keeps_the_promises_of_maelstrom_unless_asked():
     fields = {"system": "maelstrom", "system_options": {"bin": NODE}, "env": "sim", "seed": 0}
     drawn = [vary(resolve(fields), seed, fields) for seed in range(0, 400, 5)]
@@ -189,6 +190,7 @@ def test_a_hunt_keeps_the_promises_of_maelstrom_unless_asked():
 
 
 @pytest.mark.parametrize(("workload", "has_rounds"), [("lin-kv", True), ("g-set", False)])
+@pytest.mark.usefixtures("assumed_kernel")
 def test_a_hunt_gives_gossip_time(workload, has_rounds):
     fields = {"system": "maelstrom", "system_options": {"bin": NODE}, "env": "sim", "seed": 0}
     fields["workload"] = f"maelstrom-{workload}"

@@ -64,15 +64,18 @@ def test_the_seed_draws_the_knobs_that_are_not_given():
 
 
 @pytest.mark.parametrize("system", ["etcd", "postgres", OWN])
+@pytest.mark.usefixtures("assumed_kernel")
 def test_the_swarm_gives_a_database_a_light_load_and_no_options_of_others(system):
     spec = resolve({**ETCD, "system": system})
-    drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(200, 220)]
+    drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(210, 245)]
     assert all(one.faults and not one.system_options for one in drawn)
-    # Pivots end after few writes, moves have no rate, and maintenance needs a heavy load.
+    # Pivots and bursts end soon, moves have no rate, and maintenance needs a heavy load.
     steady = [one for one in drawn if not (one.pivots or one.moves or is_under_load(one))]
+    steady = [one for one in steady if one.fault_timing != "application"]
     assert max(one.rate for one in steady) <= 60
 
 
+@pytest.mark.usefixtures("assumed_kernel")
 def test_the_swarm_gives_a_python_program_its_full_load():
     spec = resolve({**ETCD, "system": str(Path(example.__file__).with_name("mydb.py"))})
     drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(200, 240)]

@@ -19,7 +19,6 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.environments.docker import compose
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, UsageError
-from labrys.control.hunt import command as hunting
 from labrys.control.hunt.swarm import vary
 from labrys.control.judging.judge import _called_for
 from labrys.control.nemesis.nemesis import build_packages
@@ -145,12 +144,6 @@ def test_a_hunt_keeps_the_nodes_and_loses_answers():
     assert {(each.node_names, each.pivots) for each in drawn} == {(spec.node_names, None)}
     assert all(each.faults for each in drawn)
     assert any("answers" in each.faults for each in drawn)
-
-
-def test_a_hunt_on_real_nodes_loses_answers_too(monkeypatch):
-    monkeypatch.setattr(hunting, "without_impossible", lambda spec, say: spec)
-    trial = SimpleNamespace(spec=resolve({"system": TIERS, "env": "sim"}), vary=vary)
-    assert "answers" in hunting._with_faults_of("netns", trial, print).faults
 
 
 @pytest.mark.integration

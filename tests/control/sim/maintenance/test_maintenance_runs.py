@@ -109,8 +109,7 @@ def test_a_hunt_lists_the_file_operations(as_json, tmp_path):
         assert (met["seeds"], met["routine"]) == (1, ["flush log", "write log"])
         assert met["maintenance"]["rename snapshot.new"] == 1
     else:
-        assert "in 1 seed under load:\n  routine      flush log, write log\n" in done.stdout
-        assert " rename snapshot.new (1 crash)" in done.stdout
+        assert ": maintenance 1 of " in done.stdout
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,119 @@
+"""The lines with which a hunt says what it has covered, and what never happened."""
+
+from collections.abc import Iterator, Mapping
+from typing import Final, NamedTuple
+
+from labrys.checkers.text import counted
+from labrys.control.hunt._search.covered import Covered
+from labrys.control.hunt._search.file_operations import FileOperations
+from labrys.control.hunt._strategies.subject import AGE, Has, Subject
+from labrys.control.hunt._strategies.table import seeds_until_each
+from labrys.control.nemesis._timing import events
+from labrys.control.node_names import NO_ROLE
+from labrys.control.sim._native import requirements
+
+_NAMED_MAX: Final = 3
+_OUTCOMES: Final = {"ok": "ok", "fail": "failed", "info": "unknown"}
+_MAIN_KINDS: Final = ("kill", "pause", "partition", "power", "disk", "answers", "restart")
+"""The kinds of faults whose absence is worth a line. `--json` shows all that took effect."""
+
+
+class Gap(NamedTuple):
+    """Something that never happened."""
+
+    what: str
+    cure: str
+    """How to make it happen."""
+
+
+def lines(covered: Covered, files: FileOperations, gaps: list[Gap]) -> Iterator[str]:
+    """Yield the summary for people."""
+    rows = {
+        "strategies": ", ".join(f"{name} {n}" for name, n in _by_count(covered.strategies)),
+        "faults": _faults(covered) or "none",
+        "places": _places(covered, files),
+        "operations": "; ".join(
+            f"{f} {', '.join(f'{counts.get(end, 0)} {word}' for end, word in _OUTCOMES.items())}"
+            for f, counts in covered.operations.items()
+        ),
+        "expired": "".join(covered.expired),
+    }
+    yield "covered:"
+    yield from (f"  {title:<12}{text}" for title, text in rows.items() if text)
+    for place, gap in enumerate(gaps):
+        yield f"  {'' if place else 'never':<12}{gap.what}: {gap.cure}"
+
+
+def gaps_of(covered: Covered, files: FileOperations, subject: Subject | None) -> list[Gap]:
+    """Return what never happened. `subject` is None if all seeds ran the same test."""
+    found = [*_timer_gaps(covered, subject)]
+    if files.seeds and not files.maintenance and files.routine:
+        cure = "if the program has such work, lower its thresholds in the system file"
+        found.append(Gap("a compaction or other maintenance of files", cure))
+    return found if subject is None else [*_hunt_gaps(covered, files, subject), *found]
+
+
+def _hunt_gaps(covered: Covered, files: FileOperations, subject: Subject) -> Iterator[Gap]:
+    has, allowed = subject.has, subject.kinds()
+    first = subject.spec.seed or 0
+    missed = {
+        n: seeds
+        for n, seeds in seeds_until_each(subject, first).items()
+        if n not in covered.strategies
+    }
+    if missed:
+        yield Gap(
+            f"the strategies {', '.join(missed)}", f"run {counted(max(missed.values()), 'seed')}"
+        )
+    if idle := [kind for kind in _MAIN_KINDS if kind in allowed and kind not in covered.faults]:
+        yield Gap(f"an effect of {', '.join(idle)}", f"run more seeds, or pass --faults {idle[0]}")
+    if "faults" in subject.asked_for:
+        yield Gap("other faults", "leave out --faults")
+    elif Has.DISK not in has:
+        yield Gap("a power failure, disk error or crash at a file operation", "define data_dir")
+    elif files.seeds and not (files.routine or files.maintenance or events.FILE in covered.places):
+        yield Gap("a write to data_dir", "check that the program keeps its data there")
+    if Has.SIMULATOR not in has:
+        yield Gap("thread delays, faults aimed at calls, and hours passing", "use --env sim")
+    elif subject.simulates_programs and not subject.has_threads:
+        yield Gap("thread delays and graceful stops", str(requirements.obstacle()))
+
+
+def _timer_gaps(covered: Covered, subject: Subject | None) -> Iterator[Gap]:
+    for role, wait_s in covered.timers.items():
+        if role not in covered.fired_timers:
+            whose = "a timer" if role == NO_ROLE else f"a timer of {role}"
+            hours = f"{{{AGE}: {{hours: [{wait_s / 3600 + 0.1:.1f}]}}}}"
+            is_coming = subject and AGE in subject.kinds() and AGE not in covered.faults
+            cure = "run more seeds" if is_coming else f"pass --faults '{hours}'"
+            yield Gap(f"the end of {whose} that had {wait_s:.0f} s left", cure)
+
+
+def _faults(covered: Covered) -> str:
+    totals = {kind: sum(roles.values()) for kind, roles in covered.faults.items()}
+
+    def told(kind: str) -> str:
+        roles = {role: n for role, n in covered.faults[kind].items() if role not in (NO_ROLE, "")}
+        by_role = ", ".join(f"{role} {n}" for role, n in roles.items())
+        return f"{kind} ({by_role})" if by_role else f"{kind} {totals[kind]}"
+
+    return ", ".join(told(kind) for kind, _ in _by_count(totals))
+
+
+def _places(covered: Covered, files: FileOperations) -> str:
+    places = {**covered.places, events.MAINTENANCE: files.maintenance}
+    counts = {
+        event: (sum(map(bool, its.values())), len(its)) for event, its in places.items() if its
+    }
+    if not counts:
+        return ""
+    hit, passed = map(sum, zip(*counts.values(), strict=True))
+    text = f"{hit} of {passed} hit ({hit / passed:.0%}): "
+    text += ", ".join(f"{event} {n} of {total}" for event, (n, total) in counts.items())
+    missed = [place for its in places.values() for place, faults in its.items() if not faults]
+    more = "; ..." * (len(missed) > _NAMED_MAX)
+    return f"{text}; not hit: {'; '.join(missed[:_NAMED_MAX])}{more}" if missed else text
+
+
+def _by_count(counts: Mapping[str, int]) -> list[tuple[str, int]]:
+    return sorted(counts.items(), key=lambda pair: (-pair[1], pair[0]))

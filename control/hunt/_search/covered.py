@@ -1,0 +1,97 @@
+"""What the seeds of a hunt have tested: strategies, faults, places and outcomes."""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final
+
+import msgspec
+
+from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.run.stats import Stats
+from labrys.control.nemesis._timing import events
+from labrys.control.nemesis._timing.passed import name_of
+from labrys.control.node_names import role_of
+
+_COUNTED_EVENTS: Final = (events.FILE, events.CALL, events.REPLY)
+_PLACES_MAX: Final = 2000
+"""The limit for each event in a whole hunt."""
+
+_Counts = dict[str, dict[str, int]]
+
+
+class Covered(msgspec.Struct, frozen=True):
+    """The coverage of one seed, or of several together."""
+
+    strategies: dict[str, int] = {}
+    """The number of seeds of each strategy."""
+    faults: _Counts = {}
+    """By kind and role: how many faults took effect."""
+    places: _Counts = {}
+    """By event and place: how many faults were injected there. 0 if it was only passed."""
+    operations: _Counts = {}
+    """By function and outcome."""
+    timers: dict[str, float] = {}
+    """By role: the longest wait, in seconds, that was still pending when a run ended."""
+    fired_timers: list[str] = []
+    """The roles whose long waits have ended in some seed."""
+    expired: list[str] = []
+    """Notes on data that disappeared while hours passed, and that may rightly have expired."""
+
+    @classmethod
+    def of_run(
+        cls, strategy: str | None, results: Mapping[str, Any], ledger: Sequence[FaultEvent]
+    ) -> "Covered":
+        """Return the coverage of one seed."""
+        phases = results["checkers"].get(Stats.name, {}).get("data", {}).get("phases", {})
+        expiry = results["checkers"].get("expiry")
+        timers = results.get("timers") or {}
+        return cls(
+            {strategy: 1} if strategy else {},
+            _effective_faults(ledger),
+            _places(ledger),
+            _sum(phases.values()),
+            {role: timer["longest_s"] for role, timer in timers.items()},
+            [role for role, timer in timers.items() if timer["was_reached"]],
+            [f"{expiry['summary']}; {expiry['hint']}"] if expiry else [],
+        )
+
+    def plus(self, other: "Covered") -> "Covered":
+        """Return the coverage of both together, whichever of them came first."""
+        places = _sum([self.places, other.places])
+        roles = sorted({*self.timers, *other.timers})
+        return Covered(
+            dict(sorted((Counter(self.strategies) + Counter(other.strategies)).items())),
+            _sum([self.faults, other.faults]),
+            {event: dict([*its.items()][:_PLACES_MAX]) for event, its in places.items()},
+            _sum([self.operations, other.operations]),
+            {role: max(self.timers.get(role, 0), other.timers.get(role, 0)) for role in roles},
+            sorted({*self.fired_timers, *other.fired_timers}),
+            sorted([*self.expired, *other.expired])[:1],
+        )
+
+
+def _effective_faults(ledger: Sequence[FaultEvent]) -> _Counts:
+    effective = {event.id for event in ledger if event.bit}
+    return _sum(
+        {event.kind: dict.fromkeys([*map(role_of, event.targets)] or [""], 1)}
+        for event in ledger
+        if event.stage is FaultStage.PLANNED and event.id in effective
+    )
+
+
+def _places(ledger: Sequence[FaultEvent]) -> _Counts:
+    found: list[_Counts] = []
+    for at in (event.at for event in ledger if event.at.get("event") in _COUNTED_EVENTS):
+        found.append({at["event"]: dict.fromkeys(at.get("passed", ()), 0)})
+        if "place" in at:
+            found.append({at["event"]: {name_of(at["event"], at["node"], at["place"]): 1}})
+    return {event: places for event, places in _sum(found).items() if places}
+
+
+def _sum(tables: Iterable[Mapping[str, Mapping[str, int]]]) -> _Counts:
+    """Add tables of counts, and sort the result. Counts of zero stay."""
+    total: dict[str, Counter[str]] = {}
+    for table in tables:
+        for name, counts in table.items():
+            total.setdefault(name, Counter()).update(counts)
+    return {name: dict(sorted(total[name].items())) for name in sorted(total)}

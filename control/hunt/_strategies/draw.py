@@ -1,0 +1,125 @@
+"""The choices of one seed, and the fields of the test that they give."""
+
+import math
+import random
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final, TypeVar
+
+import msgspec
+
+from labrys.control.hunt._search import stated_promises
+from labrys.control.hunt._strategies.subject import Subject
+from labrys.control.nemesis.package import deal
+from labrys.control.spec.spec import stream
+from labrys.control.systems.aim import Aim
+from labrys.workloads._promises.workload import PromiseOptions, PromiseWorkload
+from labrys.workloads.transactions import TransactionOptions
+
+_T = TypeVar("_T")
+Fields = dict[str, Any]
+Choices = Mapping[str, tuple[Any, ...]]
+"""The values that each option is drawn from. None stands for the option's default."""
+
+WORKLOAD_OPTIONS: Final[Choices] = {
+    "ops_per_key": (None, 20, 400),
+    "threads_per_key": (None, None, 1, 2, 10),
+    "values": (None, None, None, "small"),
+    "consistency": (None, None, "lease"),
+    "sessions": (None, None, True),
+    "keys": (None, None, 2),
+    "micros": (None, None, 2, 8),
+    "updates_per_key": (None, None, 10),
+}
+"""The options of workloads that are drawn, unless a strategy has values of its own."""
+_ATTEMPTS_IN_TURN: Final = 20
+"""If so many draws have contradicted the user's options, a dealt value may be the reason."""
+_SCHEDULES: Final = (
+    {"stall_every": 100_000, "preempt_every": 10, "cores": 4},
+    {"stall_every": 300, "preempt_every": 3, "cores": 2},
+)
+"""Both delay threads where they synchronize. The second also stalls them for longer at times."""
+
+
+class Draw:
+    """One attempt to draw the test of a seed."""
+
+    def __init__(self, subject: Subject, seed: int, lap: int, turn: int, attempt: int = 0) -> None:
+        """`turn` counts the earlier seeds of the same strategy."""
+        self.subject = subject
+        self.spec = subject.spec
+        self.lap = lap
+        self.turn = turn
+        self._seed = seed
+        self._attempt = attempt
+
+    def rng(self, what: str) -> random.Random:
+        """Return the random stream for one choice."""
+        return stream(self._seed, f"swarm/{what}/{self._attempt}")
+
+    def deal(self, what: str, values: Sequence[_T]) -> _T:
+        """Return the value whose turn it is.
+
+        The first seeds of a strategy get the values in their order. After that they are shuffled
+        again and again, separately for each choice, so that all combinations come up.
+        """
+        if self._attempt >= _ATTEMPTS_IN_TURN:
+            return self.rng(what).choice(values)
+        if self.turn < len(values):
+            return values[self.turn]
+        return deal([(value,) for value in values], self.turn, f"{self.lap}/{what}")
+
+    def clients(self, wanted: int) -> int:
+        """Return a number of clients near `wanted` that the user's options allow."""
+        if "concurrency" in self.subject.asked_for:
+            return self.spec.concurrency
+        per_key = self.spec.workload_options.get("threads_per_key")
+        return math.ceil(wanted / per_key) * per_key if isinstance(per_key, int) else wanted
+
+    def racing_threads(self) -> Fields:
+        """Return the fields that delay threads where they synchronize, if that is possible."""
+        return {**self.deal("threads", _SCHEDULES)} if self.subject.has_threads else {}
+
+    def fields(self, drawn: Mapping[str, Any]) -> Fields:
+        """Return all fields of the test, with the drawn values for those that are not given."""
+        asked_for = self.subject.asked_for
+        drawn = {"fault_timing": None, **drawn}
+        fields: Fields = msgspec.to_builtins(self.spec)
+        return fields | {name: value for name, value in drawn.items() if name not in asked_for}
+
+    def faults(self, drawn: Iterable[str] | Mapping[str, Mapping[str, Any]]) -> Fields:
+        """Return the field `faults`. Options that the user has given replace the drawn options."""
+        options, given = drawn if isinstance(drawn, Mapping) else {}, self.subject.fault_options
+        return {"faults": {kind: {**(given.get(kind) or options.get(kind, {}))} for kind in drawn}}
+
+    def options(self, of_workloads: Choices, aim: Aim | None = None) -> Fields:
+        """Return the options of workload and system: given ones, the aim's, then drawn ones."""
+        spec, scenario = self.spec, self.subject.scenario
+        system, accepted = scenario.system, scenario.workload.options
+        # The defaults of a promise are the user's, or those that keep its check decidable.
+        known = () if isinstance(scenario.workload, PromiseWorkload) else accepted.__struct_fields__
+        options = {name: among for name, among in of_workloads.items() if name in known}
+        aimed = (
+            {name: n for name, n in aim.workload_options.items() if name in known} if aim else {}
+        )
+        settings = self._chosen(system.swarm_options(with_limits=True))
+        of_system = {**settings, **(aim.options if aim else {}), **spec.system_options}
+        options["level"] = stated_promises.levels(system, scenario.workload)
+        if accepted is TransactionOptions:
+            options["level"] = (system.transaction_level({**system.option_defaults, **of_system}),)
+        return {
+            "workload_options": self._chosen(options) | aimed | spec.workload_options,
+            "system_options": of_system,
+        }
+
+    def with_new_objects(self, fields: Fields, ops_per_key: int) -> Fields:
+        """Let a workload of marked methods replace its objects sooner, if the user allows."""
+        workload = self.subject.scenario.workload
+        if not isinstance(workload, PromiseWorkload):
+            return fields
+        is_default = workload.options().ops_per_key == PromiseOptions().ops_per_key
+        drawn = {"ops_per_key": ops_per_key} if is_default else {}
+        return fields | {"workload_options": drawn | fields["workload_options"]}
+
+    def _chosen(self, among: Choices) -> Fields:
+        chosen = {name: self.rng(name).choice(values) for name, values in among.items()}
+        return {name: value for name, value in chosen.items() if value is not None}

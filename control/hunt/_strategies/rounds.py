@@ -1,0 +1,165 @@
+"""The strategy `rounds`: short tests in which overlapping faults follow the cluster's progress.
+
+Most bugs of a cluster show on three nodes, with a few clients on one key, and need partitions,
+kills or power failures. These tests have just that, under a steady load. They are of a few sorts,
+each with the load and the faults that suit its rounds.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+from labrys.control.disks import volume
+from labrys.control.hunt._strategies import moves, steady
+from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Draw, Fields
+from labrys.control.hunt._strategies.subject import NODES, Has
+from labrys.control.nemesis._timing import events, pivots
+from labrys.control.nemesis.package import deal
+from labrys.control.spec._scenario.timing import NOT_WITH_MOVES
+
+_TIME_LIMIT_S: Final = 120.0
+"""The rounds end the run long before, unless the cluster takes no writes."""
+_TIMES: Final = ("fault_interval", "fault_quiet", "operations", "time_limit")
+"""A user who sets one of these wants faults at fixed times."""
+_USUAL: Final[Mapping[str, tuple[Mapping[str, Any], ...]]] = {
+    "partition": ({}, {"shapes": ["isolate-leader", "isolate-one"]}),
+    "kill": (
+        {},
+        {"at": ["file"]},
+        {"at": ["stall"], "targets": ["one", "leader"]},
+    ),
+    "power": (
+        {},
+        {"at": ["unflushed", "ack"], "targets": ["all", "majority"]},
+    ),
+    "answers": ({},),
+}
+"""The kinds of faults of which each seed with mixed rounds has some, and options to draw from."""
+_KEPT: Final = 0.6
+"""How often each of them takes part."""
+_WITH_ANOTHER: Final = (0.15, 0.7)
+"""How often one more kind of fault takes part: in the early turns, and later or beside moves."""
+_EARLY_TURNS: Final = 11
+
+_Faults = Mapping[str, Mapping[str, Any]]
+
+
+class _Sort(NamedTuple):
+    """One sort of test; the sequences are the values that it draws from."""
+
+    pivots: str | None
+    rounds: Sequence[int]
+    faults: Sequence[_Faults] = ()
+    """By default some of the usual ones."""
+    rate: Sequence[float] = (100.0,)
+    nodes: int = NODES
+    concurrency: int = 12
+    cores: int | None = None
+    """On the native kernel."""
+
+
+def _pairs(unsynced: str, *pairs: tuple[str, str]) -> list[_Faults]:
+    """Return faults for pivots; `pivots.AWAY` decides which of a pair keeps a minority away."""
+    power = {"unsynced": [unsynced]}
+    return [{kind: power if kind == "power" else {} for kind in pair} for pair in pairs]
+
+
+_CUT: Final = (("partition", "power"), ("partition", "kill"))
+_STOPPED: Final = (("kill", "power"), ("pause", "kill"))
+_MIXED: Final = _Sort(None, (5, 7, 9), rate=(15.0, 30.0, 50.0), concurrency=6)
+_SNAPSHOTS: Final = _Sort("snapshots", (14,), rate=(400.0,))
+_STALLS: Final = {"kill": {"at": ["stall"], "targets": ["one"], "within_s": 0.6}}
+_SORTS: Final = (
+    *(_MIXED,) * 3,
+    _MIXED._replace(rounds=(10,), faults=[_STALLS], rate=(60.0,), cores=2),
+    _Sort("elections", (14,), _pairs(volume.LOSE, *_CUT, *_STOPPED)),
+    _Sort("logs", (14,), _pairs(volume.LOSE, _CUT[0])),
+    _Sort("logs", (14,), _pairs(volume.LOSE, *_CUT, *_STOPPED)),
+    _Sort("logs", (10,), _pairs(volume.ALWAYS_TEAR, _CUT[0], _STOPPED[0])),
+    _Sort("logs", (4,), _pairs(volume.LOSE, *_CUT), nodes=5),
+    _SNAPSHOTS._replace(faults=_pairs(volume.LOSE, _STOPPED[0])),
+    _SNAPSHOTS._replace(faults=_pairs(volume.TEAR, *_CUT, *_STOPPED)),
+)
+"""They take turns."""
+
+
+def workloads(turn: int) -> Mapping[str, int]:
+    """See `Strategy`. A lost write shows only if no other overwrites it."""
+    return {"append": 10 if turn % 3 == 2 else 100}
+
+
+def draw(seed: Draw) -> Fields:
+    """Return a test of the sort whose turn it is."""
+    subject, asked_for = seed.subject, seed.subject.asked_for
+    has_moves = Has.STEPS in subject.has and moves.fits(subject)
+    has_moves &= subject.flags.isdisjoint((*NOT_WITH_MOVES, "time_limit"))
+    sort = _sort(seed, has_moves=has_moves)
+    nodes, clients = subject.fixed_nodes or sort.nodes, seed.clients(sort.concurrency)
+    rates = _MIXED.rate if "progress_within" in subject.flags else sort.rate  # they never slow down
+    drawn: Fields = {"nodes": nodes, "rate": seed.rng("rate").choice(rates), "concurrency": clients}
+    drawn["follow_leader"] = True
+    if sort.cores and Has.SIMULATOR in subject.has and subject.is_native:
+        drawn["cores"] = sort.cores
+    if "fault_rounds" not in asked_for and not asked_for.isdisjoint(_TIMES):
+        return steady.draw(seed, drawn)
+    drawn |= {"fault_rounds": seed.rng("rounds").choice(sort.rounds), "pivots": sort.pivots}
+    fields = seed.fields({**drawn, "time_limit": _TIME_LIMIT_S})
+    if "faults" in asked_for and sort.pivots is None:
+        fields |= seed.faults(steady.some_faults(seed, nodes))
+    else:
+        is_late = has_moves or seed.turn >= _EARLY_TURNS
+        fields |= seed.faults(_faults(seed, sort, subject.failures(nodes), is_late=is_late))
+    own = {
+        "threads_per_key": (clients,) if sort.pivots else (clients, clients, clients // 2),
+        "ops_per_key": (None,),
+        "keys": (2,),
+        "sessions": (None, True, True) if sort.pivots else (None, True),
+    }
+    return fields | seed.options({**WORKLOAD_OPTIONS, **own})
+
+
+def _sort(seed: Draw, *, has_moves: bool) -> _Sort:
+    """Return the sort of a seed; a mixed one if pivots would contradict the user's options.
+
+    Where other seeds play moves, those replace the pivots, except for the snapshots under a steady
+    load, in which clients repeat their requests.
+    """
+    spec, subject = seed.spec, seed.subject
+    if has_moves:
+        sorts = [(sort,) for sort in _SORTS if sort.pivots in (None, _SNAPSHOTS.pivots)]
+    else:
+        sorts = [(sort,) for sort in _SORTS if spec.pivots in (None, sort.pivots)]
+    sort: _Sort = deal(sorts, seed.turn, f"{seed.lap}/sort")
+    is_free = not (subject.fault_options or spec.roles)
+    is_free &= subject.asked_for.isdisjoint((*_TIMES, "faults_at_once"))
+    can_pivot = Has.PEERS in subject.has and not {*subject.kinds()}.isdisjoint(pivots.AWAY)
+    return sort if not sort.pivots or spec.pivots or (is_free and can_pivot) else _MIXED
+
+
+def _faults(seed: Draw, sort: _Sort, possible: Sequence[str], *, is_late: bool) -> _Faults:
+    """Return the kinds of faults of a seed, with their options."""
+    rng = seed.rng("faults")
+    drawn: _Faults
+    if own := [each for each in sort.faults if each.keys() <= {*possible}]:
+        drawn = rng.choice(own)
+    elif sort.pivots is not None:
+        drawn = {kind: {} for kind in pivots.AWAY if kind in possible}
+    else:
+        usual = [kind for kind in possible if kind in _USUAL]
+        kinds = [kind for kind in usual if rng.random() < _KEPT] or [rng.choice(usual or possible)]
+        drawn = {kind: rng.choice(_USUAL.get(kind, ({},))) for kind in kinds}
+    others = [kind for kind in possible if kind not in (pivots.AWAY if sort.pivots else _USUAL)]
+    if others and rng.random() < _WITH_ANOTHER[is_late]:
+        drawn = {**drawn, rng.choice(others): {}}
+    return {kind: _with_visible_events(seed, options) for kind, options in drawn.items()}
+
+
+def _with_visible_events(seed: Draw, options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options of a fault without the events that cannot be seen in this test."""
+    backend, has_disk = seed.subject.scenario.backend, Has.DISK in seed.subject.has
+    visible = [
+        event
+        for event in options.get("at", ())
+        if not events.obstacle(event, backend) and (has_disk or event not in events.OF_FILES)
+    ]
+    others = {name: value for name, value in options.items() if name not in ("at", "within_s")}
+    return {**options, "at": visible, "optional": True} if visible else others

@@ -1,0 +1,161 @@
+"""What a hunt knows about the system under test and about the options that the user has set."""
+
+from collections.abc import Collection, Mapping
+from enum import Flag, auto
+from functools import cached_property
+from typing import Any, Final
+
+from labrys.control.environments._backends.table import SIM, backend_for
+from labrys.control.nemesis._timing import events, pivots
+from labrys.control.nemesis.nemesis import _KINDS, ALL, packages_for, possible
+from labrys.control.nemesis.network.answers import Answers
+from labrys.control.node_names import NO_ROLE
+from labrys.control.sim._native import requirements
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec._scenario.timing import APPLICATION, is_under_load
+from labrys.control.spec.spec import Spec, _native_fields
+from labrys.control.systems._programs.start_command import starts_python
+from labrys.control.systems._roles.stack import classes_of
+from labrys.control.systems.base import KeepsData
+from labrys.control.systems.file_names import is_file
+
+NODES: Final = 3
+"""The size of a cluster in most seeds."""
+RESTART, AGE = "restart", "age"
+ROUTINE: Final = (RESTART, AGE, "fragment")
+"""The kinds of faults that are ordinary events rather than failures, like a system's own."""
+UNDER_LOAD, APPLICATION_TIMING, CLUSTER_TIMING = "at: maintenance", "application", "cluster"
+"""In `Subject.flags`, these stand for values of `faults` and `fault_timing`."""
+_TIMINGS: Final = ("moves", "pivots", "fault_rounds", "fault_plan", "operations")
+_GOSSIPED: Final = ("set-full", "counter")
+
+
+class Has(Flag):
+    """What a strategy can need."""
+
+    NOTHING = 0
+    QUICK_ANSWERS = auto()
+    """The system is judged by what its clients see, and short rounds of faults can show that. It
+    is not led by the invariants and aims of raftkv, and does not spread its writes by gossip."""
+    AIMS = auto()
+    """The system names fault sequences that lead to its rare states."""
+    SIMULATOR = auto()
+    PEERS = auto()
+    """A role has enough nodes for a majority to matter."""
+    STEPS = auto()
+    """Such a role writes to disk and uses sockets in the simulator, so that protocol steps show."""
+    DISK = auto()
+    """A role has a `data_dir`."""
+    WATCHED_DISK = auto()
+    """The simulator sees the operations on it."""
+    SINGLE_DISK = auto()
+    """A role with such a disk has no peers."""
+
+
+class Subject:
+    """A test with some fields left open."""
+
+    def __init__(self, spec: Spec, asked_for: Collection[str]) -> None:
+        """`asked_for` names the fields that no seed may change."""
+        self.spec = spec
+        self.scenario = Scenario.of(spec)
+        self.asked_for = frozenset(asked_for).union(f for f in _TIMINGS if getattr(spec, f))
+        self.fixed_nodes = self.scenario.system.only_nodes
+        """The number of nodes, unless each seed may choose it."""
+        if "nodes" in asked_for or spec.roles or spec.services:
+            self.fixed_nodes = spec.nodes
+        self.nodes = self.fixed_nodes or NODES
+        given = spec.faults if isinstance(spec.faults, dict) else {}
+        self.fault_options: Mapping[str, Mapping[str, Any]] = {k: v for k, v in given.items() if v}
+        """The options that the user has given for kinds of faults."""
+
+    @cached_property
+    def flags(self) -> frozenset[str]:
+        """The given fields, and words for those values that decide how faults are timed."""
+        spec, words = self.spec, {*self.asked_for}
+        if "fault_timing" in words:
+            words.add(APPLICATION_TIMING if spec.fault_timing == APPLICATION else CLUSTER_TIMING)
+        if self.scenario.system.progress_within_s:
+            words.add("progress_within")
+        return frozenset(words | {UNDER_LOAD} if is_under_load(spec) else words)
+
+    @cached_property
+    def has(self) -> Has:
+        """What the system offers to strategies."""
+        spec, system, backend = self.spec, self.scenario.system, self.scenario.backend
+        sizes = spec.roles or {NO_ROLE: self.nodes}
+        replicated = {role for role, size in sizes.items() if size >= pivots.NODES_MIN}
+        with_data = {*self.roles_with_data}
+        is_watched = not (events.obstacle(events.MAINTENANCE, backend) or system._speaks_lines)
+        shows_steps = replicated & with_data or (replicated and not backend.runs_programs)
+        if system._speaks_lines:
+            answers_quickly = self.scenario.workload.model not in _GOSSIPED
+        else:
+            answers_quickly = spec.no_invariants or not system.aims()
+        facts = {
+            Has.QUICK_ANSWERS: answers_quickly or spec.pivots or spec.moves,
+            Has.AIMS: system.aims(),
+            Has.SIMULATOR: backend.is_simulated,
+            Has.PEERS: replicated,
+            Has.STEPS: backend.is_simulated and backend.has_network and shows_steps,
+            Has.DISK: with_data,
+            Has.WATCHED_DISK: is_watched and with_data,
+            Has.SINGLE_DISK: is_watched and with_data - replicated,
+        }
+        return Has(sum(fact.value for fact, is_true in facts.items() if is_true))
+
+    @cached_property
+    def roles_with_data(self) -> list[str]:
+        """The roles that have a `data_dir`. A system without roles has the one role `NO_ROLE`."""
+        system = self.scenario.deployed_system
+        classes = classes_of(system) or {NO_ROLE: system}
+        return [role for role, its in classes.items() if issubclass(its, KeepsData)]
+
+    @property
+    def has_threads(self) -> bool:
+        """Whether the nodes can run on the native kernel, which schedules their threads."""
+        return self.simulates_programs and requirements.obstacle() is None
+
+    @property
+    def simulates_programs(self) -> bool:
+        """Whether the nodes are programs in the simulator."""
+        return self.scenario.backend.is_simulated and self.scenario.backend.runs_programs
+
+    @cached_property
+    def is_native(self) -> bool:
+        """Whether the nodes will run on the native kernel, as far as that is known before a run."""
+        spec, system = self.spec, self.scenario.system
+        if spec.services or system.image is not None:
+            return True
+        if not is_file(spec.system):
+            return backend_for(SIM.env, spec.system, system).runs_programs
+        return bool(_native_fields(spec)) or not starts_python(system, spec.system_options)
+
+    def kinds(self, nodes: int | None = None) -> list[str]:
+        """Return the kinds of faults that a seed with this number of nodes may inject."""
+        packages = packages_for(self.spec.system)
+        return [kind for kind in self._kinds if packages[kind].nodes_min <= (nodes or self.nodes)]
+
+    def failures(self, nodes: int | None = None) -> list[str]:
+        """Return those of `kinds` that are not routine events, or all if there are no others."""
+        kinds = self.kinds(nodes)
+        return [kind for kind in kinds if kind in _KINDS and kind not in ROUTINE] or kinds
+
+    @cached_property
+    def _kinds(self) -> list[str]:
+        spec = self.spec
+        if spec.fault_kinds or "faults" in self.asked_for:
+            return [*spec.fault_kinds]
+        kinds = possible(wanted_kinds(spec), SIM.env, spec.system, self.scenario.deployed_system)[0]
+        if RESTART in kinds and self.simulates_programs and not self.has_threads:
+            kinds.remove(RESTART)  # only the native kernel delivers signals
+        return kinds
+
+
+def wanted_kinds(spec: Spec) -> list[str]:
+    """Return the kinds of faults that a hunt injects by default, where they are possible."""
+    packages = packages_for(spec.system)
+    own = [kind for kind in packages if kind not in _KINDS]
+    answers = [Answers.kind] if Scenario.of(spec).backend.has_network else []
+    kinds = dict.fromkeys([*ALL, *answers, *ROUTINE, *own])
+    return [kind for kind in kinds if kind in packages]

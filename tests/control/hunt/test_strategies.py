@@ -1,0 +1,144 @@
+"""The table of strategies: what each system gets, and that every given option is respected."""
+
+from functools import partial
+from pathlib import Path
+
+import msgspec
+import pytest
+from tests.control.hunt.test_small_seeds import MYDB, seeds
+from tests.control.sim.interactions.test_interactions import MAIL
+
+from labrys.control.errors import UsageError
+from labrys.control.hunt import command
+from labrys.control.hunt._strategies import subject, table
+from labrys.control.hunt.swarm import _strategy_and_test, vary
+from labrys.control.hunt.trial import Trial
+from labrys.control.spec.spec import resolve
+
+pytestmark = pytest.mark.usefixtures("assumed_kernel")
+
+SERVICES = Path(__file__).parents[2] / "promises" / "services"
+CARDS = str(SERVICES / "cards.py")
+JOURNAL = str(Path(__file__).parents[1] / "sim/maintenance/journal_system.py")
+EVERYWHERE = {"requests", "races", "routine", "time", "overload", "rounds", "steady"}
+WITH_DISK = {"maintenance", "disk errors"}
+
+
+def strategies(count, first=1, **fields):
+    """Return the name and the test of each seed."""
+    fields = {"env": "sim", "seed": first, **fields}
+    spec = resolve(fields)
+    return [_strategy_and_test(spec, seed, fields) for seed in range(first, first + count)]
+
+
+def first_of(name, **fields):
+    return next(spec for each, spec in strategies(12, **fields) if each == name)
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected", "within"),
+    [
+        ({"system": CARDS}, EVERYWHERE, 12),
+        ({"system": JOURNAL}, EVERYWHERE | WITH_DISK | {"crashes"}, 20),
+        ({"system": MAIL}, EVERYWHERE | WITH_DISK | {"crashes"}, 20),
+        ({"system": MYDB}, EVERYWHERE | WITH_DISK | {"moves"}, 40),
+        ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves"}, 40),
+        ({"system": "raftkv"}, {"steady"}, 1),
+    ],
+)
+def test_a_system_soon_gets_every_strategy_whose_needs_it_meets(fields, expected, within):
+    spec = resolve({"env": "sim", **fields})
+    for first, limit in ((1, within), (701, within), (58, 2 * within)):
+        reached = table.seeds_until_each(subject.Subject(spec, fields), first)
+        assert reached.keys() == expected
+        assert max(reached.values()) <= limit
+
+
+@pytest.mark.parametrize("system", [CARDS, JOURNAL, MAIL])
+def test_the_first_three_seeds_interrupt_requests_provoke_races_and_deploy(system):
+    (_, requests), (_, races), (_, routine) = drawn = strategies(3, system=system)
+    assert [name for name, _ in drawn] == ["requests", "races", "routine"]
+    assert requests.fault_kinds == ("kill", "pause", "answers")
+    assert races.stall_every
+    assert "restart" in routine.fault_kinds
+
+
+@pytest.mark.parametrize("system", [CARDS, MYDB])
+def test_the_test_of_a_seed_does_not_depend_on_the_first_seed_of_the_hunt(system):
+    assert seeds(range(1, 6), system=system, seed=1) == seeds(range(5), system=system, seed=2)
+
+
+def test_a_hunt_without_a_seed_begins_with_a_lap():
+    assert {table.lap_and_place(table.random_lap_start())[1] for _ in range(5)} == {0}
+
+
+def test_overload_stalls_and_restarts_the_role_that_the_others_call():
+    spec = first_of("overload", system=MAIL)
+    assert {kind: its["targets"] for kind, its in spec.faults.items()} == {
+        "pause": ["store"],
+        "kill": ["store"],
+    }
+    assert spec.faults["pause"]["hold_s"] > 30
+    assert spec.concurrency >= 32
+
+
+def test_no_seed_needs_a_disk_or_a_peer_that_the_system_lacks():
+    for _, spec in strategies(30, system=CARDS):
+        assert not {"power", "disk", "partition"} & {*spec.fault_kinds}
+        assert spec.workload_options.keys() <= {"ops_per_key"}
+
+
+GIVEN = [
+    {"faults": []},
+    {"faults": ["pause"]},
+    {"faults": ["clock", "restart"]},
+    {"faults": {"kill": {"hold_s": 3}}, "rate": 7, "time_limit": 9},
+    {"nodes": 1, "workload_options": {"threads_per_key": 10}},
+    {"concurrency": 1},
+    {"fault_interval": 2},
+    {"fault_timing": "application"},
+    {"fault_timing": "cluster"},
+    {"fault_rounds": 3},
+    {"faults_at_once": 1},
+    {"follow_leader": False, "op_timeout": 0.5},
+    {"stall_every": 0, "preempt_every": 0},
+    {"progress_within": 5},
+    {"moves": 9},
+    {"fault_plan": [{"at_s": 1.0, "hold_s": 1.0, "kind": "kill"}]},
+]
+
+
+@pytest.mark.parametrize("given", GIVEN, ids=str)
+@pytest.mark.parametrize("system", [JOURNAL, MYDB], ids=["server", "cluster"])
+def test_every_given_option_is_respected(system, given):
+    fields = {"env": "sim", "seed": 1, "system": system, "workload": "read-write", **given}
+    base = resolve(fields)
+    reached = table.seeds_until_each(subject.Subject(base, fields), 1)
+    for seed in reached.values():
+        spec = vary(base, seed, fields)
+        for name in given.keys() - {"faults", "workload_options"}:
+            assert getattr(spec, name) == getattr(base, name), f"{name} in seed {seed}"
+        assert spec.workload_options.items() >= base.workload_options.items()
+        assert bool(spec.fault_kinds) == (given.get("faults") != [])
+        assert "faults" not in given or {*spec.fault_kinds} <= {*given["faults"]}
+        if isinstance(given.get("faults"), dict):
+            assert spec.faults == given["faults"]
+
+
+def test_options_that_no_test_fits_are_an_error():
+    fields = {"env": "sim", "system": MYDB, "seed": 1, "fault_timing": "application"}
+    spec = msgspec.structs.replace(resolve(fields), fault_quiet=1)
+    with pytest.raises(UsageError, match=r"no test of a hunt fits .* --no-swarm"):
+        vary(spec, 1, {*fields, "fault_quiet"})
+
+
+@pytest.mark.parametrize(("given", "has_faults"), [({}, True), ({"faults": []}, False)])
+def test_a_hunt_on_real_nodes_chooses_faults_unless_it_is_told_not_to(
+    given, has_faults, monkeypatch
+):
+    monkeypatch.setattr(command, "without_impossible", lambda spec, say: spec)
+    monkeypatch.setattr(command, "possible", lambda kinds, *_: (kinds, {}))
+    fields = {"env": "netns", "system": CARDS, "seed": 1, **given}
+    trial = Trial(resolve(fields), partial(vary, asked_for=fields))
+    kinds = command._with_faults_of("netns", trial, print).fault_kinds
+    assert ({"kill", "answers", "restart"} <= {*kinds}) if has_faults else not kinds
