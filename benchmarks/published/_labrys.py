@@ -79,7 +79,8 @@ class Labrys(NamedTuple):
         """Hunt until labrys stops, the budget is used up or, unless `is_endless`, a seed fails."""
         command = self._command("hunt", "--system", str(target.system), "--seed", str(seed))
         command += ["--jobs", "1", "--runs-dir", str(runs_dir)]
-        command += [f"--system-option={key}={value}" for key, value in target.options.items()]
+        # Without the quotes, labrys would read a version such as 1.2 as a number.
+        command += [f'--system-option={key}="{value}"' for key, value in target.options.items()]
         command += ["--findings", "0", "--seeds", "100000"] if is_endless else []
 
         def is_over(printed: str, cpu_s: float) -> bool:

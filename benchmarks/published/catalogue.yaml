@@ -62,3 +62,21 @@
   reference: redis-py pull request 2997
   summary: If connecting fails, the blocking asyncio pool waits for a lock that it holds itself, and never gets the connection back.
   system: redis_client.py
+- number: 13
+  name: filelock-shared-by-threads
+  program: filelock
+  category: lock
+  broken: 3.10.7
+  fixed: 3.11.0
+  reference: the changelog of filelock 3.11.0
+  summary: Threads that share a lock object count as one reentrant holder, so the lock does not exclude them.
+  system: file_lock.py
+- number: 15
+  name: psycopg-pool-gives-up
+  program: psycopg-pool
+  category: connection pool
+  broken: 3.1.1
+  fixed: 3.1.2
+  reference: psycopg ticket 370, in the release notes of psycopg_pool 3.1.2
+  summary: Once an attempt to grow the pool has timed out, the pool never tries again, even if it is empty.
+  system: postgres_pool.py

@@ -35,3 +35,21 @@
   reference: Dramatiq issue 207, in the changelog of 1.6.0
   summary: A worker thread dies if Redis is down when it acknowledges a job, until the worker has no threads left.
   system: p09.py
+- number: 12
+  name: pickledb-overwrites-file
+  program: pickledb
+  category: storage
+  broken: 0.9.2
+  fixed: 1.1.1
+  reference: pickleDB commit c80d1c7; the releases since 1.0 replace the file atomically
+  summary: The file is overwritten in place, so a kill during a save leaves a database that cannot be loaded.
+  system: p12.py
+- number: 14
+  name: persist-queue-forgets-taken
+  program: persist-queue
+  category: job queue
+  broken: 0.4.0
+  fixed: 0.4.1
+  reference: persist-queue pull request 61
+  summary: A job that was taken but not acknowledged before a crash is never delivered again.
+  system: p14.py
