@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers import kinds
 from labrys.checkers.checker import Checker, run_checker
 from labrys.checkers.history import FINAL, History, Operation
 from labrys.checkers.run import evidence as _evidence
@@ -21,7 +22,7 @@ from labrys.checkers.run.availability import Availability
 from labrys.checkers.run.errors import UnhandledErrors, _is_mistake, error_code, was_answered
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.text import json_text
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import ended, key_name
 from labrys.control.judging._rules.facts import Facts, Results
 from labrys.control.judging._rules.lifetimes import Lifetimes, in_words
@@ -191,11 +192,9 @@ def _note(
         after = in_words(lifetimes.skipped_ns(lapse.invoke.time))
         says = f"the clients' credentials were refused after {after}: {error_code(ended(lapse))}"
         return CheckResult(Verdict.VALID, says, _LAPSED_HINT)
-    findings = (each for one in excused if one.verdict is Verdict.INVALID for each in one.findings)
-    moments = [each.moment for each in findings if each.moment is not None]
+    findings = [each for one in excused if one.verdict is Verdict.INVALID for each in one.findings]
     doubtful = [one for one in history.operations if one.call in late]
-    shown = [one for one in doubtful if not {one.call, ended(one).index}.isdisjoint(moments)]
-    operation = (shown or [one for one in doubtful if not one.is_ok] or doubtful[-1:])[0]
+    operation = _showing(findings, doubtful)
     first = next(one for one in history.operations if one.key == operation.key)
     age_ns = lifetimes.between_ns(first.invoke.time, ended(operation).time)
     what = "data" if operation.key is None else key_name(operation.key)
@@ -206,3 +205,15 @@ def _note(
     return CheckResult(
         Verdict.VALID, says, _HINT, data={"key": operation.key, "age_s": round(age_ns / 1e9)}
     )
+
+
+def _showing(findings: Sequence[Finding], doubtful: Sequence[Operation]) -> Operation:
+    """Return an operation by which an object had changed."""
+    for finding in findings:
+        of_key = [one for one in doubtful if finding.key in (None, one.key)]
+        named = {*finding.ops, finding.moment}
+        shown = [one for one in of_key if one.call in named or ended(one).index in named]
+        # A finding about a loss may name only the write, and not the read that missed it.
+        if candidates := of_key if finding.kind in (kinds.LOST, kinds.MISSING) else shown:
+            return candidates[-1]
+    return next((one for one in doubtful if not one.is_ok), doubtful[-1])
