@@ -73,6 +73,9 @@ def _without_cas(op: Op) -> Op:
 
 def _validate(options: RegisterOptions, concurrency: int) -> None:
     workload.validate(options, concurrency)
+    REGISTER.validate(options, concurrency)
+    if workload.level(options) is not None and options.values is Values.LARGE:
+        raise ValueError("level=eventual writes only numbers: drop values=large")
     if workload.level(options) is not None and options.values is Values.SMALL:
         raise ValueError(
             "level=eventual needs distinct values to identify which write a read saw: drop "

@@ -37,6 +37,8 @@ class Values(StrEnum):
     """1, 2, 3, ... for each key: a read shows which write it saw."""
     SMALL = "small"
     """0 to 4 at random: cas succeeds by chance, and many histories are ambiguous."""
+    LARGE = "large"
+    """As `distinct`, and spare keys also get strings beyond 8, 16 and 64 KiB."""
 
 
 class _TextOptions(ReadOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -53,7 +55,8 @@ class RegisterOptions(_TextOptions, frozen=True, forbid_unknown_fields=True):
 
     values: Values = Values.DISTINCT
     """The values to write. With `distinct`, every value is unique. With `small`, there are only
-    five values, as in Jepsen."""
+    five values, as in Jepsen. `large` is like `distinct`, but also writes strings of 9,000, 17,000
+    and 70,000 characters if a probe shows that the system accepts them."""
 
 
 class RegisterOps(Generator, frozen=True):
@@ -120,6 +123,12 @@ def main_ops(options: RegisterOptions, concurrency: int) -> Source:
     return Exposing.of(ops, {Unusual.CAS_ON_MISSING} if options.unusual else None)
 
 
+def _validate(options: RegisterOptions, concurrency: int) -> None:
+    validate(options, concurrency)
+    if options.values is Values.LARGE and not (options.texts and options.unusual):
+        raise ValueError("values=large writes strings: drop texts=false and unusual=false")
+
+
 REGISTER = Workload(
     name="register",
     description="reads, writes and cas on many independent registers; linearizable per key",
@@ -127,7 +136,7 @@ REGISTER = Workload(
     reads=frozenset({"read"}),
     writes=frozenset({"write", "cas", "delete"}),
     options=RegisterOptions,
-    validate=validate,
+    validate=_validate,
     generator=main_ops,
     final_generator=final_reads,
     client=RegisterClient,

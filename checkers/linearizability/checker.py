@@ -9,6 +9,7 @@ import msgspec
 
 from labrys.checkers._support.causes import main_cause
 from labrys.checkers._support.final_phases import FINAL_WRITES
+from labrys.checkers._support.long_words import without_long_words
 from labrys.checkers._support.own_model import GuardedModel, ModelError, guarded
 from labrys.checkers.budget import Budget, BudgetSpent, _Overdue
 from labrys.checkers.checker import Evidence
@@ -303,14 +304,16 @@ def _contradiction(subject: Subject, violation: Violation, budget: Budget) -> Ju
     return Judged(
         Verdict.INVALID,
         Finding(
-            "\n".join(
-                [
-                    head.sentence,
-                    f"{subject.name()} is not linearizable: these operations contradict each "
-                    "other:",
-                    *(f"  {subject.told(number)}" for number in numbers),
-                    *_writes_behind(subject, numbers, with_sources),
-                ]
+            without_long_words(
+                "\n".join(
+                    [
+                        head.sentence,
+                        f"{subject.name()} is not linearizable: these operations contradict each "
+                        "other:",
+                        *(f"  {subject.told(number)}" for number in numbers),
+                        *_writes_behind(subject, numbers, with_sources),
+                    ]
+                )
             ),
             ops=tuple(sorted({*head.ops, *violation.ops})),
             key=subject.key,

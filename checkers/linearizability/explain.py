@@ -14,6 +14,7 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers import kinds
+from labrys.checkers._support.long_words import without_long_words
 from labrys.checkers._support.narrating import Narrating
 from labrys.checkers.budget import Budget, _Overdue
 from labrys.checkers.linearizability.counterexample import Core, minimal_core
@@ -121,7 +122,7 @@ def explain(
             *_writes_behind(subject, core.numbers, with_sources),
         ]
     return Finding(
-        message="\n".join([head.sentence, *lines]),
+        message=without_long_words("\n".join([head.sentence, *lines])),
         ops=tuple(sorted({*head.ops, *(steps.call[number] for number in named)})),
         key=subject.key,
         moment=head.moment,

@@ -5,6 +5,8 @@ from bisect import bisect_right
 from collections.abc import Collection, Hashable, Iterator
 from typing import Any, Final
 
+import msgspec
+
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
@@ -63,6 +65,7 @@ class _Exercised:
         self._offers = offers
         self._faults_ns = faults_ns
         self._unsuccessful = {*functions}
+        self._largest_bytes = 0
         self._is_register = model in _REGISTERS
         self._untried = {_ZERO, *_TEXTS} if self._is_register else set()
         if self._is_register and "cas" in functions:
@@ -79,6 +82,7 @@ class _Exercised:
         if end is None or not operation.is_ok:
             return
         self._unsuccessful.discard(invoke.f)
+        self._largest_bytes = max(self._largest_bytes, _size_bytes(invoke.value))
         if self._survivors is None:
             return
         for is_read, key, value in self._accesses(operation):
@@ -108,7 +112,10 @@ class _Exercised:
     def result(self) -> CheckResult:
         missing = [*self._missing()]
         says = f"not exercised: {', '.join(missing)}" if missing else "everything was exercised"
-        data: dict[str, Any] = {"not_exercised": missing}
+        data: dict[str, Any] = {
+            "not_exercised": missing,
+            "largest_value_bytes": self._largest_bytes,
+        }
         share = None if self._survivors is None else self._survivors.share()
         if share is not None:
             says += f"; {share:.1%} of the acknowledged writes were read after a later fault"
@@ -124,6 +131,13 @@ class _Exercised:
         yield from (kind for kind in (_CAS_ON_MISSING, _ZERO) if kind in self._untried)
         texts = [kind for kind in _TEXTS if kind in self._untried]
         yield from ["texts"] if len(texts) == len(_TEXTS) else texts
+
+
+def _size_bytes(value: Any) -> int:
+    """Return the size of a string in UTF-8, and that of any other value as JSON."""
+    if isinstance(value, str):
+        return len(value.encode(errors="replace"))
+    return 0 if value is None else len(msgspec.json.encode(value, enc_hook=repr))
 
 
 def _kinds_of(value: Any) -> tuple[str, ...]:

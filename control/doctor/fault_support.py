@@ -101,7 +101,9 @@ def print_table(what: str | None, hosts: Sequence[str] = (), *, as_json: bool) -
                     kinds = [row.fault for row in rows if row.environments[name] == reason]
                     click.echo(f"{name}: {', '.join(kinds)}: {reason}")
     lacks = any(
-        reason is not None and _KINDS[row.fault].is_offered(name)
+        reason is not None
+        and _KINDS[row.fault].is_offered(name)
+        and row.fault not in backend_of(name).refused_faults
         for row in rows
         for name, reason in row.environments.items()
     )

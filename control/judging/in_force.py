@@ -29,7 +29,7 @@ _PHRASES: Final = {
     "restart:rolling": "rolling restart of {}",
 }
 """Faults whose names alone do not say what happened."""
-_ONLY_SLOW: Final = frozenset({"clock", "delay", "bandwidth", "slow-cpu"})
+_ONLY_SLOW: Final = frozenset({"clock", "delay", "bandwidth", "fragment", "slow-cpu"})
 _STOPS: Final = frozenset({"kill", "restart", "restart-storm", "oom", "upgrade"})
 _OF_FILES: Final = frozenset({"power", "corrupt", "disk"})
 

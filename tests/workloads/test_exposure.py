@@ -14,7 +14,7 @@ from labrys.checkers.verdict import Verdict
 from labrys.workloads import generator as gen
 from labrys.workloads._exposure import exposing
 from labrys.workloads._exposure.probe import Probed, probe
-from labrys.workloads._exposure.unusual import TEXTS, Unusual
+from labrys.workloads._exposure.unusual import LARGE_TEXTS, TEXTS, Unusual
 from labrys.workloads.client import DefiniteError, IndefiniteError, completion_of_error
 from labrys.workloads.generator.simulate import simulate
 from labrys.workloads.read_write import READ_WRITE
@@ -196,7 +196,7 @@ def short(value: Any) -> Any:
         (Store(), ALL),
         (storing(int), NO_TEXTS),
         (storing(lambda value: value + 0), NO_TEXTS),
-        (storing(short), ALL - {Unusual.LONG_TEXT, Unusual.VERY_LONG_TEXT}),
+        (storing(short), ALL - {Unusual.LONG_TEXT, Unusual.VERY_LONG_TEXT, *LARGE_TEXTS}),
         (storing(lambda value: None if value == "" else value), ALL - {Unusual.EMPTY_TEXT}),
         (storing(lambda value: value[:255] if isinstance(value, str) else value), ALL),
     ],

@@ -22,13 +22,15 @@ from msgspec.structs import replace
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _is_answer
-from labrys.workloads._exposure.unusual import Script, Unusual, scripts_for
+from labrys.workloads._exposure.unusual import LARGE_TEXTS, Script, Unusual, scripts_for
 from labrys.workloads.generator import Generator, Pending, Source, Step, assign, template
 from labrys.workloads.generator.context import CLIENTS_MASK, Context, Mask
 from labrys.workloads.generator.independent import _Keys
 
 _WRITE_ONCE_SHARE: Final = 0.08
 _SCRIPT_SHARE: Final = 0.01
+_LARGE_SCRIPT_SHARE: Final = 0.05
+"""With large texts, so that some of them meet a fault."""
 _FIRST_SCRIPT_SHARE: Final = 0.2
 """The share of operations that start a script until every script has had its turn."""
 _SCRIPT_TRIES: Final = 10
@@ -101,12 +103,17 @@ class Exposing(Generator, frozen=True):
             draw, has_spare = ctx.rng.random(), state.spare_left > _KEPT_FOR_HOLDS
             if draw < _WRITE_ONCE_SHARE and has_spare:
                 return state._write_once(ctx)
-            share = _FIRST_SCRIPT_SHARE if state.turn <= len(state.scripts) else _SCRIPT_SHARE
+            share = state._script_share()
             if 1 - draw < share and running is None and has_spare and state.scripts:
                 return state._start_script(ctx)
             if 1 - draw < share and running is not None and not running.thread:
                 return state._scripted(ctx, running)
         return state._ordinary(ctx)
+
+    def _script_share(self) -> float:
+        if self.turn <= len(self.scripts):
+            return _FIRST_SCRIPT_SHARE
+        return _LARGE_SCRIPT_SHARE if LARGE_TEXTS[0] in self.accepted else _SCRIPT_SHARE
 
     def _ordinary(self, ctx: Context) -> Step:
         step = self.keys.op(ctx)

@@ -14,7 +14,7 @@ from typing import Any, Final
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _is_answer
 from labrys.workloads._eventual.workload import announced
-from labrys.workloads._exposure.unusual import TEXTS, Unusual
+from labrys.workloads._exposure.unusual import LARGE_TEXTS, TEXTS, Unusual
 from labrys.workloads._promises.planner import Planning
 from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.generator import PENDING, Generator, Pending, Source, Step, assign, template
@@ -49,7 +49,7 @@ def load_of(
 ) -> Source:
     """Return the load for a workload, on a system that takes these unusual operations."""
     is_built_in = WORKLOADS.get(workload.name) is workload
-    if is_built_in and workload.name in _OF_REGISTERS and options.values is Values.DISTINCT:
+    if is_built_in and workload.name in _OF_REGISTERS and options.values is not Values.SMALL:
         return announced(options, Planning(_RegisterLoad(accepted)))
     ops = workload.generator(options, concurrency)
     if isinstance(workload, PromiseWorkload) or (is_built_in and workload.name in _DRAWN_AT_RANDOM):
@@ -62,10 +62,8 @@ class _RegisterLoad:
 
     def __init__(self, accepted: Collection[Unusual]) -> None:
         """It sends the deletes and long texts that are `accepted`."""
-        texts = (
-            TEXTS[each] for each in (Unusual.VERY_LONG_TEXT, Unusual.LONG_TEXT) if each in accepted
-        )
-        self._text = next(texts, None)
+        kinds = (LARGE_TEXTS[0], Unusual.VERY_LONG_TEXT, Unusual.LONG_TEXT)
+        self._text = next((TEXTS[each] for each in kinds if each in accepted), None)
         self._can_delete = Unusual.DELETE in accepted
         self._changes = 0
         self._numbers: dict[str, int] = {}

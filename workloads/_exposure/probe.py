@@ -7,13 +7,14 @@ even if the answer was wrong, so that the checkers see it.
 
 import collections.abc
 from collections.abc import Collection
+from itertools import pairwise
 from typing import Final, TypeVar
 
 import msgspec
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _is_answer
-from labrys.workloads._exposure.unusual import TEXTS, Unusual
+from labrys.workloads._exposure.unusual import LARGE_TEXTS, TEXTS, Unusual
 from labrys.workloads.generator import template
 
 _KEY: Final = "k999999999"
@@ -21,6 +22,11 @@ _MISSING_KEY: Final = "k999999998"
 """They look like the keys of a run, because a client may take the number out of a key."""
 _PLAIN_TEXTS: Final = ("12", "text")
 """A store of numbers takes the first without harm and returns a number. It gets no other text."""
+_SHORTER: Final = {
+    longer: shorter
+    for shorter, longer in pairwise((Unusual.LONG_TEXT, Unusual.VERY_LONG_TEXT, *LARGE_TEXTS))
+}
+"""A text is tried only if the next shorter one was accepted."""
 
 _T = TypeVar("_T")
 Dialogue = collections.abc.Generator[Op, Op, _T]
@@ -51,7 +57,7 @@ def probe(wanted: Collection[Unusual]) -> Dialogue[Probed | None]:
             accepted.add(kind)
     if not TEXTS.keys() & {*wanted}:
         return Probed(frozenset(accepted))
-    texts, failed = yield from _texts()
+    texts, failed = yield from _texts(wanted)
     still_serves = not failed or (yield from _takes_number())
     return Probed(frozenset(accepted | texts), failed, still_serves)
 
@@ -60,7 +66,7 @@ def _takes_number() -> Dialogue[bool]:
     return (yield from _read_back(1)) is not None
 
 
-def _texts() -> Dialogue[tuple[set[Unusual], bool]]:
+def _texts(wanted: Collection[Unusual]) -> Dialogue[tuple[set[Unusual], bool]]:
     """Return the accepted kinds of texts, and whether an operation failed."""
     for text in _PLAIN_TEXTS:
         read = yield from _read_back(text)
@@ -68,7 +74,7 @@ def _texts() -> Dialogue[tuple[set[Unusual], bool]]:
             return set(), read is None
     accepted, failed = set(), False
     for kind, text in TEXTS.items():
-        if kind is Unusual.VERY_LONG_TEXT and Unusual.LONG_TEXT not in accepted:
+        if kind not in wanted or (kind in _SHORTER and _SHORTER[kind] not in accepted):
             continue
         read = yield from _read_back(text)
         failed |= read is None

@@ -21,11 +21,18 @@ class Unusual(StrEnum):
     NON_ASCII_TEXT = "a non-ASCII text"
     LONG_TEXT = "a text of 300 characters"
     VERY_LONG_TEXT = "a text of 5,000 characters"
+    BEYOND_8_KIB = "a text of 9,000 characters"
+    BEYOND_16_KIB = "a text of 17,000 characters"
+    BEYOND_64_KIB = "a text of 70,000 characters"
+
+
+LARGE_TEXTS: Final = (Unusual.BEYOND_8_KIB, Unusual.BEYOND_16_KIB, Unusual.BEYOND_64_KIB)
+"""They exceed common buffers, and are sent only with `values=large`."""
 
 
 def _counting(length: int) -> str:
     """Return a text in which no part repeats, so that a part that has moved is noticed."""
-    return "".join(f"x{number:04}" for number in range(length // 5))
+    return "".join(f"x{number:04}" for number in range(length // 5))[:length]
 
 
 TEXTS: Final[Mapping[Unusual, str]] = {
@@ -33,6 +40,9 @@ TEXTS: Final[Mapping[Unusual, str]] = {
     Unusual.NON_ASCII_TEXT: "zé€語🙂",  # in UTF-8, characters of one to four bytes
     Unusual.LONG_TEXT: _counting(300),
     Unusual.VERY_LONG_TEXT: _counting(5000),
+    Unusual.BEYOND_8_KIB: _counting(9000),
+    Unusual.BEYOND_16_KIB: _counting(17_000),
+    Unusual.BEYOND_64_KIB: _counting(70_000),
 }
 """They have no spaces or quotes, which simple clients do not escape."""
 
@@ -51,6 +61,8 @@ def _cas(expected: int, new: int) -> Op:
 
 
 _SCRIPTS: Final[tuple[tuple[set[Unusual], Script], ...]] = (
+    *(({kind}, (_write(TEXTS[kind]), _READ)) for kind in reversed(LARGE_TEXTS)),
+    ({Unusual.BEYOND_8_KIB}, (_write(1), _write(TEXTS[Unusual.BEYOND_8_KIB]), _write(2), _READ)),
     ({Unusual.DELETE}, (_write(1), _DELETE)),
     ({Unusual.VERY_LONG_TEXT}, (_write(TEXTS[Unusual.VERY_LONG_TEXT]),)),
     (set(), (_write(0),)),

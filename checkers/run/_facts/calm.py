@@ -17,6 +17,8 @@ FAILED_REQUEST: Final = "failed-request"
 is a violation only if no fault can account for it."""
 GRADUAL: Final = frozenset({"restart", "age"})
 """The faults that act on the nodes for seconds before the ledger calls them applied."""
+_LOSES_NOTHING: Final = "fragment"
+"""This fault only does what a healthy network may do, so it accounts for no error."""
 _SETTLE_NS: Final = 2_000_000_000
 """For this long after a fault, nodes may still be starting or changing their leader."""
 
@@ -51,7 +53,7 @@ class Calm:
     """Takes the operations of a run in order of invocation."""
 
     def __init__(self, faults: Sequence[FaultEvent]) -> None:
-        self._periods = FaultPeriods(faults)
+        self._periods = FaultPeriods([each for each in faults if each.kind != _LOSES_NOTHING])
         self._periods_over = 0
         self._reconnected: set[int | str] = set()
         """The processes that have succeeded since the end of the last period."""

@@ -68,6 +68,7 @@ _SIMULATED_EVENTS: Final = ("send", "unflushed", "stall", "maintenance", "call",
 _REAL: Final = Backend(
     name="",
     env="",
+    refused_faults={"fragment": "only the simulator can split TCP data; use --env sim"},
     refused_events=dict.fromkeys(
         _SIMULATED_EVENTS,
         "this event needs --env sim; real nodes support only the events request, ack, log and file",
@@ -78,7 +79,7 @@ _REAL: Final = Backend(
 def _without_faulty_disks(reason: str) -> Backend:
     """Return real nodes that cannot mount the file system on which these faults depend."""
     events = {**_REAL.refused_events, "file": reason}
-    faults = dict.fromkeys(("disk", "power"), reason)
+    faults = {**_REAL.refused_faults, **dict.fromkeys(("disk", "power"), reason)}
     return replace(_REAL, refused_faults=faults, refused_events=events)
 
 
@@ -168,6 +169,7 @@ SIM_RAFTKV: Final = replace(
         "answers": (
             "the simulated clients of raftkv do not use the network; use --env netns or docker"
         ),
+        "fragment": "the simulated raftkv exchanges whole messages instead of TCP data",
         "upgrade": "the simulated raftkv has only one version",
         "age": "the simulated raftkv does not run its timers by the clocks of its nodes",
     },

@@ -61,7 +61,7 @@ class Flap(Struct, frozen=True):
 
 
 class Mute(Struct, frozen=True):
-    """The one rule for what a node sends: its data from `port` to clients is dropped.
+    """A rule for what a node sends: its data from `port` to clients is dropped.
 
     Counts as `Drop`.
     """
@@ -88,7 +88,17 @@ class _Shuffle(Struct, frozen=True):
     within_ms: float
 
 
-Rule = Drop | Lose | Delay | Limit | Flap | Mute | _Double | _Shuffle
+class _Fragment(Struct, frozen=True):
+    """Only in the simulation: data to and from the node, clients included, travels in pieces.
+
+    Counts the `packets` that were split.
+    """
+
+    kind: ClassVar[str] = "fragment"
+    to_clients: bool = True
+
+
+Rule = Drop | Lose | Delay | Limit | Flap | Mute | _Double | _Shuffle | _Fragment
 
 
 @runtime_checkable

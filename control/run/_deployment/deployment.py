@@ -34,6 +34,7 @@ from labrys.control.systems._roles.stack import Stack
 from labrys.control.systems.own_file import _unused_command, place_of
 from labrys.control.systems.process_system import Access
 from labrys.workloads.client import UnavailableError
+from labrys.workloads.register import Values
 
 Step = Callable[[str], AbstractContextManager[object]]
 """Returns the context of a named step. It keeps an error, so that later steps are still done."""
@@ -134,13 +135,18 @@ class Deployment:
             return None
         return msgspec.structs.replace(self.scenario.spec, native=True)
 
-    def without_texts(self) -> Spec | None:
-        """Return the test with which to begin again, if a text has harmed the system."""
+    def without_texts(self) -> tuple[Spec, str] | None:
+        """If a text has harmed the system, return the test with which to begin again, and the
+        option that it changes."""
         if not self._is_harmed_by_text:
             return None
         spec = self.scenario.spec
-        options = {**spec.workload_options, "texts": False}
-        return msgspec.structs.replace(spec, workload_options=options)
+        is_large = self.scenario.options.values is Values.LARGE
+        name, value = ("values", Values.DISTINCT.value) if is_large else ("texts", False)
+        plain = msgspec.structs.replace(
+            spec, workload_options={**spec.workload_options, name: value}
+        )
+        return plain, f"{name}={str(value).lower()}"
 
     def recovery(self) -> Recovery:
         """Begin a recovery. Call it when the faults have just been undone."""

@@ -11,9 +11,10 @@ from labrys.control.run.stage import Stage
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.workloads import generator
 from labrys.workloads._exposure.probe import Dialogue, Probed, probe
-from labrys.workloads._exposure.unusual import TEXTS, Unusual
+from labrys.workloads._exposure.unusual import LARGE_TEXTS, TEXTS, Unusual
 from labrys.workloads.generator import PENDING, Generator, Step
 from labrys.workloads.generator.context import Context
+from labrys.workloads.register import Values
 
 _TAKES_ALL: Final = "raftkv"
 _ENDS_AT_LONG_VALUES: Final = "goraft"
@@ -64,7 +65,8 @@ def _wanted(scenario: Scenario) -> frozenset[Unusual]:
     if "delete" in scenario.system.offers:
         wanted.add(Unusual.DELETE)
     if scenario.options.texts and scenario.spec.system != _ENDS_AT_LONG_VALUES:
-        wanted |= TEXTS.keys()
+        is_large = scenario.options.values is Values.LARGE
+        wanted |= {kind for kind in TEXTS if is_large or kind not in LARGE_TEXTS}
     return frozenset(wanted)
 
 

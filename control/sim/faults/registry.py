@@ -7,6 +7,7 @@ files (corrupt) are the same classes. The others are subclasses of the real ones
 from collections.abc import Mapping
 from typing import Final
 
+from labrys.control.nemesis._sizes.fragment import Fragment
 from labrys.control.nemesis.cluster.leadership import Leadership
 from labrys.control.nemesis.cluster.membership import Membership
 from labrys.control.nemesis.cluster.upgrade import Upgrade
@@ -56,6 +57,7 @@ SIM_FAULTS: Final[Mapping[str, type[FaultPackage]]] = {
         Upgrade,
         SimRestart,
         SimAge,
+        Fragment,
     )
 }
 """By kind: the faults that can be simulated."""

@@ -279,6 +279,8 @@ class Sockets:
         self.add_event("connected", link, 0)
         peer = self._address_for(host), from_port
         other.add_event("accepted", listener, other._accepted, host, peer)
+        for end in connection.ends:
+            connection._resize_send_buffer(end)
 
     def _target(self, host: str) -> Host | None:
         target = self._machine if is_loopback(host) else self._network.by_host.get(host)

@@ -1,18 +1,20 @@
 """The simulated network for connections made of bytes.
 
 Latencies and faults are those of `labrys.control.sim.network`. Clients are outside of all faults
-but lost answers, as they are in other environments.
+but lost answers and fragments.
 """
 
 import os
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Mapping, Sequence, Set
 from errno import ECONNABORTED, ECONNRESET, ETIMEDOUT
 from functools import cached_property, partial
+from itertools import pairwise
 from random import Random
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from labrys.control.nemesis.network.net import Counters, Rule, _Fragment
 from labrys.control.sim.kernel._held_ports import HeldPort, TimeWait
 from labrys.control.sim.kernel._programs.exchanges import Exchanges
 from labrys.control.sim.kernel._timeouts import Timeouts
@@ -42,6 +44,12 @@ _BURST_BYTES: Final = 45 * _SEGMENT_BYTES
 _BUFFER_BYTES: Final = 128 << 10
 """The usual size of each buffer of a socket. A guest may send as much that is not yet read as its
 send buffer and its peer's receive buffer hold together."""
+_SMALLEST_BUFFER_BYTES: Final = 4608
+"""The smallest send buffer on Linux. The fault `fragment` lets this much be unacknowledged."""
+_PIECE_GAP_NS: Final = 200_000
+"""The time between two pieces of a packet, in which the reader can take the first one."""
+_EDGE_BYTES: Final = 8
+"""Packets are often split this near to an end, where lengths and terminators are."""
 
 
 class Host(Protocol):
@@ -96,6 +104,51 @@ class OwnNetwork(BaseNetwork):
     def _time_waits(self) -> dict[str, TimeWait]:
         """By machine."""
         return defaultdict(TimeWait)
+
+    @cached_property
+    def _fragmenting(self) -> dict[str, _Fragment]:
+        """By node."""
+        return {}
+
+    @cached_property
+    def _split_counts(self) -> Counter[str]:
+        """By node."""
+        return Counter()
+
+    def impair(self, node: str, rule: Rule) -> None:
+        """See `BaseNetwork`."""
+        super().impair(node, rule)
+        if isinstance(rule, _Fragment):
+            self._fragmenting[node] = rule
+            self._resize_send_buffers()
+
+    def clear(self, node: str, kind: str) -> Counters:
+        """See `BaseNetwork`."""
+        if kind != _Fragment.kind or not self._fragmenting.pop(node, None):
+            return super().clear(node, kind)
+        self._resize_send_buffers()
+        return {"packets": self._split_counts.pop(node, 0)}
+
+    def _resize_send_buffers(self) -> None:
+        for machine in self.by_host.values():
+            for sockets in filter(None, (each.sockets for each in self._at_address_of(machine))):
+                for link, connection in sockets.connections.items():
+                    connection._resize_send_buffer((sockets, link))
+
+    def _fragments(self, sender: str, target: str) -> bool:
+        """Whether data travels in pieces on this way."""
+        if (rule := self._fragmenting.get(sender)) is not None:
+            return rule.to_clients or target != CLIENTS
+        return target in self._fragmenting
+
+    def _split(self, sender: str, target: str, data: bytes) -> list[bytes]:
+        """Return the pieces of a packet: it is cut near its start, anywhere, or near its end."""
+        rng, size = self._cuts, len(data)
+        edge = rng.randint(1, _EDGE_BYTES)
+        drawn = rng.sample([edge, rng.randrange(size), size - edge], rng.randint(1, 3))
+        if cuts := sorted({cut for cut in drawn if 0 < cut < size}):
+            self._split_counts.update(self._fragmenting.keys() & {sender, target})
+        return [data[start:end] for start, end in pairwise([0, *cuts, size])]
 
     def drops(self, sender: str, target: str) -> bool:
         """See `BaseNetwork`."""
@@ -232,8 +285,15 @@ class Direction:
 
     def _depart(self, what: tuple[Any, ...]) -> None:
         size_bytes = len(what[1]) if what[0] == "received" else 0
-        self._last_ns = max(self._last_ns, self._network.arrival_ns(*self._ends, size_bytes))
-        self._network.world.call_at(self._last_ns, self._come, what)
+        network = self._network
+        self._last_ns = max(self._last_ns, network.arrival_ns(*self._ends, size_bytes))
+        if size_bytes and network._fragmenting and network._fragments(*self._ends):
+            *pieces, last = network._split(*self._ends, what[1])
+            for piece in pieces:
+                network.world.call_at(self._last_ns, self._come, ("received", piece))
+                self._last_ns += _PIECE_GAP_NS
+            what = "received", last
+        network.world.call_at(self._last_ns, self._come, what)
 
     def _answer_later(self) -> None:
         """Try again to send data that was dropped as an answer, as often as any lost data."""
@@ -318,6 +378,8 @@ class _Side:
         self.unread_bytes = 0
         """What has come, less what its guest has told to be read."""
         self.send_bytes = self.receive_bytes = _BUFFER_BYTES
+        self.withheld_bytes = 0
+        """How much of its room to send the fault `fragment` has taken from its guest."""
         self.has_ended = False
         """Whether it has said that no more bytes come."""
         self.ends_second = False
@@ -384,14 +446,40 @@ class Connection:
             self.send(sender, "received", data)
 
     def _consume(self, reader: End, size_bytes: int) -> None:
-        self._sides[reader].unread_bytes -= size_bytes
-        self.send(reader, "room", size_bytes)
+        side = self._sides[reader]
+        side.unread_bytes -= size_bytes
+        self.send(reader, "room", size_bytes + self._release_room(side.peer))
+
+    def _resize_send_buffer(self, sender: End) -> None:
+        """Let the room of a guest follow the fault `fragment`."""
+        if (size_bytes := self._release_room(sender)) and self._is_open(sender):
+            sender[0].add_event("room", sender[1], size_bytes)
+
+    def _release_room(self, sender: End) -> int:
+        """Return by how much the room of a guest has to change, which may be negative.
+
+        A guest counts on both buffers. With `fragment`, only the smallest send buffer is left to
+        it, and it gets the rest back as its data arrives. As on Linux, that happens in large steps,
+        because its writes would otherwise become ever smaller.
+        """
+        writer, withheld_bytes = self._sides[sender], 0
+        if self._network._fragmenting and self._network._fragments(*writer.outward._ends):
+            reader = self._sides[writer.peer]
+            free_bytes = writer.send_bytes + reader.receive_bytes - reader.unread_bytes
+            withheld_bytes = max(free_bytes - _SMALLEST_BUFFER_BYTES, 0)
+        released_bytes = writer.withheld_bytes - withheld_bytes
+        if withheld_bytes and 0 < released_bytes < _SMALLEST_BUFFER_BYTES // 2:
+            return 0
+        writer.withheld_bytes = withheld_bytes
+        return released_bytes
 
     def _set_buffers(self, end: End, send_bytes: int, receive_bytes: int) -> None:
         side = self._sides[end]
         if receive_bytes != side.receive_bytes:
             self.send(end, "room", receive_bytes - side.receive_bytes)
         side.send_bytes, side.receive_bytes = send_bytes, receive_bytes
+        for each in self.ends:
+            self._resize_send_buffer(each)
 
     def _end(self, sender: End) -> None:
         self._sides[sender].has_ended = True
@@ -454,6 +542,8 @@ class Connection:
         target[0].add_event(word, target[1], *data)
         if word == "received":
             side.unread_bytes += len(data[0])
+            if self._sides[sender].withheld_bytes:
+                self._resize_send_buffer(sender)
             patience_ns = self._sides[sender].timeouts.user_timeout_ns
             if patience_ns and self._is_full(sender):
                 side.full_ns = now_ns

@@ -88,6 +88,7 @@ class Maelstrom(ProcessSystem):
     _speaks_lines = True
     _refused_faults: ClassVar = {
         "reset": "Maelstrom messages do not use connections; use --faults loss",
+        "fragment": "Maelstrom messages do not use connections",
         "oom": "Maelstrom nodes have no memory limit; use --faults kill",
     }
     _faults_only_by_name: ClassVar = {

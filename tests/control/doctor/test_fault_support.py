@@ -21,6 +21,8 @@ from labrys.control.nemesis.storage.power import Power
 from labrys.control.sim.faults.registry import SIM_FAULTS
 from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 
+ONLY_SIMULATED = ("age", "fragment")
+
 
 class Tried(LimitedEnvironment):
     """Any script succeeds in it; notes whether it was removed."""
@@ -58,7 +60,8 @@ def test_every_fault_is_tried_and_told_with_what_it_takes(
 ) -> None:
     assert fault_support.print_table("docker", as_json=False) == 0
     lines = printed(capsys)
-    assert [line.split()[:2] for line in lines[1:]] == [[kind, "yes"] for kind in PACKAGES]
+    rows = [[kind, "NO" if kind in ONLY_SIMULATED else "yes"] for kind in PACKAGES]
+    assert [line.split()[:2] for line in lines[1 : -len(ONLY_SIMULATED)]] == rows
     assert env.is_gone
     for package in PACKAGES.values():
         assert package.mechanism
@@ -77,7 +80,7 @@ def test_fault_that_cannot_be_done_is_told_with_the_reason(
     assert fault_support.print_table("docker", as_json=False) == 4
     lines = printed(capsys)
     assert [line.split()[1] for line in lines if line.startswith("delay")] == ["NO"]
-    assert lines[-1] == "docker: delay: n1: Delays need the kernel's NFQUEUE"
+    assert "docker: delay: n1: Delays need the kernel's NFQUEUE" in lines
     assert env.is_gone
 
 
@@ -107,7 +110,7 @@ def test_namespaces_can_do_every_fault_but_run_out_of_memory() -> None:
     assert done.returncode == 0, done.stdout + done.stderr
     assert [row.fault for row in rows] == list(PACKAGES)
     cannot = {row.fault: row.environments["netns"] for row in rows if row.environments["netns"]}
-    assert list(cannot) == ["oom"]
+    assert list(cannot) == ["oom", *ONLY_SIMULATED]
     assert "use --env docker, or --faults kill" in str(cannot["oom"])
 
 

@@ -21,6 +21,8 @@
 #define BUSY_TURN_NS MS
 /* A stall is the longest one, halved fewer times than this. */
 #define STALL_HALVINGS 6
+/* Stalls then take at most a quarter of the time, so that they do not crowd out the delays. */
+#define STALL_SPACING_WITH_RACES 4
 /* Where Linux continues when it has given out the highest id. */
 #define PID_AFTER_WRAP 300
 #define YIELD_DOUBLINGS_MAX 10
@@ -44,7 +46,7 @@ static int last_tid;
 static Thread *ended_thread; /* its stack is in use until the scheduler runs */
 static void (*errand)(void); /* if set, a process that gets the baton calls this and returns it */
 static Process *errand_sender;
-static long stalled_until_ns;
+static long next_stall_ns;
 static long polls_left = POLLS_AT_FIRST;
 
 static int new_tid(void) {
@@ -286,9 +288,10 @@ void maybe_preempt(void) {
     u32 for_stall = chance;
     u32 for_rest = chance >> 32;
     current->slice_left--;
-    if (setup.stall && for_stall % setup.stall == 0 && now_ns >= stalled_until_ns) {
-        stalled_until_ns = now_ns + (setup.stall_ns >> for_rest % STALL_HALVINGS);
-        suspend(NULL, NULL, stalled_until_ns, false);
+    if (setup.stall && for_stall % setup.stall == 0 && now_ns >= next_stall_ns) {
+        long stall_ns = setup.stall_ns >> for_rest % STALL_HALVINGS;
+        next_stall_ns = now_ns + stall_ns * (setup.races ? STALL_SPACING_WITH_RACES : 1);
+        suspend(NULL, NULL, now_ns + stall_ns, false);
     } else if (current->slice_left < 0 || (setup.preempt && for_rest % setup.preempt == 0)) {
         reschedule();
     }

@@ -1,0 +1,1 @@
+"""Faults that vary the sizes of transfers."""
