@@ -172,6 +172,7 @@ class Deployment:
         """
         env, leave_running = self.stage.env, leave_running and self.has_nodes
         self.leaders.end()
+        self.nemesis._start_no_more()
         # The system stops before the faults are removed, because its data may be on a faulty disk.
         if leave_running:
             self._say(f"the cluster is left running: {', '.join(map(self._address, env.nodes))}")

@@ -1,5 +1,6 @@
 """Disk faults in the simulation; see `labrys.control.nemesis.storage.disk` and `power`."""
 
+from collections.abc import Callable
 from typing import Any, Protocol, runtime_checkable
 
 from labrys.control.disks import volume
@@ -81,6 +82,9 @@ class SimDiskFault(AlwaysAvailable, Disk):
 
     def _make_watches(self) -> dict[str, Watch]:
         return watches(self.env, self.system)
+
+    def _in_background(self, work: Callable[[], None]) -> None:
+        simulated(self.env).world.spawn(work)
 
 
 class SimPower(AlwaysAvailable, Power):

@@ -131,6 +131,27 @@ def has_watchdog():
     every(0.1, lambda: time.monotonic() - ticks[-1] > 60 and os._exit(3))
 
 
+# ---- disk errors ----
+
+
+def stops_late():
+    """After a disk error it serves nothing, and exits three seconds later."""
+
+    def give_up(*_):
+        if not refusals and isinstance(sys.exception(), OSError) and sys.exception().filename:
+            refusals.append(lambda request: 503)
+            threading.Timer(3, os._exit, [1]).start()
+
+    Server.handle_error = give_up
+
+
+class Server(ThreadingHTTPServer):
+    request_queue_size = 128
+
+    def handle_error(self, *_):
+        pass
+
+
 class Handler(BaseHTTPRequestHandler):
     protocol_version, disable_nagle_algorithm, wbufsize = "HTTP/1.1", True, -1
 
@@ -147,8 +168,8 @@ class Handler(BaseHTTPRequestHandler):
 
     def add(self, key):
         with lock:
-            Path("new").write_text(str(time.time()))
-            Path("new").rename(NOTES / key)
+            (NOTES / ".new").write_text(str(time.time()))
+            (NOTES / ".new").rename(NOTES / key)
 
     def number(self, _):
         """Add a note with the lowest free number."""
@@ -172,5 +193,4 @@ class Handler(BaseHTTPRequestHandler):
 
 NOTES.mkdir(exist_ok=True)
 globals()[sys.argv[1].replace("-", "_")]()
-ThreadingHTTPServer.request_queue_size, ThreadingHTTPServer.handle_error = 128, lambda *_: None
-ThreadingHTTPServer(("", 8000), Handler).serve_forever()
+Server(("", 8000), Handler).serve_forever()
