@@ -14,12 +14,20 @@ from labrys.control.nemesis._timing import events
 
 _WORKLOADS: Final = {"read-write": 10_000, "register": 1_000, "append": 100, "set": 100}
 """How much more often than others. Only registers get large values and deletes."""
-_KINDS: Final = ("kill", "disk", "power")
+_KINDS: Final = ("kill", "power", "disk")
+_TURNS: Final = (
+    {"kill": 2, "disk": 1},
+    {"power": 1},
+    {"kill": 1},
+    {"power": 1},
+    {"disk": 8, "kill": 1},
+)
+"""The kinds of faults of successive seeds, with their weights. Disk errors come with kills, because
+only a restart shows what a failed write has lost."""
 _PREFERRED: Final = ("after (create|truncate|rename|remove)", "after write", "after flush")
 """Most bugs show when a new file is still empty, or right after old data was destroyed."""
 _WRITES: Final = (1500, 1500, 3000, 1500, 6000)
 """How many writes a fault waits for a new place."""
-_DISK_ERRORS_PER_KILL: Final = 8
 _RATE: Final = 400.0
 _CLIENTS: Final = 8
 _TIME_LIMIT_S: Final = 120.0
@@ -39,16 +47,16 @@ def workloads(turn: int) -> Mapping[str, int]:
 
 
 def draw(seed: Draw) -> Fields:
-    """Return a test in which one kind of fault waits for maintenance."""
+    """Return a test in which the faults wait for maintenance."""
     possible = kinds(seed.subject)
-    cycle, place = divmod(seed.turn, len(possible))
-    kind = possible[place]
-    faults = {kind: _options(seed.subject, kind, cycle)}
-    if kind == "disk" and "kill" in possible:  # only a restart shows what a failed write has lost
-        faults = {
-            kind: {"weight": _DISK_ERRORS_PER_KILL, **faults[kind]},
-            "kill": _options(seed.subject, "kill", cycle),
-        }
+    turns = [{kind: turn[kind] for kind in turn if kind in possible} for turn in _TURNS]
+    turns = [*filter(None, turns), *({kind: 1} for kind in possible if kind not in _KINDS)]
+    weights = turns[seed.turn % len(turns)]
+    faults = {
+        kind: ({"weight": weight} if len(weights) > 1 else {})
+        | _options(seed.subject, kind, seed.turn // 2)
+        for kind, weight in weights.items()
+    }
     sizes = {"nodes": seed.subject.nodes, "rate": _RATE, "concurrency": seed.clients(_CLIENTS)}
     fields = seed.fields({**sizes, "time_limit": _TIME_LIMIT_S, "follow_leader": True})
     # A store with small files would compact all the time if every seed wrote long texts.
@@ -65,7 +73,6 @@ def _options(subject: Subject, kind: str, cycle: int) -> dict[str, Any]:
     given = subject.fault_options.get(kind, {})
     if kind == "disk":
         options["modes"] = [fuse.FULL if cycle % 3 == 2 else fuse.ERROR]
-        options["within_writes"] //= 2
     elif "matching" not in given:
         options["prefer"] = _PREFERRED[cycle % len(_PREFERRED)]
     if kind == "power":

@@ -44,6 +44,9 @@ class MaintenanceRounds(TakingTurns):
             if left_s <= 0 or (is_over and not unused and not has_rested):
                 break
             self._turns[package.kind] += 1
+            if not unused and patience < math.inf:
+                left = _WAITS_MAX * patience - progress.oks
+                plan["within_writes"] = min(patience, max(left, _WRITES_BEFORE_REST))
             yield from pace.strike(package, plan | {"within_s": min(events.within_s(plan), left_s)})
             if has_place := pace.done.get("has_event"):
                 oks_at_place = progress.oks
