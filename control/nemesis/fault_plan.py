@@ -24,8 +24,10 @@ SECONDS_MAX: Final = 1e6
 _MOMENT_S: Final = 1e-6
 DRAWS: Final = 60
 """This many drawn plans contain every form that a plan of one kind can have."""
+_OF_DISKS: Final = ("expire_s", "names", "lie", "writeback_ms")
+"""The options of `power` that set up the disks for the whole run."""
 _OPTIONAL: Final = frozenset(
-    {"role", "also", "towards", "others", "flush_set_up", "expire_s", "move"}
+    {"role", "also", "towards", "others", "flush_set_up", *_OF_DISKS, "move"}
 )
 """The fields that a plan has only for some words of its options, or as a part of a move."""
 
@@ -93,8 +95,8 @@ def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
         # The set-up comes before any fault, so one fault that asks for this decides for all.
         if as_boolean((fault.plan or fault.options).get("flush_set_up")) is False:
             options[fault.kind]["flush_set_up"] = False
-        if "expire_s" in (given := fault.plan or fault.options):
-            options[fault.kind]["expire_s"] = given["expire_s"]
+        given = (fault.plan or fault.options) if fault.kind == "power" else {}
+        options[fault.kind] |= {name: given[name] for name in _OF_DISKS if name in given}
         plan = _of_event(fault)
         if not as_boolean((plan or fault.options).get("optional")):
             for event in events.asked(fault.options or events.options_in(plan)):

@@ -92,6 +92,7 @@ class Power(CrashFault):
         self._unsynced = options.unsynced
         self._writeback_s = options.writeback_ms / 1e3 if options.lie else None
         self._names = options.names or self.default_names
+        self._given_names = options.names
         self._expire_s = options.expire_s or volume.WRITEBACK_S
         self._flush_set_up = options.flush_set_up
         self._given_expire_s = options.expire_s
@@ -105,7 +106,9 @@ class Power(CrashFault):
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target, and what happens to writes that were not flushed."""
         unsynced = random.Random(f"{seed}/unsynced/{turn}").choice(self._unsynced)
-        more: dict[str, Any] = {} if self._writeback_s is None else {"lie": True}
+        more: dict[str, Any] = {} if self._given_names is None else {"names": self._given_names}
+        if self._writeback_s is not None:
+            more |= {"lie": True, "writeback_ms": self._writeback_s * 1e3}
         if not self._flush_set_up:
             more["flush_set_up"] = False
         if self._given_expire_s is not None:

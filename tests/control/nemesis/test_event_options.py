@@ -67,3 +67,10 @@ def test_a_plan_with_an_unknown_event_is_refused() -> None:
     fault = {"at_s": 1, "hold_s": 1, "kind": "kill", "plan": {"nodes": ["n1"], "at": "soon"}}
     with pytest.raises(UsageError, match=r"fault 1 \(kill\): plan: at: .*'soon'"):
         resolve({"env": "sim", "fault_plan": [fault]})
+
+
+@pytest.mark.parametrize("field", ["options", "plan"])
+def test_a_listed_power_failure_keeps_the_options_that_set_up_the_disks(field) -> None:
+    disks = {"names": "posix", "lie": True, "writeback_ms": 50.0}
+    fault = {"at_s": 1, "hold_s": 1, "kind": "power", field: disks}
+    assert resolve({"env": "sim", "fault_plan": [fault]}).fault_options == {"power": disks}
