@@ -11,7 +11,7 @@ Each round takes the role and the event that its kind has tried least.
 
 import math
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final
 
 from labrys.control.nemesis._timing import events
@@ -51,8 +51,8 @@ _BURST_WAIT_NS: Final = SECOND_NS // 2
 _ACTIVE_S: Final = 3.0
 """A worker counts as active if it has sent a request to another node within this time."""
 _WORKER_WAIT_NS: Final = 30 * SECOND_NS
-_IDLE_RATE: Final = 2.0
-"""The rate of the clients while labrys waits for a worker."""
+_NODE_WAIT_RATE, _WORKER_WAIT_RATE = 6.0, 2.0
+"""The rates of the clients while labrys waits for a silent node, and for a worker."""
 _DELAY_S: Final = (0.001, 0.3)
 """From a burst to a fault that waits for no event. It may hit work that follows the response."""
 _EVENT_WEIGHTS: Final[Mapping[str, Mapping[str, float]]] = {
@@ -165,8 +165,10 @@ class ApplicationRounds(TakingTurns):
         if self._timetable.rounds is None:  # the rest follows
             owed = 1
         yield from pace.wait(lambda: progress.answers.total() >= owed, patience_ns)
-        yield from pace.wait(
-            lambda: progress.answers.keys() >= progress.serving, min(patience_ns, _NODE_WAIT_NS)
+        yield from self._wait_quietly(
+            lambda: progress.answers.keys() >= progress.serving,
+            min(patience_ns, _NODE_WAIT_NS),
+            _NODE_WAIT_RATE,
         )
         yield from self._await_calls(
             workers, undone_s, min(_WORKER_WAIT_NS, _REST * self._spare_ns())
@@ -174,15 +176,19 @@ class ApplicationRounds(TakingTurns):
 
     def _await_calls(self, nodes: Collection[str], since_s: float, patience_ns: int) -> Steps:
         """Wait until each of these nodes has sent a request to another node since that time."""
-        pace = self._pace
 
         def have_called() -> bool:
             last_calls_s = self._last_calls_s()
             return all(last_calls_s.get(node, 0) > since_s for node in nodes)
 
-        yield from pace.wait(have_called, min(patience_ns, SECOND_NS // 4))
-        pace.rate_max = _IDLE_RATE
-        yield from pace.wait(have_called, patience_ns)
+        return self._wait_quietly(have_called, patience_ns, _WORKER_WAIT_RATE)
+
+    def _wait_quietly(self, has_come: Callable[[], bool], patience_ns: int, rate: float) -> Steps:
+        """Wait for something. If that takes a while, clients slow down, which saves CPU time."""
+        pace, until_ns = self._pace, self._pace.now_ns + patience_ns
+        yield from pace.wait(has_come, min(patience_ns, SECOND_NS // 4))
+        pace.rate_max = rate
+        yield from pace.wait(has_come, until_ns - pace.now_ns)
         pace.rate_max = math.inf
 
     def _workers(self) -> list[str]:
