@@ -32,10 +32,7 @@ def lines(covered: Covered, files: FileOperations, gaps: list[Gap]) -> Iterator[
         "strategies": ", ".join(f"{name} {n}" for name, n in _by_count(covered.strategies)),
         "faults": _faults(covered) or "none",
         "places": _places(covered, files),
-        "operations": "; ".join(
-            f"{f} {', '.join(f'{counts.get(end, 0)} {word}' for end, word in _OUTCOMES.items())}"
-            for f, counts in covered.operations.items()
-        ),
+        "operations": _operations(covered),
         "expired": "".join(covered.expired),
     }
     yield "covered:"
@@ -98,6 +95,16 @@ def _faults(covered: Covered) -> str:
         return f"{kind} ({by_role})" if by_role else f"{kind} {totals[kind]}"
 
     return ", ".join(told(kind) for kind, _ in _by_count(totals))
+
+
+def _operations(covered: Covered) -> str:
+    parts = [
+        f"{f} {', '.join(f'{counts.get(end, 0)} {word}' for end, word in _OUTCOMES.items())}"
+        for f, counts in covered.operations.items()
+    ]
+    if covered.largest_value_bytes:
+        parts.append(f"the largest value had {counted(covered.largest_value_bytes, 'byte')}")
+    return "; ".join(parts)
 
 
 def _places(covered: Covered, files: FileOperations) -> str:

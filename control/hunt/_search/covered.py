@@ -36,6 +36,8 @@ class Covered(msgspec.Struct, frozen=True):
     """The roles whose long waits have ended in some seed."""
     expired: list[str] = []
     """Notes on data that disappeared while hours passed, and that may rightly have expired."""
+    largest_value_bytes: int = 0
+    """The size of the largest value that the system has acknowledged."""
 
     @classmethod
     def of_run(
@@ -53,6 +55,7 @@ class Covered(msgspec.Struct, frozen=True):
             {role: timer["longest_s"] for role, timer in timers.items()},
             [role for role, timer in timers.items() if timer["was_reached"]],
             [f"{expiry['summary']}; {expiry['hint']}"] if expiry else [],
+            results["checkers"].get("exercise", {}).get("data", {}).get("largest_value_bytes", 0),
         )
 
     def plus(self, other: "Covered") -> "Covered":
@@ -67,6 +70,7 @@ class Covered(msgspec.Struct, frozen=True):
             {role: max(self.timers.get(role, 0), other.timers.get(role, 0)) for role in roles},
             sorted({*self.fired_timers, *other.fired_timers}),
             sorted([*self.expired, *other.expired])[:1],
+            max(self.largest_value_bytes, other.largest_value_bytes),
         )
 
 

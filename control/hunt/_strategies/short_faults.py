@@ -16,6 +16,8 @@ from labrys.control.nemesis.nemesis import _KINDS
 from labrys.control.spec._scenario.timing import APPLICATION
 from labrys.control.systems._roles.stack import Stack
 from labrys.control.systems.role import _without_port
+from labrys.workloads.read_write import READ_WRITE
+from labrys.workloads.register import REGISTER
 
 _Faults = Mapping[str, Mapping[str, Any]]
 
@@ -34,6 +36,7 @@ _RATES: Final = (40.0, 80.0, 25.0)
 _CLIENTS: Final = (6, 8, 4)
 _WITH_THREAD_DELAYS: Final = (False, False, True)
 """Python programs start more slowly on the native kernel, so most seeds do without."""
+_WITH_LARGE_VALUES: Final = (False, True, False)
 _TIME_LIMIT_S: Final = 300.0
 """The rounds end the run long before, unless the system stops answering."""
 _OPERATIONS_MAX: Final = 1500
@@ -47,6 +50,8 @@ _RACE_OPS_PER_KEY: Final = (4, 12, 2)
 _RACE_FAULTS: Final = ("pause", "answers", "kill")
 """A seed for races has the first of these that is allowed. Pauses let requests pile up."""
 
+_ROUTINE_OPTIONS: Final = {"fragment": {"to_clients": False}}
+"""The clients are part of the test, and need not cope with responses that arrive in pieces."""
 _AGE_RATE: Final = 100.0
 _STALLS_S: Final = (35.0, 12.0, 65.0)
 """These outlast the usual timeouts of 5, 10, 30 and 60 s."""
@@ -97,7 +102,24 @@ def routine_kinds(subject: Subject) -> list[str]:
 def routine(seed: Draw) -> Fields:
     """Return a test in which nothing fails: nodes are deployed again, backed up, and so on."""
     kinds = routine_kinds(seed.subject)
-    return _test(seed, {kind: {} for kind in seed.deal("faults", [kinds, *zip(kinds)])})
+    faults = {
+        kind: _ROUTINE_OPTIONS.get(kind, {}) for kind in seed.deal("faults", [kinds, *zip(kinds)])
+    }
+    return _test(seed, faults, {}, _large_values(seed.subject))
+
+
+def routine_workloads(turn: int) -> Mapping[str, int]:
+    """See `Strategy`. Only registers get large values."""
+    return {"append": 30} if turn % 2 else {"read-write": 1000, "register": 300, "append": 30}
+
+
+def _large_values(subject: Subject) -> dict[str, tuple[Any, ...]]:
+    """Return the option for values that exceed common buffers, if the workload can write them."""
+    spec = subject.spec
+    is_free = spec.workload_options.keys().isdisjoint(("texts", "unusual", "level"))
+    is_register = spec.workload in (REGISTER.name, READ_WRITE.name)
+    can_write = is_register and is_free and not subject.scenario.system.allows_stale_reads
+    return {"values": ("large",)} if can_write else {}
 
 
 def time(seed: Draw) -> Fields:
@@ -183,4 +205,5 @@ def _test(
         drawn["rate"] = min(drawn["rate"], _STEADY_RATE_MAX)
     fields = seed.fields(drawn) | seed.faults(faults)
     usual = {"threads_per_key": (fields["concurrency"],), "ops_per_key": (None,), "keys": (2,)}
-    return fields | seed.options({**WORKLOAD_OPTIONS, **usual, **own_options})
+    large = _large_values(subject) if seed.deal("values", _WITH_LARGE_VALUES) else {}
+    return fields | seed.options({**WORKLOAD_OPTIONS, **usual, **large, **own_options})

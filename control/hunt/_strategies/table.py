@@ -77,7 +77,11 @@ RACES: Final = Strategy(
     "races", short_faults.races, lambda subject: True, _NOT_SHORT, short_faults.workloads
 )
 ROUTINE: Final = Strategy(
-    "routine", short_faults.routine, short_faults.routine_kinds, _NOT_SHORT, short_faults.workloads
+    "routine",
+    short_faults.routine,
+    short_faults.routine_kinds,
+    _NOT_SHORT,
+    short_faults.routine_workloads,
 )
 TIME: Final = Strategy(
     "time",

@@ -28,6 +28,7 @@ OTHER = Covered(
     {"file": {"db: write log": 2}, "reply": {"SET": 0}},
     {"pay": {"ok": 1, "fail": 2, "info": 0}},
     {"app": 12.0},
+    largest_value_bytes=9000,
 )
 
 
@@ -42,7 +43,7 @@ def test_the_summary_adds_up_the_seeds():
         "  strategies  races 1, requests 1",
         "  faults      pause (db 4), kill (app 1, db 2)",
         "  places      2 of 3 hit (67%): file 1 of 1, reply 1 of 2; not hit: GET",
-        "  operations  pay 10 ok, 2 failed, 1 unknown",
+        "  operations  pay 10 ok, 2 failed, 1 unknown; the largest value had 9000 bytes",
         "  never       the end of a timer of app that had 880 s left: "
         "pass --faults '{age: {hours: [0.3]}}'",
     ]

@@ -42,14 +42,14 @@ def kinds_of(**fields):
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_only_faults_that_it_survives_are_drawn(nodes, tmp_path):
     system = system_with(tmp_path, "survives_faults = ['kill', 'pause']")
-    assert kinds_of(system=system, nodes=nodes) == {"kill", "pause", "restart", "age"}
+    assert kinds_of(system=system, nodes=nodes) == {"kill", "pause", "restart", "age", "fragment"}
     assert kinds_of(system=system, nodes=nodes, faults=["power"]) == {"power"}
 
 
 @pytest.mark.integration
 def test_each_role_has_to_survive_a_fault(tmp_path):
     members = "survives_faults = ['kill', 'pause']; cache = Role(system=_Cache); app = Role()"
-    assert kinds_of(system=system_with(tmp_path, members)) == {"pause", "age"}
+    assert kinds_of(system=system_with(tmp_path, members)) == {"pause", "age", "fragment"}
 
 
 def test_stale_reads_leave_the_workloads_that_can_be_eventual(tmp_path):

@@ -60,12 +60,17 @@ def test_the_first_three_seeds_interrupt_requests_provoke_races_and_deploy(syste
     assert [name for name, _ in drawn] == ["requests", "races", "routine"]
     assert requests.fault_kinds == ("kill", "pause", "answers")
     assert races.stall_every
-    assert "restart" in routine.fault_kinds
+    assert routine.fault_kinds == ("restart", "fragment")
 
 
 @pytest.mark.parametrize("system", [CARDS, MYDB])
 def test_the_test_of_a_seed_does_not_depend_on_the_first_seed_of_the_hunt(system):
     assert seeds(range(1, 6), system=system, seed=1) == seeds(range(5), system=system, seed=2)
+
+
+def test_a_store_gets_large_values_in_its_third_seed():
+    (spec,) = seeds([2], system=JOURNAL, seed=1)
+    assert spec.workload_options["values"] == "large"
 
 
 def test_a_hunt_without_a_seed_begins_with_a_lap():
