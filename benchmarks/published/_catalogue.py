@@ -21,7 +21,7 @@ class Bug(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Its place in the order in which the bugs were proved."""
     name: str
     program: str
-    category: Literal["storage", "replication", "job queue", "connection pool", "lock"]
+    category: Literal["storage", "replication", "job queue", "connection pool", "lock", "server"]
     broken: str
     fixed: str
     reference: str

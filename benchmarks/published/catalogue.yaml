@@ -80,3 +80,30 @@
   reference: psycopg ticket 370, in the release notes of psycopg_pool 3.1.2
   summary: Once an attempt to grow the pool has timed out, the pool never tries again, even if it is empty.
   system: postgres_pool.py
+- number: 16
+  name: arq-status-not-found
+  program: arq
+  category: job queue
+  broken: 0.24.0
+  fixed: 0.25.0
+  reference: arq pull request 362, in the changelog of 0.25
+  summary: The status of a job is read with three commands, so a job that ends between them is reported as not found.
+  system: arq_jobs.py
+- number: 18
+  name: etcd-snapshot-after-log
+  program: etcd
+  category: replication
+  broken: 3.4.7
+  fixed: 3.4.9
+  reference: etcd issue 10219, in the changelog of 3.4.8
+  summary: A follower logs the commit index of a snapshot before it stores the snapshot, and cannot start after a crash in between.
+  system: etcd_cluster.py
+- number: 20
+  name: zodb-stale-cache
+  program: ZODB
+  category: storage
+  broken: 5.5.1
+  fixed: 5.6.0
+  reference: ZODB issue 290, in the changelog of 5.6.0
+  summary: A transaction that begins during a commit loads old objects and keeps them cached, so later reads are stale.
+  system: zodb_store.py

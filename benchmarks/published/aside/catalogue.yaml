@@ -53,3 +53,21 @@
   reference: persist-queue pull request 61
   summary: A job that was taken but not acknowledged before a crash is never delivered again.
   system: p14.py
+- number: 17
+  name: postgres-serializable-insert
+  program: postgresql
+  category: storage
+  broken: "12.3"
+  fixed: "13.2"
+  reference: Jepsen's analysis of PostgreSQL 12.3; fixed in 12.4, which conda-forge lacks
+  summary: Serializable transactions miss a conflict on a row that was just inserted and updated, and so commit a write skew.
+  system: p17.py
+- number: 19
+  name: waitress-closes-selected
+  program: waitress
+  category: server
+  broken: 2.1.1
+  fixed: 2.1.2
+  reference: the changelog of Waitress 2.1.2
+  summary: A worker thread closes the socket of a client that has left just before the main thread selects on it, which ends the server.
+  system: p19.py
