@@ -45,6 +45,8 @@ class NotRecovered(msgspec.Struct, frozen=True):
     """Damaged nodes that were down too, but were not waited for."""
     has_client_failed: bool = False
     """Whether one of the doubts is that the client failed by itself."""
+    is_deadlock: bool = False
+    """Whether the nodes are healthy, but requests hang in threads that wait for ever."""
 
     @property
     def problems(self) -> str:
@@ -194,6 +196,8 @@ def judge_recovery(
 ) -> CheckResult:
     """Convict a cluster that has not recovered, unless there is a doubt."""
     says = f"{', '.join(stuck.nodes)} did not recover within {stuck.waited_s:.0f} s after the heal"
+    if stuck.is_deadlock:
+        says = f"requests hang on {', '.join(stuck.nodes)}"
     logs = stuck.logs.replace("\n  ", "\n")
     left = (
         f"a {event.kind} fault was not undone"
@@ -216,11 +220,18 @@ def judge_recovery(
             cause=Cause.UNCHECKED_RESPONSES if stuck.has_client_failed else Cause.EXCUSED,
         )
     but = " except a membership change that the cluster refuses" * bool(_in_force(faults))
-    finding = Finding(
-        f"No recovery: {says}: {stuck.problems}.\nThe cluster was healthy at first, every fault "
-        f"is undone{but}, the network works, and the machines were not overloaded.{logs}",
-        data={"anomaly": kinds.NOT_RECOVERED, "nodes": list(stuck.nodes)},
-    )
+    facts: dict[str, Any] = {"anomaly": kinds.NOT_RECOVERED, "nodes": list(stuck.nodes)}
+    if stuck.is_deadlock:
+        message = (
+            f"Deadlock on {stuck.problems}.\nThese waits have no deadline, and no fault is active."
+        )
+        facts["is_deadlock"] = True
+    else:
+        message = (
+            f"No recovery: {says}: {stuck.problems}.\nThe cluster was healthy at first, every "
+            f"fault is undone{but}, the network works, and the machines were not overloaded.{logs}"
+        )
+    finding = Finding(message, data=facts)
     finding = with_notes(finding, notes)
     return CheckResult(Verdict.INVALID, says, hint=_NEEDS_LONGER, findings=(finding,), data=data)
 

@@ -1,15 +1,18 @@
 """Adds the final reads and writes to the history of a test that chose its own operations."""
 
 import threading
+from collections.abc import Callable
 from functools import partial
 
 from msgspec.structs import replace
 
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.after_heal import AfterHeal
+from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
 from labrys.control.run import lifecycle
 from labrys.control.run._deployment.clients import Clients, interpreter_for
+from labrys.control.run._deployment.deadlock import Observed, find_deadlock
 from labrys.control.run._deployment.final_reads import FinalReads
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
@@ -29,7 +32,34 @@ def read_at_last(
         process = op.process + first_process if isinstance(op.process, int) else op.process
         return replace(history.record(replace(op, process=process)), process=op.process)
 
-    interpreter = interpreter_for(
+    reads = FinalReads(
+        scenario,
+        run,
+        _interpreter(scenario, nodes, clients, record),
+        recorded=run.read_history,
+        clock_ns=nodes.clock_ns,
+        is_scripted=True,
+    )
+    # The test may never have asked a follower, so the reads move on from nodes that refuse them.
+    rng = stream(scenario.spec.seed or 0, "router")
+    router = Router(scenario.client_nodes, scenario.workload, rng)
+    return reads.read(lifecycle.FINAL_TIMEOUT_S, router=router)
+
+
+def deadlocked(
+    scenario: Scenario, run: RunDirectory, nodes: Nodes, clients: Clients
+) -> dict[str, str]:
+    """Return what is wrong with each node on which a final operation has met a deadlock."""
+    interpreter = partial(_interpreter, scenario, nodes, clients)
+    return find_deadlock(
+        scenario, run.read_history(), Observed(nodes._waiters, interpreter, nodes.sleep)
+    )
+
+
+def _interpreter(
+    scenario: Scenario, nodes: Nodes, clients: Clients, record: Callable[[Op], Op]
+) -> Interpreter:
+    return interpreter_for(
         scenario,
         partial(clients.at, margin_s=lifecycle.CLIENT_MARGIN_S),
         lifecycle.CLIENT_MARGIN_S,
@@ -40,15 +70,3 @@ def read_at_last(
         nemesis=lambda op: op,
         stop=threading.Event(),
     )
-    reads = FinalReads(
-        scenario,
-        run,
-        interpreter,
-        recorded=run.read_history,
-        clock_ns=nodes.clock_ns,
-        is_scripted=True,
-    )
-    # The test may never have asked a follower, so the reads move on from nodes that refuse them.
-    rng = stream(scenario.spec.seed or 0, "router")
-    router = Router(scenario.client_nodes, scenario.workload, rng)
-    return reads.read(lifecycle.FINAL_TIMEOUT_S, router=router)

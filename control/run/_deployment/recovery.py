@@ -112,7 +112,14 @@ class Recovery:
             raise refusal
         return is_well
 
-    def has_failed(self, nodes: Mapping[str, str], *, logs: str = "", doubt: str = "") -> None:
+    def has_failed(
+        self,
+        nodes: Mapping[str, str],
+        *,
+        logs: str = "",
+        doubt: str = "",
+        is_deadlock: bool = False,
+    ) -> None:
         """Note what is wrong with these nodes, and whether the machines may be the cause.
 
         `doubt` says how the client failed by itself, if it did.
@@ -131,6 +138,7 @@ class Recovery:
             waits,
             lost=tuple(sorted(self._system.lost)),
             has_client_failed=bool(doubt),
+            is_deadlock=is_deadlock,
         )
 
     def _start_dead(self, timeout_s: float) -> None:

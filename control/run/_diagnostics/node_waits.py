@@ -3,8 +3,10 @@
 Its text is run on a node, so it uses only the standard library. It only reads /proc.
 
     python3 - PID NAME=ADDRESS...
+    python3 - PID --blocked
 
-PID 0 stands for all processes of a container.
+PID 0 stands for all processes of a container. With `--blocked`, it prints only the id and the place
+of each thread that waits on a futex without a time limit.
 """
 
 import os
@@ -19,6 +21,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+BLOCKED = "--blocked"
 _NO_PORT = "it listens on no port"
 LISTENS, OPEN, CONNECTS, PEER_CLOSED, CLOSES = (
     "listens",
@@ -48,6 +51,8 @@ _CALLS = {  # what a thread does: the numbers of the system calls on x86_64, and
     "waits for a child": ((61, 247), (260, 95)),
     "waits for a signal": ((34, 128, 130), (137, 133)),
 }
+_FUTEX = {"x86_64": 202, "aarch64": 98}
+_PAGE_BYTES = 4096
 _WAIT_CHANNELS = {  # the same by the function of the kernel, which needs fewer rights
     "futex": "waits for a lock or a condition",
     "nanosleep": "sleeps",
@@ -256,6 +261,20 @@ def lines(first: int, nodes: Mapping[str, str]) -> Iterator[str]:
     yield from socket_lines([*own, *(each for each in queued if each.port in ports)])
 
 
+def blocked(first: int) -> Iterator[str]:
+    """Yield a line for each such thread. The depth of its stack stands for its callers."""
+    for pid in _pids(first):
+        for task in sorted(Path(f"/proc/{pid}").glob("task/*"))[:_THREADS_MAX]:
+            words = _text(task / "syscall").split()
+            if len(words) == 9 and int(words[0]) == _FUTEX.get(platform.machine()):
+                limit, stack, code = (int(words[at], 0) for at in (4, 7, 8))
+                if not limit:
+                    yield f"{task.name} {code:#x} (stack offset {stack % _PAGE_BYTES:#x})"
+
+
 if __name__ == "__main__":
     _nodes = {address: name for name, _, address in (word.partition("=") for word in sys.argv[2:])}
-    print(*lines(int(sys.argv[1]), _nodes), sep="\n")
+    for _line in (
+        blocked(int(sys.argv[1])) if BLOCKED in sys.argv else lines(int(sys.argv[1]), _nodes)
+    ):
+        print(_line)

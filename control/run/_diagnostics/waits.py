@@ -15,7 +15,7 @@ from labrys.control.systems.own_file import in_words
 from labrys.control.systems.process_system import ProcessSystem
 
 if TYPE_CHECKING:
-    from labrys.control.store._files.inspection import Thread
+    from labrys.control.store._files.inspection import Frame, Thread
 
 _WITHIN_S: Final = 10.0
 _LINES_MAX: Final = 100
@@ -23,6 +23,8 @@ _CHARS_MAX: Final = 400
 _CALLS_MAX: Final = 3
 _NUMBERED: Final = re.compile(r"^\w+[- ]\d+ \((.+)\)$")
 """The name of a thread with its number; many of them are alike without."""
+_TIME_LEFT: Final = re.compile(r", for at most [\d.]+ s more$")
+"""It would keep threads apart that are otherwise alike."""
 
 
 def waits_of(
@@ -49,17 +51,22 @@ def waits_of(
 
 
 def _of_real(system: ProcessSystem, node: str) -> list[str]:
+    names = (f"{each}={address}" for address, each in rule_addresses(system.env).items())
+    return run_node_waits(system, node, *names)
+
+
+def run_node_waits(system: ProcessSystem, node: str, *words: str) -> list[str]:
+    """Return what `node_waits` prints on a real node, given these words after the process id."""
     env = system.env
-    names = [f"{each}={address}" for address, each in rule_addresses(env).items()]
     if supervisor_of(env, system.process_name).origin is not Origin.INSTALLED:
         from labrys.control.environments.docker._containers.inside import run_among
 
-        argv = [env.python(node), "-I", "-S", "-c", source_of(node_waits), "0", *names]
+        argv = [env.python(node), "-I", "-S", "-c", source_of(node_waits), "0", *words]
         return run_among(env, node, argv, _WITHIN_S).splitlines()
     if (pid := system.pid(node)) is None:
         return []
     what = "looking at its threads"
-    said = run_module(env, node, node_waits, pid, *names, what=what, timeout_s=_WITHIN_S)
+    said = run_module(env, node, node_waits, pid, *words, what=what, timeout_s=_WITHIN_S)
     return said.splitlines()
 
 
@@ -75,13 +82,18 @@ def _of_simulated(system: ProcessSystem, node: str) -> Iterator[str]:
     yield from seen.connections or [f"no socket: {node_waits._NO_PORT}"]
 
 
-def _doing(thread: "Thread") -> str:
-    """Return what a thread waits for, and its innermost calls in the program itself."""
+def own_calls(thread: "Thread") -> list["Frame"]:
+    """Return a thread's calls in the program itself, or else in its libraries."""
     owners = [owner_of(each.file if each.line else "", each.function) for each in thread.frames]
     best = min(owners, default=Owner.PROGRAM)
+    return [frame for frame, owner in zip(thread.frames, owners, strict=True) if owner is best]
+
+
+def _doing(thread: "Thread") -> str:
+    """Return what a thread waits for, and its innermost calls in the program itself."""
     calls = [
         f"{frame.place} in {frame.function}" if frame.line else frame.function or frame.place
-        for frame, owner in zip(thread.frames, owners, strict=True)
-        if owner is best
+        for frame in own_calls(thread)[:_CALLS_MAX]
     ]
-    return f"{thread.doing}; at {' < '.join(calls[:_CALLS_MAX])}" if calls else thread.doing
+    doing = _TIME_LEFT.sub(", with a time limit", thread.doing)
+    return f"{doing}; at {' < '.join(calls)}" if calls else doing

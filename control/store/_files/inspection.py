@@ -1,6 +1,7 @@
 """What a simulated node is doing at one moment: its threads, and its connections."""
 
 from collections.abc import Iterator, Sequence
+from enum import StrEnum
 from itertools import groupby
 from typing import Final
 
@@ -28,6 +29,17 @@ class Frame(msgspec.Struct, frozen=True, omit_defaults=True):
         return f"{self.file}:{self.line}" if self.line else self.file
 
 
+class Wait(StrEnum):
+    """What can end the wait of a thread."""
+
+    OTHER = "other"
+    """Input, or something that is not known."""
+    ENDS_BY_ITSELF = "ends-by-itself"
+    """The thread is ready to run, or its wait has a deadline."""
+    FOR_THREAD = "for-thread"
+    """Only another thread can end it, through a lock, a condition or the like."""
+
+
 class Thread(msgspec.Struct, frozen=True, omit_defaults=True):
     """A thread, a goroutine, or a task of asyncio."""
 
@@ -36,6 +48,7 @@ class Thread(msgspec.Struct, frozen=True, omit_defaults=True):
     """What it waits for, in words that continue its name."""
     frames: tuple[Frame, ...] = ()
     """The innermost first."""
+    wait: Wait = Wait.OTHER
 
 
 class Inspection(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -10,12 +10,14 @@ from contextlib import closing, suppress
 from itertools import groupby, takewhile
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from labrys.control.sim._native.stacks import cpython, symbols, unwind
 from labrys.control.sim._native.stacks.go import Go
 from labrys.control.sim._native.stacks.memory import Memory, Unreadable
 from labrys.control.sim._native.stacks.symbols import Call
 from labrys.control.sim._native.stacks.unwind import FP, PC, SP, Registers
-from labrys.control.store._files.inspection import Frame, Thread
+from labrys.control.store._files.inspection import Frame, Thread, Wait
 
 _READY, _WAITS, _WAITS_FOR_LABRYS, _STALLED, _DELAYED = range(5)
 _NUMBERS: Final = (*range(8, 16), 5, 4, FP, 3, 1, 0, 2, SP, PC)
@@ -24,6 +26,7 @@ _VDSO: Final = range(0x700000000000 - 4096, 0x700000000000)
 """See `base.h`."""
 _DEPTH_MAX: Final = 64
 _IS_READY: Final = "is ready to run"
+_BLOCKING_CALLS: Final = ("futex", "flock", "fcntl")
 _RUNTIME: Final = ("runtime.", "internal/runtime/")
 """Functions of Go that its own tracebacks leave out too."""
 
@@ -56,12 +59,14 @@ class Told(NamedTuple):
 def threads_of(told: Sequence[Told], more: Callable[[int, int], str]) -> Iterator[Thread]:
     """Yield the threads; `more` has the words for the link and the end of a wait."""
     for pid, together in groupby(sorted(told, key=_order), key=lambda each: each.pid):
-        bare = {each: Thread(_name(each), _doing(each, more)) for each in together}
+        bare = {
+            each: Thread(_name(each), _doing(each, more), wait=_wait(each)) for each in together
+        }
         try:
             memory = Memory(pid)
         except OSError as error:
             why = (Frame(f"no stack: /proc/{pid}/mem: {error.strerror}"),)
-            yield from (Thread(each.name, each.doing, why) for each in bare.values())
+            yield from (replace(each, frames=why) for each in bare.values())
         else:
             with closing(memory):
                 yield from _with_stacks(memory, bare)
@@ -105,7 +110,7 @@ def _with_stacks(memory: Memory, bare: dict[Told, Thread]) -> list[Thread]:
         for each in stack:
             yield from names[each] if isinstance(each, Call) else [each]
 
-    return [Thread(each.name, each.doing, (*named(stack),)) for each, stack in stacks.items()]
+    return [replace(each, frames=(*named(stack),)) for each, stack in stacks.items()]
 
 
 def _goroutines(
@@ -117,14 +122,29 @@ def _goroutines(
         stack = _stack_of(memory, each.registers if host is None else host.registers, go)
         inner = [*takewhile(lambda frame: not _is_no_runtime(frame), stack)]
         if host is not None:
-            doing = threads.pop(host).doing
+            of_host = threads.pop(host)
+            doing, wait = of_host.doing, of_host.wait
         elif each.is_ready or not inner:
-            doing = _IS_READY if each.is_ready else "is running"
+            doing, wait = _IS_READY if each.is_ready else "is running", Wait.ENDS_BY_ITSELF
         else:
             assert isinstance(inner[-1], Frame)
-            doing = f"waits in {inner[-1].function}"
+            doing, wait = f"waits in {inner[-1].function}", _wait_of_goroutine(stack)
         if own := [*filter(_is_no_runtime, stack)]:
-            yield Thread(f"goroutine {each.id}", doing), own
+            yield Thread(f"goroutine {each.id}", doing, wait=wait), own
+
+
+def _wait_of_goroutine(stack: _Stack) -> Wait:
+    """A `select` or a receive may be waiting for a timer, which cannot be seen here."""
+    functions = {frame.function for frame in stack if isinstance(frame, Frame)}
+    if "time.Sleep" in functions:
+        return Wait.ENDS_BY_ITSELF
+    return Wait.OTHER if "runtime.netpollblock" in functions else Wait.FOR_THREAD
+
+
+def _wait(told: Told) -> Wait:
+    if told.state != _WAITS or told.until_ns:
+        return Wait.ENDS_BY_ITSELF
+    return Wait.FOR_THREAD if told.call in _BLOCKING_CALLS else Wait.OTHER
 
 
 def _is_no_runtime(frame: Frame | Call) -> bool:

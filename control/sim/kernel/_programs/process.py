@@ -234,7 +234,9 @@ class GuestProcess(ABC):
             return []
         home = f"{self._machine.inside}/"
         return [
-            Thread(each.name, each.doing.replace(home, ""), _shortened(each.frames, home))
+            Thread(
+                each.name, each.doing.replace(home, ""), _shortened(each.frames, home), each.wait
+            )
             for each in self._ask_for_threads()
         ]
 
