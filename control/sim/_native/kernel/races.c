@@ -25,6 +25,8 @@
 
 #define DELAY_MAX_NS (32 * MS)
 #define DELAY_HALVINGS 7
+/* A gathering is always long, because the pairs in it grow with the square of its length. */
+#define GATHERING_ODDS 3
 /* Longer than the 5 ms after which a Python thread demands the GIL. */
 #define EXCLUSIVE_DELAY_NS (12 * MS)
 
@@ -33,6 +35,7 @@
 #define CHANCE_BITS 32
 
 #define LOCKSTEP_POINTS 2000
+#define LAGGING_ODDS 3
 #define LAG_STEPS_MAX 8
 /* How long a thread in lockstep waits for a node in which some other thread is always ready. */
 #define STEP_MAX_NS (100 * US)
@@ -44,9 +47,11 @@ typedef struct Point {
     u32 visits;
     u32 gathered; /* how many threads have joined the first one */
     long gathers_until_ns;
+    long last_step; /* in which a thread in lockstep has reached it */
 } Point;
 
 static Point points[POINTS_MAX];
+static long step_count;
 static long spent_ns; /* on delays, or forfeited because the credit was at its limit */
 
 static bool is_chosen(Point *point, PointKind kind) {
@@ -74,10 +79,11 @@ bool plan_delay(u64 number, PointKind kind) {
         return plan(GATHERS, point->gathers_until_ns, point);
     }
     if (is_chosen(point, kind)) {
-        long delay_ns = others_can_run ? DELAY_MAX_NS >> draw(FOR_SCHEDULE) % DELAY_HALVINGS
-                                       : EXCLUSIVE_DELAY_NS;
+        bool gathers = others_can_run && draw(FOR_SCHEDULE) % GATHERING_ODDS == 0;
+        long halvings = gathers ? 0 : draw(FOR_SCHEDULE) % DELAY_HALVINGS;
+        long delay_ns = others_can_run ? DELAY_MAX_NS >> halvings : EXCLUSIVE_DELAY_NS;
         spent_ns += delay_ns;
-        if (!others_can_run || draw(FOR_SCHEDULE) % 2) {
+        if (!gathers) {
             return plan(SLEEPS, now_ns + delay_ns, NULL);
         }
         point->gathered = 0;
@@ -86,7 +92,9 @@ bool plan_delay(u64 number, PointKind kind) {
     }
     if (others_can_run && current->race.steps_left) {
         current->race.steps_left--;
-        return plan(STEPS, now_ns + STEP_MAX_NS, NULL);
+        bool is_ahead = step_count - point->last_step > LAG_STEPS_MAX;
+        point->last_step = step_count;
+        return plan(STEPS, now_ns + STEP_MAX_NS, is_ahead ? point : NULL);
     }
     return false;
 }
@@ -98,21 +106,38 @@ void plan_rest(void) {
     current->race.busy_points = 0;
 }
 
-/* Half of the threads lag a little, since some races need one thread to be ahead. */
+static void await_next_step(void) {
+    suspend(NULL, NULL, now_ns + STEP_MAX_NS, false);
+}
+
+/* Some races need one thread to be ahead, so in some groups each lags a little. */
 static void begin_lockstep(void) {
     current->race.steps_left = LOCKSTEP_POINTS;
     current->race.delay = STEPS;
-    long lag = draw(FOR_SCHEDULE) % 2 ? draw(FOR_SCHEDULE) % LAG_STEPS_MAX : 0;
+    current->race.keeps_together = mix(0, current->race.until_ns) % LAGGING_ODDS; /* by group */
+    long lag = current->race.keeps_together ? 0 : draw(FOR_SCHEDULE) % LAG_STEPS_MAX;
     for (long step = 0; step <= lag; step++) {
-        suspend(NULL, NULL, now_ns + STEP_MAX_NS, false);
+        await_next_step();
+    }
+}
+
+/* A lock lets the threads pass one after the other, so the first one waits for the next. */
+static void await_follower(Point *point, u32 visits) {
+    for (int step = 0; step < LAG_STEPS_MAX && point->visits == visits; step++) {
+        point->last_step = step_count;
+        await_next_step();
     }
 }
 
 void serve_delay(void) {
+    Point *point = current->race.point;
+    u32 visits = point ? point->visits : 0;
     current->race.delay = current->race.planned;
     suspend(NULL, NULL, current->race.until_ns, false);
-    if (current->race.delay == GATHERS && current->race.point->gathered) {
+    if (current->race.delay == GATHERS && point->gathered) {
         begin_lockstep();
+    } else if (current->race.delay == STEPS && point && current->race.keeps_together) {
+        await_follower(point, visits);
     }
     current->race.planned = current->race.delay = NOT_DELAYED;
 }
@@ -171,5 +196,6 @@ bool begin_next_step(void) {
             has_any = true;
         }
     }
+    step_count += has_any;
     return has_any;
 }

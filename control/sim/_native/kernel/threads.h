@@ -115,12 +115,13 @@ typedef struct Thread {
         DelayKind planned;
         DelayKind delay;
         long until_ns;
-        struct Point *point; /* at which it gathers */
+        struct Point *point; /* at which it gathers, or is ahead of the others */
         int steps_left;      /* in lockstep */
         int busy_points;     /* since its last call or rest */
         u64 python_state;    /* the id of its thread state once it is traced; otherwise 0 */
         u64 python_event;    /* the last one */
         long untraced_calls;
+        bool keeps_together; /* in lockstep */
         bool was_in_own_code;
     } race;
 
