@@ -84,9 +84,10 @@ def _of_simulated(system: ProcessSystem, node: str) -> Iterator[str]:
 
 def own_calls(thread: "Thread") -> list["Frame"]:
     """Return a thread's calls in the program itself, or else in its libraries."""
-    owners = [owner_of(each.file if each.line else "", each.function) for each in thread.frames]
+    frames = [each for each in thread.frames if not each.is_library] or thread.frames
+    owners = [owner_of(each.file if each.line else "", each.function) for each in frames]
     best = min(owners, default=Owner.PROGRAM)
-    return [frame for frame, owner in zip(thread.frames, owners, strict=True) if owner is best]
+    return [frame for frame, owner in zip(frames, owners, strict=True) if owner is best]
 
 
 def _doing(thread: "Thread") -> str:
