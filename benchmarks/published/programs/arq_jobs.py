@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import ClassVar
 
-from library import Jobs, Library, RedisServer
+from library import Jobs, Library, RedisServer, faults_except
 
 from labrys.system import Access, Role, invariant
 
@@ -24,15 +24,8 @@ class Arq(Library):
     )
     option_defaults: ClassVar = {"version": "0.25.0"}
     # An arq worker exits when it loses its connection, and relies on being restarted.
-    survives_faults = (
-        "pause",
-        "freeze",
-        "slow-cpu",
-        "partition",
-        "flap",
-        "delay",
-        "loss",
-        "answers",
+    survives_faults = faults_except(
+        "kill", "restart", "restart-storm", "oom", "reset", "power", "disk", "corrupt"
     )
 
     def command(self, node: str) -> list[str]:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar
 
+from labrys.control.nemesis.nemesis import PACKAGES
 from labrys.system import (
     JsonClient,
     PackagedSystem,
@@ -16,6 +17,11 @@ from labrys.system import (
 )
 
 HERE = Path(__file__).parent
+
+
+def faults_except(*kinds: str) -> list[str]:
+    """Return a value for `survives_faults` that every version of labrys accepts."""
+    return [kind for kind in PACKAGES if kind not in kinds]
 
 
 class Library(ProcessSystem):

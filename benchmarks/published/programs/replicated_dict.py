@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import ClassVar
 
-from library import Library, Store
+from library import Library, Store, faults_except
 
 from labrys.system import Access
 
@@ -14,10 +14,7 @@ class ReplicatedDict(Library):
     option_defaults: ClassVar = {"version": "0.3.16"}
     offers = frozenset({"get", "put", "append"})
     # PySyncObj never flushes its journal, so it is not meant for power failures or failing disks.
-    survives_faults = (
-        *("kill", "restart-storm", "pause", "freeze", "slow-cpu", "clock"),
-        *("partition", "flap", "delay", "loss", "bandwidth", "reset", "answers"),
-    )
+    survives_faults = faults_except("power", "disk", "corrupt")
 
     def command(self, node: str) -> list[str]:
         others = [self.address(other) for other in self.nodes if other != node]

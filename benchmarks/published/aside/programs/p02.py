@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import ClassVar
 
-from library import Library, Store
+from library import Library, Store, faults_except
 
 from labrys.system import Access
 
@@ -15,7 +15,7 @@ class SqliteDictStore(Library):
     offers = frozenset({"get", "put"})
     only_nodes = 1
     # sqlitedict turns off SQLite's flushes, so it is not meant for power failures.
-    survives_faults = ("kill", "restart-storm", "pause", "clock", "slow-cpu", "answers")
+    survives_faults = faults_except("power", "disk", "corrupt")
 
     def command(self, node: str) -> list[str]:
         return self.service(node, self.data_dir(node))

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import ClassVar
 
-from library import Library, Store
+from library import Library, Store, faults_except
 
 from labrys.system import Access
 
@@ -16,7 +16,7 @@ class PickleStore(Library):
     offers = frozenset({"get", "put"})
     only_nodes = 1
     # pickleDB never flushes its file, so it is not meant for power failures or failing disks.
-    survives_faults = ("kill", "restart-storm", "pause", "freeze", "slow-cpu", "clock", "answers")
+    survives_faults = faults_except("power", "disk", "corrupt")
 
     def command(self, node: str) -> list[str]:
         return self.service(node, self.data_dir(node))
