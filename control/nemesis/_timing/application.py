@@ -120,7 +120,7 @@ class ApplicationRounds(TakingTurns):
             yield from pace.sleep(round(self._between(_DELAY_S) * SECOND_NS))
         yield from pace.strike(package, plan)
         pace.burst, began_ns = 0, pace.now_ns
-        if pace.progress.clients >= OVERLOAD_CLIENTS and not isinstance(package, CrashFault):
+        if pace.progress.clients >= OVERLOAD_CLIENTS:
             pace.is_overloading = True
         else:
             pace.rate_max = _OPERATIONS_MAX * SECOND_NS / max(hold_ns, 1)
