@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from labrys.control.disks import fuse
 from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Draw, Fields
-from labrys.control.hunt._strategies.subject import AGE, ROUTINE, Subject
+from labrys.control.hunt._strategies.subject import AGE, ROUTINE, Has, Subject
 from labrys.control.nemesis._timing.application import OVERLOAD_CLIENTS
 from labrys.control.nemesis.nemesis import _KINDS
 from labrys.control.spec._scenario.timing import APPLICATION
@@ -82,7 +82,8 @@ def races(seed: Draw) -> Fields:
     kinds = [kind for kind in (*_RACE_FAULTS, *allowed) if kind in allowed][:1]
     clients = seed.clients(seed.deal("clients", _RACE_CLIENTS))
     ops_per_key = seed.deal("new keys", _RACE_OPS_PER_KEY)
-    own = {"rate": _RACE_RATE, "concurrency": clients, "fault_rounds": _RACE_ROUNDS}
+    own = {"rate": _RACE_RATE, "concurrency": clients}
+    own["fault_rounds"] = _rounds(seed.subject, _RACE_ROUNDS)
     fields = _test(
         seed,
         {kind: {} for kind in kinds},
@@ -178,6 +179,11 @@ def _dependencies(subject: Subject) -> list[str]:
     return ["one", "majority"] if subject.nodes > 1 else ["all"]
 
 
+def _rounds(subject: Subject, usual: int) -> int:
+    """Return fewer rounds for a cluster, whose messages make every round more expensive."""
+    return (usual + 1) // 2 if Has.STEPS in subject.has and not subject.spec.roles else usual
+
+
 def _test(
     seed: Draw,
     faults: _Faults,
@@ -192,7 +198,7 @@ def _test(
         "nodes": subject.nodes,
         "rate": seed.deal("rate", _RATES),
         "concurrency": seed.clients(seed.deal("clients", _CLIENTS)),
-        "fault_rounds": min(max(rounds, _ROUNDS_MIN), _ROUNDS_MAX),
+        "fault_rounds": _rounds(subject, min(max(rounds, _ROUNDS_MIN), _ROUNDS_MAX)),
         "time_limit": _TIME_LIMIT_S,
         "follow_leader": subject.scenario.system.followers_refuse,
         **(seed.racing_threads() if seed.deal("delays", _WITH_THREAD_DELAYS) else {}),

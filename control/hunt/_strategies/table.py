@@ -120,9 +120,9 @@ STEADY: Final = Strategy(
 
 _QUICK: Final = Has.QUICK_ANSWERS
 TABLE: Final = (
-    Row(MOVES, 0.0, 0.45, _QUICK | Has.STEPS),
+    Row(MOVES, 0.0, 0.33, _QUICK | Has.STEPS),
     Row(ROUNDS, 0.5, 2.0, _QUICK | Has.PEERS, unless=Has.STEPS),
-    Row(REQUESTS, 0.8, 3.5, _QUICK, unless=Has.AIMS),
+    Row(REQUESTS, 0.8, 3.5, _QUICK, unless=Has.AIMS | Has.STEPS),
     Row(RACES, 1.5, 5.0, _QUICK, unless=Has.AIMS),
     Row(ROUTINE, 1.9, 8.0, _QUICK, unless=Has.AIMS),
     Row(MAINTENANCE, 2.0, 3.0, Has.SINGLE_DISK),
@@ -130,12 +130,13 @@ TABLE: Final = (
     Row(MOVES, 3.0, 5.0, _QUICK | Has.SIMULATOR | Has.PEERS, unless=Has.STEPS),
     Row(TIME, 3.2, 14.0, _QUICK, unless=Has.AIMS),
     Row(OVERLOAD, 3.6, 10.0, _QUICK, unless=Has.AIMS),
-    Row(ROUNDS, 2.9, 4.0, _QUICK | Has.STEPS),
+    Row(ROUNDS, 2.5, 4.0, _QUICK | Has.STEPS),
+    Row(REQUESTS, 4.2, 4.0, _QUICK | Has.STEPS, unless=Has.AIMS),
     Row(DISK_ERRORS, 5.2, 10.0, _QUICK | Has.DISK, unless=Has.AIMS),
     Row(ROUNDS, 9.0, 9.0, _QUICK, unless=Has.PEERS),
-    Row(MAINTENANCE, 9.5, 14.0, Has.WATCHED_DISK, unless=Has.SINGLE_DISK),
+    Row(MAINTENANCE, 7.5, 12.0, Has.WATCHED_DISK, unless=Has.SINGLE_DISK),
     Row(STEADY, 10.0, 8.0),
-    Row(STEADY, 1.0, 1.4, Has.AIMS),
+    Row(STEADY, 0.9, 1.2, Has.AIMS),
 )
 
 
