@@ -59,6 +59,8 @@ _STALLING: Final = ("pause", "partition", "answers")
 _RESTARTING: Final = ("kill", "restart")
 _RESTARTS: Final = 7
 _STALLED_OPERATIONS: Final = 200
+_OUTAGES_S: Final = (900.0, 130.0)
+"""Clients of a dependency commonly stop reconnecting after one to ten minutes."""
 
 
 def workloads(turn: int) -> Mapping[str, int]:
@@ -166,17 +168,38 @@ def overload(seed: Draw) -> Fields:
     return _test(seed, faults, own, {"threads_per_key": (4,)})
 
 
+def can_have_outage(subject: Subject) -> bool:
+    """Whether a role that others connect to can be taken down."""
+    return bool(_called_roles(subject)) and "kill" in overload_kinds(subject)
+
+
+def outage(seed: Draw) -> Fields:
+    """Return a test in which a dependency is down for so long that retries may run out."""
+    target = seed.deal("dependency", _called_roles(seed.subject))
+    hold_s = seed.deal("outage", _OUTAGES_S)
+    own = {"fault_rounds": 1, "time_limit": 3 * hold_s, "rate": _RATES[0]}
+    return _test(seed, {"kill": {"targets": [target], "hold_s": hold_s}}, own)
+
+
 def _among(kinds: Sequence[str], allowed: Collection[str]) -> list[str]:
     return [kind for kind in kinds if kind in allowed]
 
 
 def _dependencies(subject: Subject) -> list[str]:
-    """Return the targets that other roles connect to, or else those of the whole system."""
+    """Return the roles that other roles connect to, or else targets among the serving nodes."""
     system = subject.scenario.system
     if issubclass(system, Stack):
-        silent = {system.serving, *_without_port(system.roles)}
-        return [role for role in system.roles if role not in silent] or [system.serving]
+        return _called_roles(subject) or [system.serving]
     return ["one", "majority"] if subject.nodes > 1 else ["all"]
+
+
+def _called_roles(subject: Subject) -> list[str]:
+    """Return the roles that have a port, but do not serve the clients."""
+    system = subject.scenario.system
+    if not issubclass(system, Stack):
+        return []
+    others = {system.serving, *_without_port(system.roles)}
+    return [role for role in system.roles if role not in others]
 
 
 def _rounds(subject: Subject, usual: int) -> int:

@@ -97,6 +97,13 @@ OVERLOAD: Final = Strategy(
     (*_NOT_SHORT, "availability", "time_limit"),
     short_faults.overload_workloads,
 )
+OUTAGE: Final = Strategy(
+    "outage",
+    short_faults.outage,
+    short_faults.can_have_outage,
+    (*_NOT_SHORT, "availability", "progress_within", "time_limit", "fault_rounds"),
+    short_faults.overload_workloads,
+)
 DISK_ERRORS: Final = Strategy(
     "disk errors",
     short_faults.disk_errors,
@@ -132,6 +139,7 @@ TABLE: Final = (
     Row(OVERLOAD, 3.6, 10.0, _QUICK, unless=Has.AIMS),
     Row(ROUNDS, 2.5, 4.0, _QUICK | Has.STEPS),
     Row(REQUESTS, 4.2, 4.0, _QUICK | Has.STEPS, unless=Has.AIMS),
+    Row(OUTAGE, 4.6, 20.0, _QUICK | Has.SIMULATOR),
     Row(DISK_ERRORS, 5.2, 10.0, _QUICK | Has.DISK, unless=Has.AIMS),
     Row(ROUNDS, 9.0, 9.0, _QUICK, unless=Has.PEERS),
     Row(MAINTENANCE, 7.5, 12.0, Has.WATCHED_DISK, unless=Has.SINGLE_DISK),

@@ -130,7 +130,7 @@ class ApplicationRounds(TakingTurns):
         pace.rate_max, pace.is_overloading = math.inf, False
         yield from pace.undo([package])
         yield from self._crash_after_disk_errors(package)
-        yield from self._recover(workers)
+        yield from self._recover(workers, hold_ns)
         if self._timetable.rounds is None:
             yield from pace.sleep(_REST * min(pace.now_ns - began_ns, self._spare_ns()))
 
@@ -157,22 +157,27 @@ class ApplicationRounds(TakingTurns):
         yield from pace.wait(lambda: not (pace.burst or pace.progress.in_flight), _BURST_WAIT_NS)
         pace.has_only_bursts = False
 
-    def _recover(self, workers: Collection[str]) -> Steps:
-        """Wait until every node answers that has answered before, and the workers work again."""
+    def _recover(self, workers: Collection[str], outage_ns: int) -> Steps:
+        """Wait until every node answers that has answered before, and the workers work again.
+
+        A program that doubles the pause between its retries may need as long as the outage lasted.
+        """
         pace, progress, owed = self._pace, self._pace.progress, self._rng.choice(_ANSWERS)
         undone_s = pace.now_ns / SECOND_NS
         patience_ns = min(pace.long_wait_ns, _REST * self._spare_ns())
         if self._timetable.rounds is None:  # the rest follows
             owed = 1
         yield from pace.wait(lambda: progress.answers.total() >= owed, patience_ns)
+        if outage_ns > patience_ns and self._timetable.rounds is not None:
+            rate = _OPERATIONS_MAX * SECOND_NS / outage_ns
+            yield from self._wait_quietly(lambda: bool(progress.answers), outage_ns, rate)
         yield from self._wait_quietly(
             lambda: progress.answers.keys() >= progress.serving,
             min(patience_ns, _NODE_WAIT_NS),
             _NODE_WAIT_RATE,
         )
-        yield from self._await_calls(
-            workers, undone_s, min(_WORKER_WAIT_NS, _REST * self._spare_ns())
-        )
+        patience_ns = min(max(_WORKER_WAIT_NS, outage_ns), _REST * self._spare_ns())
+        yield from self._await_calls(workers, undone_s, patience_ns)
 
     def _await_calls(self, nodes: Collection[str], since_s: float, patience_ns: int) -> Steps:
         """Wait until each of these nodes has sent a request to another node since that time."""
@@ -181,7 +186,8 @@ class ApplicationRounds(TakingTurns):
             last_calls_s = self._last_calls_s()
             return all(last_calls_s.get(node, 0) > since_s for node in nodes)
 
-        return self._wait_quietly(have_called, patience_ns, _WORKER_WAIT_RATE)
+        rate = min(_WORKER_WAIT_RATE, _OPERATIONS_MAX * SECOND_NS / max(patience_ns, 1))
+        return self._wait_quietly(have_called, patience_ns, rate)
 
     def _wait_quietly(self, has_come: Callable[[], bool], patience_ns: int, rate: float) -> Steps:
         """Wait for something. If that takes a while, clients slow down, which saves CPU time."""

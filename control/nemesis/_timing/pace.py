@@ -88,8 +88,8 @@ class Pace:
         """Whether the clients keep their rate although they get no answers."""
         self.is_dead = False
         """Whether the cluster was given up, which ends the rounds."""
-        self._gap_ns = 0
-        """From the last operation to the next."""
+        self._gap = 0.0
+        """From the last operation to the next, as a multiple of the mean time between them."""
         self._completion: Op | None = None
         """Of the last op of the nemesis."""
         self._seen: set[tuple[str, str | None]] = set()
@@ -102,8 +102,7 @@ class Pace:
             self.progress.see(op)
             if op.type is OpType.INVOKE:
                 self.burst = max(0, self.burst - 1)
-                rate = self.rate if self.keeps_rate else min(self.rate, self.rate_max)
-                self._gap_ns = int(self.rng.random() * 2 * SECOND_NS / rate)
+                self._gap = self.rng.random() * 2
         elif op.f not in MARKS:
             self._completion = op
 
@@ -114,7 +113,8 @@ class Pace:
         answers, and show nothing.
         """
         progress = self.progress
-        gap_ns = 0 if self.burst else self._gap_ns
+        rate = self.rate if self.keeps_rate else min(self.rate, self.rate_max)
+        gap_ns = 0 if self.burst else int(self._gap * SECOND_NS / rate)
         has_enough = self.writes_max is not None and len(progress.writes) >= self.writes_max
         may_slow_down = not (self.burst or self.keeps_rate or self.is_overloading)
         if may_slow_down and self.has_only_bursts:

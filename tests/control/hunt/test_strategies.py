@@ -40,9 +40,9 @@ def first_of(name, **fields):
     [
         ({"system": CARDS}, EVERYWHERE, 12),
         ({"system": JOURNAL}, EVERYWHERE | WITH_DISK | {"crashes"}, 20),
-        ({"system": MAIL}, EVERYWHERE | WITH_DISK | {"crashes"}, 20),
-        ({"system": MYDB}, EVERYWHERE | WITH_DISK | {"moves"}, 40),
-        ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves"}, 40),
+        ({"system": MAIL}, EVERYWHERE | WITH_DISK | {"crashes", "outage"}, 22),
+        ({"system": MYDB}, EVERYWHERE | WITH_DISK | {"moves"}, 45),
+        ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves", "outage"}, 45),
         ({"system": "raftkv"}, {"steady"}, 1),
     ],
 )

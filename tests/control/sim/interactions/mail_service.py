@@ -58,14 +58,16 @@ def front(verb: str, letter: str):
 def work() -> None:
     time.sleep(3)  # It starts slowly.
     steps = ("TAKE", "DELIVER") if BUG == "takes-first" else ("DELIVER", "TAKE")
+    pause_s = 0.1
     while True:
         try:
             for letter in ask("NEXT"):
                 for step in steps:
                     ask(f"{step} {letter}")
+            pause_s = 0.1
         except OSError:
-            pass
-        time.sleep(0.1)
+            pause_s *= 2
+        time.sleep(10**6 if BUG == "gives-up" and pause_s > 60 else pause_s)
 
 
 class Handler(socketserver.StreamRequestHandler):

@@ -158,6 +158,13 @@ def test_many_clients_keep_asking_during_a_stall_and_a_dead_service_is_given_up_
 
 
 @simulated
+@pytest.mark.parametrize(("bug", "verdict"), [("none", "valid"), ("gives-up", "invalid")])
+def test_after_a_long_outage_a_worker_may_back_off_but_not_give_up(bug, verdict, tmp_path):
+    faults = {"kill": {"targets": ["store"], "hold_s": 210}}
+    assert played(spec_of(faults, bug, time_limit=630), tmp_path).results["verdict"] == verdict
+
+
+@simulated
 def test_moves_crash_the_role_with_data_although_another_is_larger(tmp_path):
     spec = spec_of(["kill"], fault_rounds=None, rate=200, moves=3)
     assert {move.role for move in Scenario.of(spec).timing.moves} == {"store"}
