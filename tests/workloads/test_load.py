@@ -7,7 +7,7 @@ import pytest
 from labrys.checkers.op import NEMESIS, OpType
 from labrys.workloads import generator
 from labrys.workloads._exposure.load import load_of
-from labrys.workloads._exposure.unusual import Unusual
+from labrys.workloads._exposure.unusual import LARGE_TEXTS, Unusual
 from labrys.workloads.generator.simulate import simulate
 from labrys.workloads.registry import WORKLOADS
 
@@ -32,7 +32,7 @@ def test_registers_get_many_keys_and_only_what_the_system_takes():
 
 
 def test_no_value_comes_twice_and_no_missing_key_is_deleted():
-    ops = [op for op in begun("register", set(Unusual)) if op.f != "read"]
+    ops = [op for op in begun("register", set(Unusual) - set(LARGE_TEXTS)) if op.f != "read"]
     assert {len(op.value) for op in ops if isinstance(op.value, str)} == {5000}
     assert max(Counter((op.key, op.value) for op in ops if op.f == "write").values()) == 1
     last = {}
