@@ -14,6 +14,7 @@
 #include "traps.h"
 
 #define CODES_MAX 4096
+#define CALL_SITES_MAX 262144
 #define EVENTS_PER_REST 10000
 
 enum { CALL_EVENT = 0, LINE_EVENT = 2, BUILTIN_RETURN_EVENT = 6 };
@@ -126,31 +127,53 @@ static Code code_of(PyObject *frame) {
     return code;
 }
 
-/* A point is an event together with the one before it, which tells the callers of a function apart.
- * Imports are left out, because their steps depend on which modules are compiled already. */
-static bool plan_delay_at(PyObject *frame, int event) {
+/* Whether this built-in function takes or releases a lock. The result is kept for each call site.
+ */
+static bool is_for_lock(u64 site, PyObject *function) {
+    static enum __attribute__((packed)) { UNSEEN, FOR_LOCK, FOR_OTHER } purposes[CALL_SITES_MAX];
+    if (purposes[site % CALL_SITES_MAX] == UNSEEN) {
+        PyObject *name = python.PyObject_GetAttrString(function, "__name__");
+        const char *text = name ? python.PyUnicode_AsUTF8(name) : NULL;
+        bool is_known = text && (same_text(text, "acquire") || same_text(text, "release") ||
+                                 same_text(text, "__enter__") || same_text(text, "__exit__"));
+        purposes[site % CALL_SITES_MAX] = is_known ? FOR_LOCK : FOR_OTHER;
+        python.Py_DecRef(name);
+        python.PyErr_Clear();
+    }
+    return purposes[site % CALL_SITES_MAX] == FOR_LOCK;
+}
+
+/* A point is an event together with the last one outside the standard library, which tells the
+ * callers of a function apart. Imports are left out, because their steps depend on which modules
+ * are compiled already. */
+static bool plan_delay_at(PyObject *frame, int event, PyObject *value) {
     Code code = code_of(frame);
     if (code.origin == IMPORT_SYSTEM) {
         return false;
     }
-    u64 number = (u64)code.number << 32 | (u32)(python.position(frame) * 8 + event);
-    u64 point = mix(mix(0, number), current->race.python_event);
-    bool is_own = code.origin == OWN_CODE || current->race.was_in_own_code;
-    current->race.python_event = number;
-    current->race.was_in_own_code = code.origin == OWN_CODE;
+    u64 site = mix(0, (u64)code.number << 32 | (u32)(python.position(frame) * 8 + event));
+    u64 point = mix(mix(0, site), current->race.python_event);
+    bool is_own = code.origin == OWN_CODE;
+    bool is_near_own = is_own || current->race.was_in_own_code;
+    current->race.python_event = is_own ? site : current->race.python_event;
+    current->race.was_in_own_code = is_own;
     if (++current->race.busy_points > EVENTS_PER_REST) {
         plan_rest();
         return true;
     }
     if (event == LINE_EVENT) {
-        return code.origin == OWN_CODE && plan_delay(point, EXCLUSIVE_POINT);
+        return is_own && plan_delay(point, EXCLUSIVE_POINT);
     }
-    return plan_delay(point, is_own ? USUAL_POINT : MINOR_POINT);
+    if (event == BUILTIN_RETURN_EVENT && is_for_lock(site, value)) {
+        return plan_delay(point, LOCK_POINT);
+    }
+    return plan_delay(point, is_near_own ? USUAL_POINT : MINOR_POINT);
 }
 
 static int on_profile_event(UNUSED PyObject *argument, PyObject *frame, int event,
-                            UNUSED PyObject *value) {
-    if ((event == CALL_EVENT || event == BUILTIN_RETURN_EVENT) && plan_delay_at(frame, event)) {
+                            PyObject *value) {
+    bool can_switch = event == CALL_EVENT || event == BUILTIN_RETURN_EVENT;
+    if (can_switch && plan_delay_at(frame, event, value)) {
         void *state = python.PyEval_SaveThread();
         enter_delay();
         python.PyEval_RestoreThread(state);
@@ -158,9 +181,8 @@ static int on_profile_event(UNUSED PyObject *argument, PyObject *frame, int even
     return 0;
 }
 
-static int on_trace_event(UNUSED PyObject *argument, PyObject *frame, int event,
-                          UNUSED PyObject *value) {
-    if (event == LINE_EVENT && plan_delay_at(frame, event)) {
+static int on_trace_event(UNUSED PyObject *argument, PyObject *frame, int event, PyObject *value) {
+    if (event == LINE_EVENT && plan_delay_at(frame, event, value)) {
         enter_delay();
     }
     return 0;

@@ -12,15 +12,13 @@
  * The chance of a delay is inversely proportional to the visits to its point. A point in the
  * allocator thus gets no more delays than one that each request passes once, and code that runs for
  * the first time is preferred. The chance also doubles and halves with the node's credit, which
- * keeps delays to about half of the time whatever the size of the program. */
+ * leaves a third of the time free of delays whatever the size of the program. */
 #include "races.h"
 #include "calls.h"
 #include "signals.h"
 
 #define POINTS_MAX 65536
-#define VISITS_MAX (1 << 24)
-#define MINOR_POINT_ODDS 32
-#define EXCLUSIVE_POINT_ODDS 4
+#define VISITS_MAX (1 << 22)
 #define CALL_DEPTH_BYTES 2048 /* the depth of the stack stands for the callers, as in watch.c */
 
 #define DELAY_MAX_NS (32 * MS)
@@ -32,7 +30,9 @@
 
 #define CREDIT_PER_DOUBLING_NS (8 * MS)
 #define DOUBLINGS_MAX 10
-#define CHANCE_BITS 32
+#define CHANCE_BITS 36 /* without credit, the first visit to a usual point is just certain */
+/* A delay that overlaps an earlier one slows the node less, and is charged only this part. */
+#define OVERLAP_DISCOUNT 8
 
 #define LOCKSTEP_POINTS 2000
 #define LAGGING_ODDS 3
@@ -53,15 +53,22 @@ typedef struct Point {
 static Point points[POINTS_MAX];
 static long step_count;
 static long spent_ns; /* on delays, or forfeited because the credit was at its limit */
+static long delayed_until_ns;
 
 static bool is_chosen(Point *point, PointKind kind) {
-    static const u64 odds[] = {[USUAL_POINT] = 1,
-                               [MINOR_POINT] = MINOR_POINT_ODDS,
-                               [EXCLUSIVE_POINT] = EXCLUSIVE_POINT_ODDS};
+    static const u64 odds[] = {
+        [LOCK_POINT] = 1, [USUAL_POINT] = 16, [EXCLUSIVE_POINT] = 64, [MINOR_POINT] = 512};
+    long earned_ns = now_ns / 3 * 2;
     point->visits += point->visits < VISITS_MAX;
-    spent_ns = MAX(spent_ns, now_ns / 2 - DOUBLINGS_MAX * CREDIT_PER_DOUBLING_NS);
-    long bits = CHANCE_BITS + (now_ns / 2 - spent_ns) / CREDIT_PER_DOUBLING_NS;
+    spent_ns = MAX(spent_ns, earned_ns - DOUBLINGS_MAX * CREDIT_PER_DOUBLING_NS);
+    long bits = CHANCE_BITS + (earned_ns - spent_ns) / CREDIT_PER_DOUBLING_NS;
     return bits > 0 && (u32)draw(FOR_SCHEDULE) * odds[kind] * point->visits < 1UL << bits;
+}
+
+static void charge(long delay_ns) {
+    long overlap_ns = MIN(MAX(delayed_until_ns - now_ns, 0), delay_ns);
+    spent_ns += delay_ns - overlap_ns + overlap_ns / OVERLAP_DISCOUNT;
+    delayed_until_ns = MAX(delayed_until_ns, now_ns + delay_ns);
 }
 
 static bool plan(DelayKind kind, long until_ns, Point *point) {
@@ -82,7 +89,7 @@ bool plan_delay(u64 number, PointKind kind) {
         bool gathers = others_can_run && draw(FOR_SCHEDULE) % GATHERING_ODDS == 0;
         long halvings = gathers ? 0 : draw(FOR_SCHEDULE) % DELAY_HALVINGS;
         long delay_ns = others_can_run ? DELAY_MAX_NS >> halvings : EXCLUSIVE_DELAY_NS;
-        spent_ns += delay_ns;
+        charge(delay_ns);
         if (!gathers) {
             return plan(SLEEPS, now_ns + delay_ns, NULL);
         }

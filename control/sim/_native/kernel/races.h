@@ -6,6 +6,7 @@
 
 typedef enum {
     USUAL_POINT,
+    LOCK_POINT,  /* where Python has taken or released a lock */
     MINOR_POINT, /* in code that is unlikely to be at fault, such as Python's standard library */
     EXCLUSIVE_POINT, /* where a delayed thread keeps the other threads of its process from running
                       */

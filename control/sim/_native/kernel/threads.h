@@ -119,7 +119,7 @@ typedef struct Thread {
         int steps_left;      /* in lockstep */
         int busy_points;     /* since its last call or rest */
         u64 python_state;    /* the id of its thread state once it is traced; otherwise 0 */
-        u64 python_event;    /* the last one */
+        u64 python_event;    /* the last one in its own code */
         long untraced_calls;
         bool keeps_together; /* in lockstep */
         bool was_in_own_code;
