@@ -58,7 +58,8 @@ _STALLS_S: Final = (35.0, 12.0, 65.0)
 _STALLING: Final = ("pause", "partition", "answers")
 _RESTARTING: Final = ("kill", "restart")
 _RESTARTS: Final = 7
-_STALLED_OPERATIONS: Final = 200
+_OVERLOAD_RATE: Final = 15.0
+"""Between the bursts during its faults."""
 _OUTAGES_S: Final = (900.0, 130.0)
 """Clients of a dependency commonly stop reconnecting after one to ten minutes."""
 
@@ -161,7 +162,7 @@ def overload(seed: Draw) -> Fields:
     for kind in _among(_RESTARTING, allowed)[:1]:
         faults[kind] = {"targets": [target], "weight": _RESTARTS}
     own = {
-        "rate": round(_STALLED_OPERATIONS / hold_s, 1),
+        "rate": _OVERLOAD_RATE,
         "concurrency": seed.clients(OVERLOAD_CLIENTS + 8),
         "fault_rounds": sum(options.get("weight", 1) for options in faults.values()),
     }

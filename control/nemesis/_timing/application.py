@@ -37,7 +37,11 @@ _HOLD_MIN_S: Final = 0.2
 _OPERATIONS_MAX: Final = 40
 """The most operations that begin during one fault of such a run, which keeps it cheap."""
 OVERLOAD_CLIENTS: Final = 32
-"""With this many clients or more, they keep their full rate during a fault."""
+"""With this many clients or more, they all ask at once during a fault."""
+_OVERLOAD_AT_S: Final = (0.0, 2.2, 4.4)
+_OVERLOAD_GAP_NS: Final = 3 * SECOND_NS
+_SHORT_OVERLOAD: Final = 12
+"""The size of the only burst during a fault that is shorter than that gap."""
 _REST: Final = 3
 """In a run that lasts until its time limit: how much longer than an outage the rest after it is."""
 _ANSWERS: Final = (4, 8, 16)
@@ -120,19 +124,33 @@ class ApplicationRounds(TakingTurns):
             yield from pace.sleep(round(self._between(_DELAY_S) * SECOND_NS))
         yield from pace.strike(package, plan)
         pace.burst, began_ns = 0, pace.now_ns
-        if pace.progress.clients >= OVERLOAD_CLIENTS:
-            pace.is_overloading = True
-        else:
-            pace.rate_max = _OPERATIONS_MAX * SECOND_NS / max(hold_ns, 1)
-        yield from pace.sleep(hold_ns)
+        pace.rate_max = _OPERATIONS_MAX * SECOND_NS / max(hold_ns, 1)
+        if pace.progress.clients >= OVERLOAD_CLIENTS and not pace.keeps_rate:
+            yield from self._overload(hold_ns)
+        yield from pace.sleep(began_ns + hold_ns - pace.now_ns)
         if not (package.hold_s or package.interval_s) and self._may_fail_over(package):
             yield from pace.await_writes(1, min(pace.long_wait_ns, self._spare_ns() - hold_ns))
-        pace.rate_max, pace.is_overloading = math.inf, False
+        pace.rate_max, pace.burst = math.inf, 0
         yield from pace.undo([package])
         yield from self._crash_after_disk_errors(package)
         yield from self._recover(workers, hold_ns)
         if self._timetable.rounds is None:
             yield from pace.sleep(_REST * min(pace.now_ns - began_ns, self._spare_ns()))
+
+    def _overload(self, hold_ns: int) -> Steps:
+        """Let all clients ask at once during a fault, several times if it is long.
+
+        The first bursts pile up in a server that waits longer than its clients. The last one is
+        still waiting when the fault ends.
+        """
+        pace, began_ns = self._pace, self._pace.now_ns
+        last_ns = hold_ns - SECOND_NS // 2
+        times_ns = [round(each * SECOND_NS) for each in _OVERLOAD_AT_S] + [hold_ns // 2]
+        for at_ns in sorted(each for each in times_ns if each < last_ns - _OVERLOAD_GAP_NS):
+            yield from pace.sleep(began_ns + at_ns - pace.now_ns)
+            pace.burst = pace.progress.clients
+        yield from pace.sleep(began_ns + last_ns - pace.now_ns)
+        pace.burst = pace.progress.clients if hold_ns > _OVERLOAD_GAP_NS else _SHORT_OVERLOAD
 
     def _bursts(self) -> Steps:
         """Let all clients begin at the same moment, several times if the rate is high.

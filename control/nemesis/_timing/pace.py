@@ -84,8 +84,6 @@ class Pace:
         """The number of operations to start at once."""
         self.has_only_bursts = False
         """Whether hardly any other operations begin."""
-        self.is_overloading = False
-        """Whether the clients keep their rate although they get no answers."""
         self.is_dead = False
         """Whether the cluster was given up, which ends the rounds."""
         self._gap = 0.0
@@ -116,7 +114,7 @@ class Pace:
         rate = self.rate if self.keeps_rate else min(self.rate, self.rate_max)
         gap_ns = 0 if self.burst else int(self._gap * SECOND_NS / rate)
         has_enough = self.writes_max is not None and len(progress.writes) >= self.writes_max
-        may_slow_down = not (self.burst or self.keeps_rate or self.is_overloading)
+        may_slow_down = not (self.burst or self.keeps_rate)
         if may_slow_down and self.has_only_bursts:
             gap_ns = SECOND_NS
         elif may_slow_down and (has_enough or progress.unanswered >= _OUTAGE):
