@@ -34,9 +34,9 @@ _ROUNDS_PER_KIND_AND_ROLE: Final = 3
 _ROUNDS_MIN, _ROUNDS_MAX = 6, 18
 _RATES: Final = (40.0, 80.0, 25.0)
 _CLIENTS: Final = (6, 8, 4)
-_WITH_THREAD_DELAYS: Final = (False, False, True)
+_WITH_THREAD_DELAYS: Final = (False, True, False)
 """Python programs start more slowly on the native kernel, so most seeds do without."""
-_WITH_LARGE_VALUES: Final = (False, True, False)
+_WITH_LARGE_VALUES: Final = (False, False, True)
 _TIME_LIMIT_S: Final = 300.0
 """The rounds end the run long before, unless the system stops answering."""
 _OPERATIONS_MAX: Final = 1500
@@ -46,7 +46,8 @@ _STEADY_RATE_MAX: Final = 50.0
 _RACE_RATE: Final = 300.0
 _RACE_ROUNDS: Final = 5
 _RACE_CLIENTS: Final = (8, 4, 16)
-_RACE_OPS_PER_KEY: Final = (4, 12, 2)
+_RACE_OPS_PER_KEY: Final = (4, 60, 2)
+"""Most races happen when a key is new, but some need one that has been busy for a while."""
 _RACE_FAULTS: Final = ("pause", "answers", "kill")
 """A seed for races has the first of these that is allowed. Pauses let requests pile up."""
 
@@ -66,7 +67,7 @@ _OUTAGES_S: Final = (900.0, 130.0)
 
 def workloads(turn: int) -> Mapping[str, int]:
     """See `Strategy`. A lost write shows only if no other overwrites it."""
-    return {} if turn % 2 else {"append": 30}
+    return {} if turn % 3 == 2 else {"append": 30}
 
 
 def requests(seed: Draw) -> Fields:
@@ -83,6 +84,8 @@ def races(seed: Draw) -> Fields:
     """Return a test in which bursts of requests hit new keys while threads are delayed."""
     allowed = seed.subject.failures()
     kinds = [kind for kind in (*_RACE_FAULTS, *allowed) if kind in allowed][:1]
+    if len(seed.spec.roles) > 1 and "delay" in allowed:  # it widens the gaps between two calls
+        kinds.append("delay")
     clients = seed.clients(seed.deal("clients", _RACE_CLIENTS))
     ops_per_key = seed.deal("new keys", _RACE_OPS_PER_KEY)
     own = {"rate": _RACE_RATE, "concurrency": clients}
