@@ -8,6 +8,7 @@ few seeds in a minute, so the first seed of each strategy combines several kinds
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
+from labrys.checkers._promises.promise import Kind
 from labrys.control.disks import fuse
 from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Draw, Fields
 from labrys.control.hunt._strategies.subject import AGE, ROUTINE, Has, Subject
@@ -44,6 +45,8 @@ _STEADY_RATE_MAX: Final = 50.0
 """These limit the rate if a time limit or a promise of progress keeps clients from slowing down."""
 
 _RACE_RATE: Final = 300.0
+_JOBS_RACE_RATE: Final = 100.0
+"""For a system that works in the background, since the final phase has to wait for its backlog."""
 _RACE_ROUNDS: Final = 5
 _RACE_CLIENTS: Final = (8, 4, 16)
 _RACE_OPS_PER_KEY: Final = (4, 60, 2)
@@ -88,7 +91,9 @@ def races(seed: Draw) -> Fields:
         kinds.append("delay")
     clients = seed.clients(seed.deal("clients", _RACE_CLIENTS))
     ops_per_key = seed.deal("new keys", _RACE_OPS_PER_KEY)
-    own = {"rate": _RACE_RATE, "concurrency": clients}
+    promise = seed.subject.scenario.declared.promise
+    has_jobs = promise is not None and promise.of_kind(Kind.EVENTUALLY)
+    own = {"rate": _JOBS_RACE_RATE if has_jobs else _RACE_RATE, "concurrency": clients}
     own["fault_rounds"] = _rounds(seed.subject, _RACE_ROUNDS)
     fields = _test(
         seed,
