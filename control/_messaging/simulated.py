@@ -55,6 +55,9 @@ class SimulatedStage(BaseStage):
         """See `Stage`."""
         return self._native.versions()
 
+    def _end_delays(self) -> None:
+        self._native.end_delays()
+
 
 class _Environment(OwnEnvironment):
     """Implements `Exchange` for the system, and `Host` for the router."""

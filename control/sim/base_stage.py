@@ -107,5 +107,8 @@ class BaseStage:
                 }
         return found
 
+    def _end_delays(self) -> None:
+        """See `Stage`."""
+
     def _needs_native(self) -> bool:
         return False

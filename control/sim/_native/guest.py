@@ -45,6 +45,7 @@ class NativeGuest:
 
     def __init__(self, spec: Spec, run_dir: Path) -> None:
         self._schedule = schedule_of(spec)
+        self._schedule_of_starts = self._schedule
         self._run_dir = run_dir
         self._links = Links(project_of(spec) if is_file(spec.system) else None)
         self._processes: list[NativeProcess] = []
@@ -79,7 +80,7 @@ class NativeGuest:
         kind: Callable[..., NativeProcess],
     ) -> None:
         """Start a program as this kind of process, unless one runs."""
-        schedule = _OF_CLIENTS if machine.name == CLIENTS else self._schedule
+        schedule = _OF_CLIENTS if machine.name == CLIENTS else self._schedule_of_starts
 
         def make(*args: Any) -> NativeProcess:
             self._processes.append(kind(*args, schedule=schedule))
@@ -96,6 +97,14 @@ class NativeGuest:
         self.start_as(
             machine, [*map(linked, argv)], variables, partial(NativeProcess, around=around)
         )
+
+    def end_delays(self) -> None:
+        """Stop delaying threads for races, because that can slow a program down many times over."""
+        if self._schedule.races:
+            self._schedule_of_starts = self._schedule._replace(stall=0, races=False)
+            for process in self._processes:
+                if process.name != CLIENTS:
+                    process.add_event("calm")
 
     def notes_of(self, clients: Any) -> list[str]:
         """Return lines for a node's log with what the clients lacked: theirs is not kept."""

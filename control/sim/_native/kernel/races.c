@@ -79,6 +79,9 @@ static bool plan(DelayKind kind, long until_ns, Point *point) {
 }
 
 bool plan_delay(u64 number, PointKind kind) {
+    if (!setup.stall) { /* the main phase is over */
+        return false;
+    }
     Point *point = &points[number % POINTS_MAX];
     bool others_can_run = kind != EXCLUSIVE_POINT;
     if (others_can_run && now_ns < point->gathers_until_ns) {

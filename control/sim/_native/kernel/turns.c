@@ -104,6 +104,10 @@ static void on_disk(void) {
     setup.has_disk_fault = take_number();
 }
 
+static void on_calm(void) {
+    setup.stall = 0;
+}
+
 static void on_operated(void) {
     Thread *thread = find_thread(take_number());
     long answer = take_number();
@@ -122,7 +126,7 @@ static const struct {
     {"disk", on_disk},     {"report", on_report},     {"watch", on_watch},
     {"stall", on_stall},   {"inspect", on_inspect},   {"messages", on_messages},
     {"check", on_check},   {"kill", on_kill},         {"clock", on_clock},
-    {"signal", on_signal}, {"timers", on_timers},
+    {"signal", on_signal}, {"timers", on_timers},     {"calm", on_calm},
 };
 
 static void take_event(void) {

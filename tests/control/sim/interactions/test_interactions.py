@@ -2,6 +2,7 @@
 
 from collections import Counter
 from pathlib import Path
+from statistics import median
 
 import msgspec
 import pytest
@@ -162,6 +163,16 @@ def test_many_clients_keep_asking_during_a_stall_and_a_dead_service_is_given_up_
 def test_after_a_long_outage_a_worker_may_back_off_but_not_give_up(bug, verdict, tmp_path):
     faults = {"kill": {"targets": ["store"], "hold_s": 210}}
     assert played(spec_of(faults, bug, time_limit=630), tmp_path).results["verdict"] == verdict
+
+
+@pytest.mark.integration(needs="native")
+def test_threads_are_no_longer_delayed_after_the_main_phase(tmp_path):
+    spec = spec_of([], fault_rounds=None, time_limit=1.5, rate=40, stall_every=100_000)
+    history = played(spec, tmp_path).run.read_history()
+    final_ns, latencies = history.phases.began_ns["final"], {True: [], False: []}
+    for each in history.operations:
+        latencies[each.invoke.time >= final_ns].append(each.completion.time - each.invoke.time)
+    assert 3 * median(latencies[True]) < median(latencies[False])  # in simulated time
 
 
 @simulated
