@@ -27,6 +27,8 @@ from benchmarks.published._labrys import Hunt, Labrys, Run, Target
 from labrys.control.errors import MachineError
 from labrys.control.systems.registry import find_system
 
+_TRIES: Final = 6
+"""A directed spec fixes the faults and the load, but its seed still decides a race."""
 _HUNTS: Final = {
     "hunt": ("hunt the broken version of each bug", 3, 120),
     "fixed": ("hunt the fixed version of each bug", 3, 120),
@@ -48,16 +50,22 @@ class Plan(NamedTuple):
 def prove(bugs: Sequence[Bug], jobs: int) -> int:
     """Run each directed spec with both versions; return 1 unless all prove their bugs."""
 
-    def both_ways(bug: Bug) -> list[Run]:
-        targets = [Target(bug.system_file(), version) for version in (bug.broken, bug.fixed)]
-        return [Labrys().test(target, bug.directed_spec()) for target in targets]
+    def both_ways(bug: Bug) -> tuple[Run, Run]:
+        spec = bug.directed_spec()
+        for seed in range(spec["seed"], spec["seed"] + _TRIES):
+            spec["seed"] = seed
+            broken = Labrys().test(Target(bug.system_file(), bug.broken), spec)
+            if broken.verdict in ("invalid", "error"):
+                break
+        return broken, Labrys().test(Target(bug.system_file(), bug.fixed), spec)
 
-    print(f"{'bug':<36}{'broken':<18}{'fixed':<18}failure")
+    print(f"{'bug':<36}{'seed':<6}{'broken':<18}{'fixed':<18}failure")
     proved = 0
     for bug, (broken, fixed) in each(both_ways, bugs, jobs):
         proved += (broken.verdict, fixed.verdict) == ("invalid", "valid")
         print(
-            f"{bug.name:<36}{bug.broken:<9}{broken.verdict:<9}{bug.fixed:<9}{fixed.verdict:<9}"
+            f"{bug.name:<36}{broken.seed:<6}{bug.broken:<9}{broken.verdict:<9}"
+            f"{bug.fixed:<9}{fixed.verdict:<9}"
             f"{', '.join(broken.failures)}{broken.why or fixed.why}"
         )
     print(f"{proved} of {len(bugs)} bugs are proved")

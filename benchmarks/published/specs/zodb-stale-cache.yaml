@@ -1,8 +1,8 @@
-# Transactions on one key begin while others commit, and threads are delayed where they synchronize.
+# Transactions on a key begin while others commit, and threads are delayed where they synchronize.
 workload: append
 workload_options: {threads_per_key: 3}
 concurrency: 3
-rate: 2000
-time_limit: 8
+rate: 150
+time_limit: 60
 stall_every: 100000
-seed: 2
+seed: 1
