@@ -13,10 +13,10 @@ from labrys.control.disks import fuse
 from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Draw, Fields
 from labrys.control.hunt._strategies.subject import AGE, ROUTINE, Has, Subject
 from labrys.control.nemesis._timing.application import OVERLOAD_CLIENTS
+from labrys.control.nemesis._timing.events import TIME
 from labrys.control.nemesis.nemesis import _KINDS
 from labrys.control.spec._scenario.timing import APPLICATION
 from labrys.control.systems._roles.stack import Stack
-from labrys.control.systems.role import _without_port
 from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.register import REGISTER
 
@@ -179,15 +179,15 @@ def overload(seed: Draw) -> Fields:
 
 def can_have_outage(subject: Subject) -> bool:
     """Whether a role that others connect to can be taken down."""
-    return bool(_called_roles(subject)) and "kill" in overload_kinds(subject)
+    return bool(subject.called_roles) and "kill" in overload_kinds(subject)
 
 
 def outage(seed: Draw) -> Fields:
     """Return a test in which a dependency is down for so long that retries may run out."""
-    target = seed.deal("dependency", _called_roles(seed.subject))
+    target = seed.deal("dependency", seed.subject.called_roles)
     hold_s = seed.deal("outage", _OUTAGES_S)
     own = {"fault_rounds": 1, "time_limit": 3 * hold_s, "rate": _RATES[0]}
-    return _test(seed, {"kill": {"targets": [target], "hold_s": hold_s}}, own)
+    return _test(seed, {"kill": {"targets": [target], "at": [TIME], "hold_s": hold_s}}, own)
 
 
 def _among(kinds: Sequence[str], allowed: Collection[str]) -> list[str]:
@@ -198,17 +198,8 @@ def _dependencies(subject: Subject) -> list[str]:
     """Return the roles that other roles connect to, or else targets among the serving nodes."""
     system = subject.scenario.system
     if issubclass(system, Stack):
-        return _called_roles(subject) or [system.serving]
+        return subject.called_roles or [system.serving]
     return ["one", "majority"] if subject.nodes > 1 else ["all"]
-
-
-def _called_roles(subject: Subject) -> list[str]:
-    """Return the roles that have a port, but do not serve the clients."""
-    system = subject.scenario.system
-    if not issubclass(system, Stack):
-        return []
-    others = {system.serving, *_without_port(system.roles)}
-    return [role for role in system.roles if role not in others]
 
 
 def _rounds(subject: Subject, usual: int) -> int:

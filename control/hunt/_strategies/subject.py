@@ -15,9 +15,10 @@ from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import APPLICATION, is_under_load
 from labrys.control.spec.spec import Spec, _native_fields
 from labrys.control.systems._programs.start_command import starts_python
-from labrys.control.systems._roles.stack import classes_of
+from labrys.control.systems._roles.stack import Stack, classes_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import is_file
+from labrys.control.systems.role import _without_port
 
 NODES: Final = 3
 """The size of a cluster in most seeds."""
@@ -44,6 +45,8 @@ class Has(Flag):
     """A role has enough nodes for a majority to matter."""
     STEPS = auto()
     """Such a role writes to disk and uses sockets in the simulator, so that protocol steps show."""
+    DEPENDENCY = auto()
+    """A role has a port but does not serve the clients, like the database of an application."""
     DISK = auto()
     """A role has a `data_dir`."""
     WATCHED_DISK = auto()
@@ -98,11 +101,21 @@ class Subject:
             Has.SIMULATOR: backend.is_simulated,
             Has.PEERS: replicated,
             Has.STEPS: backend.is_simulated and backend.has_network and shows_steps,
+            Has.DEPENDENCY: self.called_roles,
             Has.DISK: with_data,
             Has.WATCHED_DISK: is_watched and with_data,
             Has.SINGLE_DISK: is_watched and with_data - replicated,
         }
         return Has(sum(fact.value for fact, is_true in facts.items() if is_true))
+
+    @cached_property
+    def called_roles(self) -> list[str]:
+        """The roles that have a port, but do not serve the clients."""
+        system = self.scenario.system
+        if not issubclass(system, Stack):
+            return []
+        others = {system.serving, *_without_port(system.roles)}
+        return [role for role in system.roles if role not in others]
 
     @cached_property
     def roles_with_data(self) -> list[str]:

@@ -128,24 +128,27 @@ STEADY: Final = Strategy(
 _QUICK: Final = Has.QUICK_ANSWERS
 TABLE: Final = (
     Row(MOVES, 0.0, 0.33, _QUICK | Has.STEPS),
-    Row(ROUNDS, 0.5, 2.0, _QUICK | Has.PEERS, unless=Has.STEPS),
-    Row(REQUESTS, 0.8, 3.5, _QUICK, unless=Has.AIMS | Has.STEPS),
-    Row(RACES, 1.5, 5.0, _QUICK, unless=Has.AIMS),
-    Row(ROUTINE, 1.9, 8.0, _QUICK, unless=Has.AIMS),
-    Row(MAINTENANCE, 2.0, 3.0, Has.SINGLE_DISK),
-    Row(CRASHES, 2.8, 3.5, _QUICK | Has.SINGLE_DISK),
     Row(MOVES, 3.0, 5.0, _QUICK | Has.SIMULATOR | Has.PEERS, unless=Has.STEPS),
-    Row(TIME, 3.2, 14.0, _QUICK, unless=Has.AIMS),
-    Row(OVERLOAD, 3.6, 10.0, _QUICK, unless=Has.AIMS),
+    Row(ROUNDS, 0.5, 2.0, _QUICK | Has.PEERS, unless=Has.STEPS),
     Row(ROUNDS, 2.5, 4.0, _QUICK | Has.STEPS),
-    Row(REQUESTS, 4.2, 4.0, _QUICK | Has.STEPS, unless=Has.AIMS),
-    Row(OUTAGE, 4.6, 20.0, _QUICK | Has.SIMULATOR),
-    Row(DISK_ERRORS, 5.2, 10.0, _QUICK | Has.DISK, unless=Has.AIMS),
     Row(ROUNDS, 9.0, 9.0, _QUICK, unless=Has.PEERS),
-    Row(MAINTENANCE, 7.5, 12.0, Has.WATCHED_DISK, unless=Has.SINGLE_DISK),
+    Row(REQUESTS, 0.8, 3.5, _QUICK, unless=Has.AIMS | Has.STEPS),
+    Row(REQUESTS, 4.2, 4.0, _QUICK | Has.STEPS, unless=Has.AIMS),
+    Row(RACES, 1.5, 5.0, _QUICK, unless=Has.AIMS),
+    Row(OVERLOAD, 1.7, 7.0, _QUICK | Has.DEPENDENCY),
+    Row(OVERLOAD, 3.6, 10.0, _QUICK, unless=Has.AIMS | Has.DEPENDENCY),
+    Row(ROUTINE, 1.9, 8.0, _QUICK, unless=Has.AIMS),
+    Row(OUTAGE, 2.1, 20.0, _QUICK | Has.SIMULATOR | Has.DEPENDENCY),
+    Row(MAINTENANCE, 2.0, 3.0, Has.SINGLE_DISK, unless=Has.DEPENDENCY),
+    Row(MAINTENANCE, 7.5, 12.0, Has.WATCHED_DISK),
+    Row(TIME, 3.2, 14.0, _QUICK, unless=Has.AIMS),
+    Row(CRASHES, 2.8, 3.5, _QUICK | Has.SINGLE_DISK, unless=Has.DEPENDENCY),
+    Row(CRASHES, 4.6, 7.0, _QUICK | Has.SINGLE_DISK | Has.DEPENDENCY),
+    Row(DISK_ERRORS, 5.2, 10.0, _QUICK | Has.DISK, unless=Has.AIMS),
     Row(STEADY, 10.0, 8.0),
     Row(STEADY, 0.9, 1.2, Has.AIMS),
 )
+"""A strategy comes later or less often where it costs more or mostly tests a dependency."""
 
 
 def random_lap_start() -> int:

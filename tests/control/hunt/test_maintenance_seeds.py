@@ -38,7 +38,7 @@ def test_clusters_get_them_seldom_and_each_lap_continues_with_the_next_fault():
 
 
 def test_with_roles_they_crash_those_with_data():
-    (spec,) = under_load(5, system=WALLET).values()
+    spec, *_ = under_load(14, system=WALLET).values()
     assert spec.faults["kill"]["targets"] == [["db", "redis"]]
 
 

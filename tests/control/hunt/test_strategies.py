@@ -42,7 +42,7 @@ def first_of(name, **fields):
         ({"system": JOURNAL}, EVERYWHERE | WITH_DISK | {"crashes"}, 20),
         ({"system": MAIL}, EVERYWHERE | WITH_DISK | {"crashes", "outage"}, 22),
         ({"system": MYDB}, EVERYWHERE | WITH_DISK | {"moves"}, 45),
-        ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves", "outage"}, 45),
+        ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves", "outage"}, 50),
         ({"system": "raftkv"}, {"steady"}, 1),
     ],
 )
@@ -54,7 +54,7 @@ def test_a_system_soon_gets_every_strategy_whose_needs_it_meets(fields, expected
         assert max(reached.values()) <= limit
 
 
-@pytest.mark.parametrize("system", [CARDS, JOURNAL, MAIL])
+@pytest.mark.parametrize("system", [CARDS, JOURNAL])
 def test_the_first_three_seeds_interrupt_requests_provoke_races_and_deploy(system):
     (_, requests), (_, races), (_, routine) = drawn = strategies(3, system=system)
     assert [name for name, _ in drawn] == ["requests", "races", "routine"]
@@ -66,6 +66,11 @@ def test_the_first_three_seeds_interrupt_requests_provoke_races_and_deploy(syste
 @pytest.mark.parametrize("system", [CARDS, MYDB])
 def test_the_test_of_a_seed_does_not_depend_on_the_first_seed_of_the_hunt(system):
     assert seeds(range(1, 6), system=system, seed=1) == seeds(range(5), system=system, seed=2)
+
+
+def test_a_dependency_is_overloaded_and_taken_down_before_its_own_files_are_tested():
+    names = [name for name, _ in strategies(5, system=MAIL)]
+    assert names == ["requests", "races", "overload", "routine", "outage"]
 
 
 def test_a_store_gets_large_values_in_its_third_seed():
