@@ -14,7 +14,7 @@ from labrys.control._compose import trees
 from labrys.control._compose.contents import Image
 from labrys.control._compose.mounts import Mount, mounts_of, unescaped
 from labrys.control._compose.supported import CAPABILITIES, capability
-from labrys.control.environments.docker._containers.lives import signal_number
+from labrys.control.environments.docker._containers.signals import signal_number
 from labrys.control.environments.docker.compose import Model
 from labrys.control.errors import UsageError
 

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
-from signal import SIGKILL, SIGTERM, Signals
+from signal import SIGKILL, SIGTERM
 from typing import Any, Final, NamedTuple
 
 import requests
@@ -17,6 +17,7 @@ import urllib3
 from docker.errors import DockerException
 
 from labrys.checkers.run._logs.marks import SET_UP, STARTED, STOPPING, End, is_orderly
+from labrys.control.environments.docker._containers.signals import signal_number
 
 EVENTS: Final = ["start", "kill", "die"]
 _KNOWN_WITHIN_S: Final = 10.0
@@ -140,10 +141,3 @@ def time_ns(stamp: str) -> int | None:
         return round(datetime.fromisoformat(stamp).timestamp() * 10**6) * 1000
     except (ValueError, OverflowError):
         return None
-
-
-def signal_number(signal: str) -> int:
-    """Return the number of a signal; 0 for a name that only Docker knows."""
-    if signal.isdecimal():
-        return int(signal)
-    return Signals.__members__.get(f"SIG{signal.upper().removeprefix('SIG')}", 0)
