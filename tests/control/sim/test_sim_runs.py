@@ -165,7 +165,7 @@ def test_what_cannot_be_simulated_is_refused_by_name(folder: Path) -> None:
 
 def test_every_kind_of_fault_can_be_simulated() -> None:
     assert PACKAGES.keys() == SIM_FAULTS.keys()
-    assert SIM_FAULTS.keys() - SIM_PACKAGES.keys() == {"answers", "upgrade", "age"}, (
-        "raftkv's clients have no network, it has one version, and its timers ignore clocks"
+    assert SIM_FAULTS.keys() - SIM_PACKAGES.keys() == {"answers", "fragment", "upgrade", "age"}, (
+        "raftkv has no TCP connections, it has one version, and its timers ignore clocks"
     )
     assert all(package.is_offered("sim") for package in PACKAGES.values())

@@ -144,7 +144,17 @@ def test_kills_go_to_every_role_and_wait_until_the_worker_works(tmp_path):
     for event in planned:
         assert event.time - started_ns > 3 * 10**9
         started_ns = undone_ns[event.id] if "worker" in event.targets else started_ns
-    assert {"call", "reply", "file"} <= {at["event"] for at in events_of(outcome) if "place" in at}
+
+
+@simulated
+@pytest.mark.parametrize(
+    ("role", "own", "foreign"), [("store", "file", "call"), ("front", "call", "file")]
+)
+def test_a_fault_waits_only_for_the_events_that_its_role_has(role, own, foreign, tmp_path):
+    faults = {"pause": {"targets": [role], "hold_s": 0.1}}
+    awaited = {at["event"] for at in events_of(played(spec_of(faults, fault_rounds=8), tmp_path))}
+    assert {own, "reply"} <= awaited
+    assert foreign not in awaited
 
 
 @simulated
