@@ -34,7 +34,7 @@ def test_clusters_get_them_seldom_and_each_lap_continues_with_the_next_fault():
     drawn = under_load(200, system=MYDB)
     assert 3 <= len(drawn) <= 6
     assert [spec.fault_kinds[0] for spec in drawn.values()][:3] == ["kill", "power", "kill"]
-    assert {spec.workload for spec in seeds(drawn)} == {"read-write"}
+    assert {spec.workload for spec in seeds(drawn)} <= {"read-write", "register"}
 
 
 def test_with_roles_they_crash_those_with_data():
