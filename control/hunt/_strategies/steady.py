@@ -42,7 +42,7 @@ _NATIVE_OPERATIONS_MAX: Final = 600
 """The same for whole databases, where an operation takes some milliseconds of CPU."""
 CONCURRENCY: Final = (5, 10, 20)
 _FOLLOWING: Final = 0.7
-"""How often the clients of a larger seed follow the leader."""
+"""How often the clients follow the leader."""
 
 
 def draw(seed: Draw, sizes: Mapping[str, Any] = {}) -> Fields:
