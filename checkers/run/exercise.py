@@ -134,7 +134,7 @@ class _Exercised:
 
 
 def _size_bytes(value: Any) -> int:
-    """Return the size of a string in UTF-8, and that of any other value as JSON."""
+    """Return the size in bytes. Strings are encoded as UTF-8, and other values as JSON."""
     if isinstance(value, str):
         return len(value.encode(errors="replace"))
     return 0 if value is None else len(msgspec.json.encode(value, enc_hook=repr))

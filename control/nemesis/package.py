@@ -266,7 +266,7 @@ class FaultPackage(ABC):
         """Get ready for faults: the cluster is healthy, and its clients are about to start."""
 
     def _start_no_more(self) -> None:  # noqa: B027 - most kinds start no node after their undo
-        """Start no more nodes: they are about to be stopped for good."""
+        """Stop restarting nodes, because the run is about to shut them down."""
 
     def tear_down(self) -> None:  # noqa: B027 - some kinds leave nothing behind
         """Remove everything that `set_up` and faults left on the nodes; starts no process."""

@@ -32,7 +32,7 @@ WORKLOAD_OPTIONS: Final[Choices] = {
 }
 """The options of workloads that are drawn, unless a strategy has values of its own."""
 _ATTEMPTS_IN_TURN: Final = 20
-"""If so many draws have contradicted the user's options, a dealt value may be the reason."""
+"""After this many rejected draws, dealt values are drawn at random, since they may be the cause."""
 _SCHEDULES: Final = (
     {"stall_every": 100_000, "preempt_every": 10, "cores": 4},
     {"stall_every": 300, "preempt_every": 3, "cores": 2},

@@ -86,7 +86,7 @@ def requests(seed: Draw) -> Fields:
 def races(seed: Draw) -> Fields:
     """Return a test in which bursts of requests hit new keys while threads are delayed."""
     allowed = seed.subject.failures()
-    kinds = [kind for kind in (*_RACE_FAULTS, *allowed) if kind in allowed][:1]
+    kinds = _among((*_RACE_FAULTS, *allowed), allowed)[:1]
     if len(seed.spec.roles) > 1 and "delay" in allowed:  # it widens the gaps between two calls
         kinds.append("delay")
     clients = seed.clients(seed.deal("clients", _RACE_CLIENTS))
@@ -150,7 +150,7 @@ def disk_errors(seed: Draw) -> Fields:
 def overload_kinds(subject: Subject) -> list[str]:
     """Return the allowed kinds of faults that can stall or restart a dependency."""
     is_free = {*subject.kinds()} - {*subject.fault_options}
-    return [kind for kind in (*_STALLING, *_RESTARTING) if kind in is_free]
+    return _among((*_STALLING, *_RESTARTING), is_free)
 
 
 def overload_workloads(turn: int) -> Mapping[str, int]:

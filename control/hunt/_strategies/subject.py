@@ -12,7 +12,7 @@ from labrys.control.nemesis.network.answers import Answers
 from labrys.control.node_names import NO_ROLE
 from labrys.control.sim._native import requirements
 from labrys.control.spec._scenario.scenario import Scenario
-from labrys.control.spec._scenario.timing import APPLICATION, is_under_load
+from labrys.control.spec._scenario.timing import APPLICATION, CLUSTER, is_under_load
 from labrys.control.spec.spec import Spec, _native_fields
 from labrys.control.systems._programs.start_command import starts_python
 from labrys.control.systems._roles.stack import Stack, classes_of
@@ -25,8 +25,8 @@ NODES: Final = 3
 RESTART, AGE = "restart", "age"
 ROUTINE: Final = (RESTART, AGE, "fragment")
 """The kinds of faults that are ordinary events rather than failures, like a system's own."""
-UNDER_LOAD, APPLICATION_TIMING, CLUSTER_TIMING = "at: maintenance", "application", "cluster"
-"""In `Subject.flags`, these stand for values of `faults` and `fault_timing`."""
+UNDER_LOAD: Final = "at: maintenance"
+"""In `Subject.flags`, this says that all faults wait for maintenance."""
 _TIMINGS: Final = ("moves", "pivots", "fault_rounds", "fault_plan", "operations")
 _GOSSIPED: Final = ("set-full", "counter")
 
@@ -77,7 +77,7 @@ class Subject:
         """The given fields, and words for those values that decide how faults are timed."""
         spec, words = self.spec, {*self.asked_for}
         if "fault_timing" in words:
-            words.add(APPLICATION_TIMING if spec.fault_timing == APPLICATION else CLUSTER_TIMING)
+            words.add(APPLICATION if spec.fault_timing == APPLICATION else CLUSTER)
         if self.scenario.system.progress_within_s:
             words.add("progress_within")
         return frozenset(words | {UNDER_LOAD} if is_under_load(spec) else words)
@@ -150,7 +150,7 @@ class Subject:
         return [kind for kind in self._kinds if packages[kind].nodes_min <= (nodes or self.nodes)]
 
     def failures(self, nodes: int | None = None) -> list[str]:
-        """Return those of `kinds` that are not routine events, or all if there are no others."""
+        """Return the allowed kinds without routine events, unless only those are allowed."""
         kinds = self.kinds(nodes)
         return [kind for kind in kinds if kind in _KINDS and kind not in ROUTINE] or kinds
 

@@ -17,13 +17,16 @@ from labrys.control.hunt._strategies import maintenance, moves, rounds, short_fa
 from labrys.control.hunt._strategies.draw import Draw, Fields
 from labrys.control.hunt._strategies.subject import (
     AGE,
-    APPLICATION_TIMING,
-    CLUSTER_TIMING,
     UNDER_LOAD,
     Has,
     Subject,
 )
-from labrys.control.spec._scenario.timing import CLUSTER_FIELDS, NOT_WITH_MOVES
+from labrys.control.spec._scenario.timing import (
+    APPLICATION,
+    CLUSTER,
+    CLUSTER_FIELDS,
+    NOT_WITH_MOVES,
+)
 
 LAP: Final = 100
 _LAPS: Final = 10_000
@@ -64,7 +67,7 @@ class Turn(NamedTuple):
 
 _OWN_TIMING: Final = ("moves", "pivots", UNDER_LOAD)
 """Each of these options selects one strategy."""
-_NOT_SHORT: Final = (*_OWN_TIMING, *CLUSTER_FIELDS, "fault_plan", CLUSTER_TIMING)
+_NOT_SHORT: Final = (*_OWN_TIMING, *CLUSTER_FIELDS, "fault_plan", CLUSTER)
 _NOT_MOVES: Final = (*NOT_WITH_MOVES, "time_limit", UNDER_LOAD)
 _NOT_LOADED: Final = (*_NOT_SHORT, "fault_timing", "fault_rounds", "time_limit", "rate")
 
@@ -118,12 +121,10 @@ ROUNDS: Final = Strategy(
     "rounds",
     rounds.draw,
     Subject.kinds,
-    ("moves", UNDER_LOAD, APPLICATION_TIMING, "fault_plan"),
+    ("moves", UNDER_LOAD, APPLICATION, "fault_plan"),
     rounds.workloads,
 )
-STEADY: Final = Strategy(
-    "steady", steady.draw, lambda subject: True, (*_OWN_TIMING, APPLICATION_TIMING)
-)
+STEADY: Final = Strategy("steady", steady.draw, lambda subject: True, (*_OWN_TIMING, APPLICATION))
 
 _QUICK: Final = Has.QUICK_ANSWERS
 TABLE: Final = (

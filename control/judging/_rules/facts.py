@@ -35,7 +35,7 @@ class Facts(msgspec.Struct, frozen=True):
     line_time: LineTime = lambda node, line: None
     checkers: Sequence[Checker] = ()
     whole_history: Callable[[], History] = lambda: History(())
-    """Returns all operations, even those of a long run."""
+    """Returns the complete history, even for a long run."""
     lifetimes: Lifetimes | None = None
     """None if no data may expire."""
     promise: Promise | None = None

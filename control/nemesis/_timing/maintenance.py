@@ -50,9 +50,8 @@ class MaintenanceRounds(TakingTurns):
             yield from pace.strike(package, plan | {"within_s": min(events.within_s(plan), left_s)})
             if has_place := pace.done.get("has_event"):
                 oks_at_place = progress.oks
-            if (
-                package.kind == "disk"
-            ):  # its undo takes a while, in which a rewrite could repair all
+            if package.kind == "disk":
+                # The undo takes a while. At full load, the next compaction could hide the damage.
                 pace.rate_max = _REST_RATE
             yield from pace.sleep(
                 round((package.hold_s or package.interval_s or _HOLD_S) * SECOND_NS)
