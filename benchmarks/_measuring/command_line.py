@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Final, NoReturn
 
-BETWEEN: Final = 1000
+_BETWEEN: Final = 1000
 """The distance between two first seeds."""
 _EXIT_INTERRUPTED: Final = 130
 
@@ -17,6 +17,24 @@ def positive(text: str) -> int:
     if not text.isdecimal() or not int(text):
         raise argparse.ArgumentTypeError(f"must be a whole number above 0, not {text}")
     return int(text)
+
+
+def add_seed_options(parser: argparse.ArgumentParser, first_seeds: int) -> None:
+    """Add the options that say from which seeds, and with which labrys, each hunt is repeated."""
+    parser.add_argument("--seed", type=int, default=1, help="the first seed (default: 1)")
+    parser.add_argument(
+        "--first-seeds",
+        type=positive,
+        default=first_seeds,
+        metavar="N",
+        help=f"hunt from N first seeds, {_BETWEEN} apart (default: %(default)s)",
+    )
+    parser.add_argument("--before", metavar="COMMIT", help="also with the labrys of this commit")
+
+
+def first_seeds(options: argparse.Namespace) -> list[int]:
+    """Return the first seeds that the options of `add_seed_options` ask for."""
+    return [options.seed + _BETWEEN * number for number in range(options.first_seeds)]
 
 
 def run_main(main: Callable[[Sequence[str]], int]) -> NoReturn:

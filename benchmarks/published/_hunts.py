@@ -1,24 +1,90 @@
-"""Hunts the broken version of a bug, and decides whether a failure counts as finding it."""
+"""Hunts versions of the programs, and decides whether a failure counts as finding a bug."""
 
-from collections.abc import Sequence
+import sys
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import product
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, Final, NamedTuple
 
-import yaml
-from benchmarks.published._catalogue import Bug
-from benchmarks.published._labrys import Labrys, Run, Target
+from benchmarks._measuring.results import HEADING, Plan, Result, described, verdicts
+from benchmarks._measuring.rig import Hunt, Labrys, Run
+from benchmarks._measuring.running import each
+from benchmarks.published._catalogue import DEBIAN, Bug
 
-
-class Search(NamedTuple):
-    """The outcome of hunting one bug from one first seed."""
-
-    runs: Sequence[Run]
-    cpu_s: float
-    finding: Run | None = None
-    """The run that counts, with only the failures that the fixed version does not show."""
+BUDGET_S: Final = 120
+"""The CPU time for hunting one bug."""
+RUNS_DIR: Final = Path("runs/published")
 
 
-def search(rig: Labrys, bug: Bug, seed: int, budget_s: float, runs_dir: Path) -> Search:
+class Target(NamedTuple):
+    """A system file with one version of its program."""
+
+    system: Path
+    version: str
+
+    @property
+    def words(self) -> list[str]:
+        """The arguments of `labrys hunt` that select it."""
+        # Without the quotes, labrys would read a version such as 1.2 as a number.
+        options = [f'--system-option={key}="{value}"' for key, value in self._options.items()]
+        return ["--system", str(self.system), *options]
+
+    def in_spec(self, spec: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the spec for this target, whichever system and version it named before."""
+        options = {**spec.get("system_options", {})}
+        options.pop("version", None)
+        return {**spec, "system": str(self.system), "system_options": options | self._options}
+
+    @property
+    def _options(self) -> dict[str, str]:
+        return {} if self.version == DEBIAN else {"version": self.version}
+
+
+def hunt_bugs(
+    plan: Plan, bugs: Sequence[Bug], budget_s: float = BUDGET_S, runs_dir: Path = RUNS_DIR
+) -> Iterator[Result]:
+    """Hunt the broken version of each bug from each first seed with each labrys."""
+
+    def searched(task: tuple[int, Bug, Labrys]) -> Hunt:
+        first, bug, rig = task
+        return search(rig, bug, first, budget_s, runs_dir / rig.name / bug.name, plan.words)
+
+    _warm_up(plan, [Target(bug.system_file(), bug.broken) for bug in bugs])
+    print(HEADING)
+    tasks = [*product(plan.first_seeds, bugs, plan.rigs)]
+    for (first, bug, rig), hunt in each(searched, tasks, plan.jobs):
+        result = Result(rig, first, hunt)
+        print(result.row(bug.name))
+        yield result
+
+
+def hunt_versions(
+    plan: Plan, targets: Sequence[Target], budget_s: float, runs_dir: Path
+) -> Iterator[Result]:
+    """Hunt each target for the whole budget, and print the first run of each failure."""
+
+    def hunted(task: tuple[int, Target, Labrys]) -> Hunt:
+        first, target, rig = task
+        folder = runs_dir / rig.name / f"{target.system.stem}-{target.version}"
+        words = [*target.words, "--seeds", "100000"]
+        return rig.hunt(words, first, budget_s, folder, is_endless=True)
+
+    _warm_up(plan, targets)
+    tasks = [*product(plan.first_seeds, targets, plan.rigs)]
+    for (first, target, rig), hunt in each(hunted, tasks, plan.jobs):
+        print(
+            f"{target.system.name} {target.version}, labrys {rig.name}, from seed {first}: "
+            f"{verdicts(hunt.runs)}; {hunt.cpu_s:.0f} CPU s"
+        )
+        failed = [run for run in reversed(hunt.runs) if run.verdict != "valid"]
+        for run in {tuple(run.failures) or run.why: run for run in failed}.values():
+            print(f"  {described(run)}: {run.why}\n    {run.path or 'not stored'}")
+        yield Result(rig, first, hunt)
+
+
+def search(
+    rig: Labrys, bug: Bug, seed: int, budget_s: float, runs_dir: Path, words: Sequence[str] = ()
+) -> Hunt:
     """Hunt until a finding counts or the budget is used up.
 
     If the hunt stops earlier, a new one continues from the next seed. The tests of the fixed
@@ -28,18 +94,18 @@ def search(rig: Labrys, bug: Bug, seed: int, budget_s: float, runs_dir: Path) ->
     runs: list[Run] = []
     cpu_s = 0.0
     while cpu_s < budget_s:
-        hunt = rig.hunt(broken, seed, budget_s - cpu_s, runs_dir, is_endless=False)
+        hunt = rig.hunt([*broken.words, *words], seed, budget_s - cpu_s, runs_dir, is_endless=False)
         runs += hunt.runs
         cpu_s += hunt.cpu_s
         for run in hunt.runs:
-            if run.verdict == "invalid" and run.path:
-                control = rig.test(fixed, yaml.safe_load((run.path / "test.yaml").read_text()))
-                if failures := only_when_broken(run, control):
-                    return Search(runs, cpu_s, run._replace(failures=failures))
+            if run.verdict != "invalid" or not run.path:
+                continue
+            if failures := only_when_broken(run, rig.test(fixed.in_spec(run.spec()))):
+                return Hunt(runs, cpu_s, run._replace(failures=failures))
         if all(run.verdict == "error" for run in hunt.runs):
             break
         seed = max(run.seed for run in hunt.runs) + 1
-    return Search(runs, cpu_s)
+    return Hunt(runs, cpu_s)
 
 
 def only_when_broken(broken: Run, fixed: Run) -> list[str]:
@@ -51,3 +117,12 @@ def only_when_broken(broken: Run, fixed: Run) -> list[str]:
         return []
     checkers = {name.partition(":")[0] for name in fixed.failures}
     return [name for name in broken.failures if name.partition(":")[0] not in checkers]
+
+
+def _warm_up(plan: Plan, targets: Iterable[Target]) -> None:
+    """Run a short test, so that no hunt pays for downloading packages or compiling a kernel."""
+    spec = {"time_limit": 1, "rate": 20, "seed": 1, "native": True}
+    for target, rig in product(dict.fromkeys(targets), plan.rigs):
+        if (run := rig.test(target.in_spec(spec))).verdict == "error":
+            name = f"{target.system.name} {target.version}"
+            sys.exit(f"{name} does not run with labrys {rig.name}: {run.why}")

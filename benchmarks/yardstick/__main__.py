@@ -1,8 +1,6 @@
 """How many bugs `labrys hunt` finds in a stranger's store for a minute of CPU time.
 
     python -m benchmarks.yardstick show
-    python -m benchmarks.yardstick goals --before f6de06e1
-    python -m benchmarks.yardstick goals --only yardstick shrinking --first-seeds 1
     python -m benchmarks.yardstick hunt --tuned --seed 1001 --shrink
     python -m benchmarks.yardstick hunt --tuned --store raft --budget 20 -- --nodes 3
     python -m benchmarks.yardstick hunt --store raftkv --bug lose-tail -- --no-invariants
@@ -18,29 +16,29 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 import yaml
-from benchmarks._measuring.command_line import BETWEEN, positive, run_main
+from benchmarks._measuring.command_line import add_seed_options, first_seeds, positive, run_main
+from benchmarks._measuring.results import Plan, Result, false_alarms, found, is_clean, shrunk
+from benchmarks._measuring.rig import Labrys, Run, rigs
 from benchmarks._measuring.running import each
-from benchmarks.yardstick import _goals
-from benchmarks.yardstick._hunts import SHRINK_S, Plan, Result, hunt_bugs, hunt_correct
-from benchmarks.yardstick._labrys import Labrys, Seed, of_commit
-from benchmarks.yardstick._stores import BUILT_IN, Bug, bugs_of, stores
+from benchmarks.yardstick._hunts import BUDGET_S, ENDLESS, SHRINK_S, hunt_bugs, hunt_correct
+from benchmarks.yardstick._stores import BUILT_IN, Bug, bugs_of, stores, with_bug
 
 _TRIES: Final = 10
 """A script fixes faults and operations, but not who wins an election or how long a flush takes."""
 
 
-def scripted(bug: Bug) -> tuple[Seed, Seed]:
+def scripted(bug: Bug) -> tuple[Run, Run]:
     """Return the first invalid run of a bug's script, or the last try, and that without the bug."""
     spec = yaml.safe_load(bug.script.read_text())
     first = spec.get("seed", 1)
     for seed in range(first, first + _TRIES):
         spec["seed"] = seed
-        if (flawed := Labrys().test(bug.store, spec, bug.name)).verdict == "invalid":
+        if (flawed := Labrys().test(with_bug(bug.store, spec, bug.name))).verdict == "invalid":
             break
-    return flawed, Labrys().test(bug.store, spec)
+    return flawed, Labrys().test(with_bug(bug.store, spec, None))
 
 
-def is_shown(flawed: Seed, correct: Seed) -> bool:
+def is_shown(flawed: Run, correct: Run) -> bool:
     """Whether the two runs of a script show its bug."""
     return flawed.verdict == "invalid" and correct.verdict in ("valid", "unknown")
 
@@ -51,7 +49,8 @@ def show(bugs: Sequence[Bug], jobs: int) -> int:
     shown = 0
     for bug, (flawed, correct) in each(scripted, bugs, jobs):
         shown += is_shown(flawed, correct)
-        print(f"{bug!s:<40}{flawed.seed:5}  {correct.verdict:<9}{flawed.verdict} {flawed.why}")
+        why = ", ".join(flawed.failures) or flawed.why
+        print(f"{bug!s:<40}{flawed.seed:5}  {correct.verdict:<9}{flawed.verdict} {why}")
     print(f"{shown} of {len(bugs)} bugs are shown")
     return int(shown < len(bugs))
 
@@ -60,16 +59,16 @@ def hunt(plan: Plan, bugs: Sequence[Bug], budget_s: float, *, shrinks: bool) -> 
     """Hunt each bug, and print the results and their totals."""
     results: list[Result] = []
     try:
-        results += hunt_bugs(plan, bugs, _goals.ENDLESS, budget_s, shrinks=shrinks)
+        results += hunt_bugs(plan, bugs, ENDLESS, budget_s, shrinks=shrinks)
     finally:
         print()
         for rig in plan.rigs:
             for group, is_held_out in (("tuned", False), ("held out", True)):
                 some = [one for one in results if (one.rig, one.is_held_out) == (rig, is_held_out)]
                 if some:
-                    print(f"{rig.name:<10}{group:<10}{_goals.found(some)}")
+                    print(f"{rig.name:<10}{group:<10}{found(some)}")
                 if some and shrinks:
-                    print(f"{rig.name:<10}{group:<10}{_goals.shrunk(some)}")
+                    print(f"{rig.name:<10}{group:<10}{shrunk(some)}")
     return 0
 
 
@@ -81,8 +80,8 @@ def correct(plan: Plan, names: Sequence[str], seeds: int) -> int:
     finally:
         print()
         for rig in plan.rigs:
-            print(f"{rig.name:<10}{_goals.false_alarms([r for r in results if r.rig == rig])}")
-    return int(not _goals.is_clean(results))
+            print(f"{rig.name:<10}{false_alarms([r for r in results if r.rig == rig])}")
+    return int(not is_clean(results))
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -103,13 +102,9 @@ def main(arguments: Sequence[str]) -> int:
             parser.error("show takes no words for labrys hunt")
         return show(bugs, options.jobs)
     with TemporaryDirectory(prefix="yardstick-") as folder:
-        before = [of_commit(options.before, Path(folder))] if options.before else []
-        first_seeds = [options.seed + BETWEEN * number for number in range(options.first_seeds)]
-        plan = Plan([*before, Labrys()], first_seeds, more, options.jobs)
+        plan = Plan(rigs(options.before, Path(folder)), first_seeds(options), options.jobs, more)
         if options.command == "hunt":
             return hunt(plan, bugs, options.budget, shrinks=options.shrink)
-        if options.command == "goals":
-            return _goals.goals(options.only, plan)
         return correct(plan, names, options.seeds)
 
 
@@ -124,13 +119,11 @@ def _parser() -> argparse.ArgumentParser:
     showing = commands.add_parser("show", help="run each bug's script, with and without the bug")
     hunting = commands.add_parser("hunt", help="hunt each bug for a budget of CPU time")
     checking = commands.add_parser("correct", help="count the false alarms without a bug")
-    measuring = commands.add_parser("goals", help="every figure of the hunt, beside its goal")
-    measuring.add_argument("--only", nargs="+", choices=_goals.GOALS, default=[*_goals.GOALS])
     showing.add_argument("--store", nargs="+", choices=stores(), help="default: all")
     for one in (hunting, checking):
         choices = [*stores(), *BUILT_IN]
         one.add_argument("--store", nargs="+", choices=choices, help="default: the yardstick's")
-    for one in (showing, hunting, checking, measuring):
+    for one in (showing, hunting, checking):
         one.add_argument("--jobs", type=positive, default=1, help="commands that run at once")
     for one in (showing, hunting):
         one.add_argument("--bug", nargs="+", default=[], metavar="NAME", help="default: all")
@@ -138,18 +131,10 @@ def _parser() -> argparse.ArgumentParser:
         flag = {"dest": "held_out", "action": "store_const"}
         which("--tuned", const=False, help="leave out the held-out bugs", **flag)
         which("--held-out", const=True, help="only the held-out bugs", **flag)
-    for one in (hunting, checking, measuring):
-        one.add_argument("--seed", type=int, default=1, help="the first seed (default: 1)")
-        one.add_argument(
-            "--first-seeds",
-            type=positive,
-            default=3 if one is measuring else 1,
-            metavar="N",
-            help=f"hunt from N first seeds, {BETWEEN} apart (default: %(default)s)",
-        )
-        one.add_argument("--before", metavar="COMMIT", help="also with the labrys of this commit")
+    for one in (hunting, checking):
+        add_seed_options(one, first_seeds=1)
     hunting.add_argument(
-        "--budget", type=positive, default=_goals.BUDGET_S, help="CPU s (default: %(default)s)"
+        "--budget", type=positive, default=BUDGET_S, help="CPU s (default: %(default)s)"
     )
     hunting.add_argument(
         "--shrink", action="store_true", help=f"also shrink each finding, for {SHRINK_S} CPU s"

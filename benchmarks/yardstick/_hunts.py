@@ -1,36 +1,23 @@
 """Hunts bugs and correct stores, and prints each result as soon as it is known."""
 
 import math
-from collections import Counter
+import sys
 from collections.abc import Iterator, Sequence
+from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, NamedTuple
+from typing import Final
 
+from benchmarks._measuring.results import HEADING, Plan, Result, false_alarms
+from benchmarks._measuring.rig import Hunt, Labrys
 from benchmarks._measuring.running import each
-from benchmarks.yardstick._labrys import Hunt, Labrys
-from benchmarks.yardstick._stores import Bug
+from benchmarks.yardstick._stores import RAFTKV, Bug, system, with_bug
 
+BUDGET_S: Final = 60
+"""The CPU time for hunting one bug."""
 SHRINK_S: Final = 20
 """The CPU time for shrinking one finding."""
-
-
-class Plan(NamedTuple):
-    """What all hunts of one command have in common."""
-
-    rigs: Sequence[Labrys]
-    first_seeds: Sequence[int]
-    words: Sequence[str]
-    jobs: int
-
-
-class Result(NamedTuple):
-    """One finished hunt."""
-
-    rig: Labrys
-    first_seed: int
-    hunt: Hunt
-    is_held_out: bool = False
+ENDLESS: Final = ("--time-budget", "24h")
 
 
 def hunt_bugs(
@@ -40,23 +27,22 @@ def hunt_bugs(
 
     def hunted(task: tuple[int, Bug, Labrys]) -> Hunt:
         first, bug, rig = task
-        flags = [*bug.flags, "--seed", str(first), *words, *plan.words]
+        flags = ["--system", system(bug.store), *bug.flags, *words, *plan.words]
         with TemporaryDirectory(prefix="yardstick-") as folder:
-            hunt = rig.hunt(bug.store, flags, budget_s, Path(folder))
-            seeds = [rig.confirmed(bug.store, seed) for seed in hunt.seeds]
-            runs = [seed.run for seed in seeds if seed.run and seed.verdict == "invalid"]
-            shrunk = rig.shrink(runs[0], SHRINK_S, Path(folder)) if shrinks and runs else None
-        return Hunt(seeds, hunt.cpu_s, shrunk)
+            hunt = rig.hunt(flags, first, budget_s, Path(folder), is_endless=False)
+            run = next((run for run in hunt.runs if run.verdict == "invalid"), None)
+            if run is None or rig.test(with_bug(bug.store, run.spec(), None)).verdict == "invalid":
+                return hunt
+            shrunk = rig.shrink(run.path, SHRINK_S, Path(folder)) if shrinks else None
+        return hunt._replace(finding=run, shrunk=shrunk)
 
     _warm_up(plan, [bug.store for bug in bugs])
-    print(f"{'bug':<44}{'labrys':<10}{'from':>5}  {'found':<6}{'CPU s':>6}{'seeds':>7}  finding")
-    tasks = [(first, bug, rig) for first in plan.first_seeds for bug in bugs for rig in plan.rigs]
+    print(HEADING)
+    tasks = [*product(plan.first_seeds, bugs, plan.rigs)]
     for (first, bug, rig), hunt in each(hunted, tasks, plan.jobs):
-        print(
-            f"{bug!s:<44}{rig.name:<10}{first:5}  {'yes' if hunt.is_found else 'no':<6}"
-            f"{hunt.cpu_s:6.1f}{len(hunt.seeds):7}  {_finding(hunt)}"
-        )
-        yield Result(rig, first, hunt, bug.is_held_out)
+        result = Result(rig, first, hunt, bug.is_held_out)
+        print(result.row(str(bug)))
+        yield result
 
 
 def hunt_correct(plan: Plan, stores: Sequence[str], seeds: int) -> Iterator[Result]:
@@ -65,41 +51,24 @@ def hunt_correct(plan: Plan, stores: Sequence[str], seeds: int) -> Iterator[Resu
 
     def hunted(task: tuple[int, str, Labrys]) -> Hunt:
         first, store, rig = task
-        flags = ["--seed", str(first), "--seeds", str(share), *plan.words, "--findings", "0"]
+        flags = ["--system", system(store), "--seeds", str(share), *plan.words]
         with TemporaryDirectory(prefix="yardstick-") as folder:
-            return rig.hunt(store, flags, math.inf, Path(folder))
+            return rig.hunt(flags, first, math.inf, Path(folder), is_endless=True)
 
     _warm_up(plan, stores)
-    tasks = [(first, one, rig) for first in plan.first_seeds for one in stores for rig in plan.rigs]
+    tasks = [*product(plan.first_seeds, stores, plan.rigs)]
     for (first, store, rig), hunt in each(hunted, tasks, plan.jobs):
-        print(f"{store} from seed {first}, labrys {rig.name}: {alarms([hunt])}")
-        for seed in hunt.seeds:
-            if seed.verdict in ("invalid", "error"):
-                print(f"  seed {seed.seed}: {seed.verdict}: {seed.why}")
-        yield Result(rig, first, hunt)
-
-
-def alarms(hunts: Sequence[Hunt]) -> str:
-    """Return the verdicts of hunts without a bug, in words."""
-    counts = Counter(seed.verdict for hunt in hunts for seed in hunt.seeds)
-    return (
-        f"{counts['invalid']} false alarms in {counts.total()} seeds; {counts['unknown']} unknown, "
-        f"{counts['error']} errors; {sum(hunt.cpu_s for hunt in hunts):.0f} CPU s"
-    )
+        result = Result(rig, first, hunt)
+        print(f"{store} from seed {first}, labrys {rig.name}: {false_alarms([result])}")
+        for run in hunt.runs:
+            if run.verdict != "valid":
+                print(f"  seed {run.seed}: {run.verdict}: {run.why}")
+        yield result
 
 
 def _warm_up(plan: Plan, stores: Sequence[str]) -> None:
-    for rig in plan.rigs:
-        for store in sorted({*stores}):
-            rig.warm_up(store)
-
-
-def _finding(hunt: Hunt) -> str:
-    found = [seed.why for seed in hunt.seeds if seed.verdict == "invalid"]
-    wrong = [seed for seed in hunt.seeds if seed.verdict in ("error", "false alarm")]
-    text = [*found, *(f"{seed.verdict}: {seed.why}" for seed in wrong), ""][0]
-    if hunt.shrunk is None:
-        return text
-    faults, operations, cpu_s = hunt.shrunk
-    size = f"shrunk to {faults} faults, {operations} operations"
-    return f"{text}; {size if faults < math.inf else 'not shrunk'} in {cpu_s:.1f} CPU s"
+    """Let labrys and the stores compile what they keep, so that no hunt pays for that."""
+    for rig, store in product(plan.rigs, sorted({*stores})):
+        spec = {"time_limit": 1, "rate": 20, "seed": 1, "native": store != RAFTKV}
+        if (run := rig.test(with_bug(store, spec, None))).verdict == "error":
+            sys.exit(f"{store} does not run with labrys {rig.name}: {run.why}")

@@ -7,10 +7,10 @@ import sys
 
 import pytest
 import yaml
+from benchmarks._measuring.rig import Hunt, Run
 from benchmarks.published import _catalogue
 from benchmarks.published._catalogue import HERE, catalogue, copy_aside_programs
 from benchmarks.published._hunts import search
-from benchmarks.published._labrys import Hunt, Run
 
 from labrys.control.spec.spec import read_spec, resolve
 
@@ -57,13 +57,13 @@ class Scripted:
         self.folder, self.controls = folder, list(controls)
         (folder / "test.yaml").write_text(yaml.safe_dump({"seed": 1}))
 
-    def hunt(self, target, seed, budget_s, runs_dir, *, is_endless):
-        assert target.version == TUNING[0].broken
+    def hunt(self, words, seed, budget_s, runs_dir, *, is_endless):
+        assert f'--system-option=version="{TUNING[0].broken}"' in words
         failed = Run(seed + 2, "invalid", ["linearizable:lost"], "", self.folder)
         return Hunt([Run(seed, "valid", [], ""), Run(seed + 1, "valid", [], ""), failed], 10)
 
-    def test(self, target, spec):
-        assert target.version == TUNING[0].fixed
+    def test(self, spec):
+        assert spec["system_options"] == {"version": TUNING[0].fixed}
         return Run(1, *self.controls.pop(0), "")
 
 

@@ -7,9 +7,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from benchmarks.yardstick._goals import GOALS
-from benchmarks.yardstick._hunts import Result
-from benchmarks.yardstick._labrys import Hunt, Labrys, Seed, Shrunk
+from benchmarks._measuring.results import Result
+from benchmarks._measuring.rig import Hunt, Labrys, Run, Shrunk
+from benchmarks.goals import GOALS
 from benchmarks.yardstick._stores import bugs_of, stores
 
 pytestmark = pytest.mark.integration
@@ -32,7 +32,9 @@ def yardstick(*words):
 def test_a_hunt_prints_the_finding_and_what_it_cost():
     done = yardstick("hunt", *ONE_BUG, *ITS_SCRIPT)
     assert done.returncode == 0, done.stderr
-    assert re.search(r"raft/ack-before-flush +now +1 +yes +[\d.]+ +\d+  lost\n", done.stdout)
+    assert re.search(
+        r"raft/ack-before-flush +now +1 +yes +[\d.]+ +\d+  seed \d+, \S+:lost\n", done.stdout
+    )
     assert re.search(r"now +tuned +1 of +1 found", done.stdout)
 
 
@@ -45,15 +47,16 @@ def test_a_hunt_ends_when_its_budget_is_used_up():
 
 
 def results(*verdicts, cpu_s=10, shrunk=None):
-    hunts = [Hunt([Seed(1, verdict, "")], cpu_s, shrunk) for verdict in verdicts]
+    runs = [Run(1, verdict) for verdict in verdicts]
+    hunts = [Hunt([run], cpu_s, run if run.verdict == "invalid" else None, shrunk) for run in runs]
     return [Result(Labrys(), 1, hunt) for hunt in hunts]
 
 
 @pytest.mark.parametrize(
-    ("found", "cpu_s", "is_met"), [(69, 13, True), (68, 13, False), (69, 14, False)]
+    ("found", "cpu_s", "is_met"), [(72, 14, True), (71, 13, False), (72, 15, False)]
 )
 def test_the_yardstick_needs_both_the_count_and_the_rate(found, cpu_s, is_met):
-    verdicts = ["invalid"] * found + ["false alarm"] * (75 - found)
+    verdicts = ["invalid"] * found + ["valid"] * (75 - found)
     assert GOALS["yardstick"].is_met(results(*verdicts, cpu_s=cpu_s)) == is_met
 
 
@@ -72,6 +75,12 @@ def test_the_median_finding_must_be_small_in_both_ways(middle, is_met):
 )
 def test_no_false_alarm_counts_only_with_enough_seeds(last, is_met):
     assert GOALS["etcd-3.4"].is_met(results(*["valid"] * 199, *last)) == is_met
+
+
+@pytest.mark.parametrize(("unknown", "is_met"), [(15, True), (16, False)])
+def test_few_seeds_of_the_correct_stores_may_be_unknown(unknown, is_met):
+    verdicts = ["unknown"] * unknown + ["valid"] * (500 - unknown)
+    assert GOALS["correct"].is_met(results(*verdicts)) == is_met
 
 
 def test_there_are_as_many_bugs_as_the_goals_say():
@@ -120,7 +129,7 @@ def test_the_finding_of_each_first_seed_is_shrunk():
 @pytest.mark.nightly
 @pytest.mark.timeout(300)
 def test_interrupted_goals_are_printed_as_far_as_they_are_known():
-    command = [sys.executable, "-m", "benchmarks.yardstick", "goals"]
+    command = [sys.executable, "-m", "benchmarks.goals"]
     command += ["--only", "invariants", "correct", "--", "--seeds", "1", "--time-limit", "1"]
     with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as process:
         rows = (line for line in process.stdout if line.startswith("raftkv/"))

@@ -1,19 +1,29 @@
-"""The figures of the hunt, and what they should be."""
+"""The figures of the hunt, beside their goals.
 
+    python -m benchmarks.goals --before fd9ee7b2
+    python -m benchmarks.goals --only yardstick shrinking --first-seeds 1
+
+Words after `--` go to `labrys hunt` as they are. After Ctrl-C the figures so far are printed.
+"""
+
+import argparse
 import math
 from collections.abc import Callable, Iterator, Sequence
-from statistics import median
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from benchmarks.yardstick._hunts import SHRINK_S, Plan, Result, alarms, hunt_bugs, hunt_correct
+from benchmarks._measuring import results as totals
+from benchmarks._measuring.command_line import add_seed_options, first_seeds, positive, run_main
+from benchmarks._measuring.results import FAULTS_MAX, OPERATIONS_MAX, Plan, Result
+from benchmarks._measuring.rig import rigs
+from benchmarks.published import _hunts as published
+from benchmarks.published._catalogue import catalogue, copy_aside_programs
+from benchmarks.yardstick._hunts import BUDGET_S, ENDLESS, SHRINK_S, hunt_bugs, hunt_correct
 from benchmarks.yardstick._stores import ETCD, RAFTKV, Bug, bugs_of, stores
 
-BUDGET_S: Final = 60
-"""The CPU time for hunting one bug."""
-ENDLESS: Final = ("--time-budget", "24h")
-_FAULTS_MAX: Final = 3
-_OPERATIONS_MAX: Final = 10
 _CORRECT_SEEDS: Final = 500
+_UNKNOWN_MAX: Final = 0.03
 _ETCD_SEEDS: Final = 200
 
 
@@ -25,71 +35,41 @@ class Goal(NamedTuple):
     is_met: Callable[[Sequence[Result]], bool]
 
 
-def found(results: Sequence[Result]) -> str:
-    """Return how many hunts found their bug, also by first seed, and how fast."""
-    count, cpu_s = _count(results), sum(one.hunt.cpu_s for one in results)
-    text = f"{count} of {len(results)} found in {cpu_s:.0f} CPU s: "
-    text += f"{_per_minute(results):.2f} bugs a CPU minute"
-    firsts = sorted({one.first_seed for one in results})
-    if len(firsts) == 1:
-        return text
-    groups = [[one for one in results if one.first_seed == first] for first in firsts]
-    return f"{text}; by first seed {', '.join(f'{_count(one)} of {len(one)}' for one in groups)}"
-
-
-def shrunk(results: Sequence[Result]) -> str:
-    """Return the median size of the shrunk findings, and how many of them are small."""
-    sizes = [one.hunt.shrunk for one in results if one.hunt.shrunk]
-    if not sizes:
-        return "no finding to shrink"
-    faults, operations, cpu_s = (median(column) for column in zip(*sizes, strict=True))
-    return (
-        f"medians of {faults:g} faults, {operations:g} operations and {cpu_s:.1f} CPU s; "
-        f"{sum(_are_small(results))} of {len(sizes)} findings have at most {_FAULTS_MAX} faults "
-        f"and {_OPERATIONS_MAX} operations"
-    )
-
-
-def false_alarms(results: Sequence[Result]) -> str:
-    """Return the verdicts of the stores without a bug."""
-    return alarms([one.hunt for one in results])
-
-
-def is_clean(results: Sequence[Result]) -> bool:
-    """Whether no seed was invalid or ended with an error."""
-    return not any(
-        seed.verdict in ("invalid", "error") for one in results for seed in one.hunt.seeds
-    )
-
-
 def _finding(count: int, of: int, how: str, per_minute: float = 0) -> Goal:
     def is_met(results: Sequence[Result]) -> bool:
-        return _count(results) * of >= count * len(results) and _per_minute(results) >= per_minute
+        is_enough = totals.count_found(results) * of >= count * len(results)
+        return is_enough and totals.per_minute(results) >= per_minute
 
     rate = f", and {per_minute:g} bugs a CPU minute" if per_minute else ""
-    return Goal(f"{count} of {of} {how}{rate}", found, is_met)
+    return Goal(f"{count} of {of} {how}{rate}", totals.found, is_met)
 
 
-def _no_alarm(seeds: int, of: str) -> Goal:
+def _no_alarm(seeds: int, of: str, unknown_max: float = 1) -> Goal:
     def is_met(results: Sequence[Result]) -> bool:
-        return is_clean(results) and sum(len(one.hunt.seeds) for one in results) >= seeds
+        counts = totals.verdicts_of(results)
+        is_decided = counts["unknown"] <= unknown_max * counts.total()
+        return totals.is_clean(results) and counts.total() >= seeds and is_decided
 
-    return Goal(f"no false alarm in {seeds} seeds of {of}", false_alarms, is_met)
+    unknown = f", and at most {unknown_max:.0%} unknown" if unknown_max < 1 else ""
+    return Goal(f"no false alarm in {seeds} seeds of {of}{unknown}", totals.false_alarms, is_met)
 
 
 _IN_BUDGET: Final = f"within {BUDGET_S} CPU s each"
+_PUBLISHED: Final = f"published bugs within {published.BUDGET_S} CPU s each"
 GOALS: Final = {
-    "yardstick": _finding(23, 25, _IN_BUDGET, per_minute=4),
+    "published": _finding(10, 12, _PUBLISHED),
+    "set-aside": _finding(6, 8, _PUBLISHED),
+    "yardstick": _finding(24, 25, _IN_BUDGET, per_minute=4),
     "shrinking": Goal(
-        f"the median finding of the yardstick shrinks to {_FAULTS_MAX} faults and "
-        f"{_OPERATIONS_MAX} operations within {SHRINK_S} CPU s",
-        shrunk,
-        lambda results: sum(small := _are_small(results)) * 2 > len(small),
+        f"the median finding of the yardstick shrinks to {FAULTS_MAX} faults and "
+        f"{OPERATIONS_MAX} operations within {SHRINK_S} CPU s",
+        totals.shrunk,
+        lambda results: sum(small := totals.are_small(results)) * 2 > len(small),
     ),
     "held-out": _finding(8, 10, _IN_BUDGET),
     "clients-alone": _finding(45, 63, f"of raftkv with --no-invariants, {_IN_BUDGET}"),
     "invariants": _finding(60, 63, "of raftkv within 60 seeds each"),
-    "correct": _no_alarm(_CORRECT_SEEDS, "the correct stores"),
+    "correct": _no_alarm(_CORRECT_SEEDS, "the correct stores", _UNKNOWN_MAX),
     "etcd-3.4": _no_alarm(_ETCD_SEEDS, "etcd 3.4"),
 }
 
@@ -115,6 +95,11 @@ def goals(names: Sequence[str], plan: Plan) -> int:
 
 def _hunts(part: str, plan: Plan, *, shrinks: bool) -> Iterator[Result]:
     match part:
+        case "published":
+            return published.hunt_bugs(plan, catalogue(aside=False))
+        case "set-aside":
+            copy_aside_programs()
+            return published.hunt_bugs(plan, catalogue(aside=True))
         case "yardstick":
             return hunt_bugs(plan, _bugs(held_out=False), ENDLESS, BUDGET_S, shrinks=shrinks)
         case "held-out":
@@ -145,14 +130,22 @@ def _bugs(*, held_out: bool) -> list[Bug]:
     return [bug for store in stores() for bug in bugs_of(store) if bug.is_held_out == held_out]
 
 
-def _count(results: Sequence[Result]) -> int:
-    return sum(one.hunt.is_found for one in results)
+def main(arguments: Sequence[str]) -> int:
+    """Do what the command line says, and return the exit code."""
+    place = arguments.index("--") if "--" in arguments else len(arguments)
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.goals",
+        description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    parser.add_argument("--only", nargs="+", choices=GOALS, default=[*GOALS], help="default: all")
+    parser.add_argument("--jobs", type=positive, default=1, help="commands that run at once")
+    add_seed_options(parser, first_seeds=3)
+    options, more = parser.parse_args(arguments[:place]), arguments[place + 1 :]
+    with TemporaryDirectory(prefix="goals-") as folder:
+        plan = Plan(rigs(options.before, Path(folder)), first_seeds(options), options.jobs, more)
+        return goals(options.only, plan)
 
 
-def _per_minute(results: Sequence[Result]) -> float:
-    return _count(results) / sum(one.hunt.cpu_s for one in results) * 60
-
-
-def _are_small(results: Sequence[Result]) -> list[bool]:
-    sizes = [one.hunt.shrunk for one in results if one.hunt.shrunk]
-    return [size.faults <= _FAULTS_MAX and size.operations <= _OPERATIONS_MAX for size in sizes]
+if __name__ == "__main__":
+    run_main(main)

@@ -1,0 +1,119 @@
+"""Runs the commands of one labrys, today's or that of a commit, and counts their CPU time."""
+
+import json
+import math
+import subprocess
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, NamedTuple
+
+import yaml
+from benchmarks._measuring.commits import install_commit
+from benchmarks._measuring.running import json_lines, run_until
+
+from labrys.control.judging._failures.names import sentences_of
+
+
+class Run(NamedTuple):
+    """The outcome of one seed."""
+
+    seed: int
+    verdict: str
+    failures: Sequence[str] = ()
+    """The names of its failures, such as `linearizable:lost`."""
+    why: str = ""
+    path: Path | None = None
+    """Where a hunt has stored it."""
+
+    def spec(self) -> dict[str, Any]:
+        """Return the test of a stored run."""
+        assert self.path is not None
+        return yaml.safe_load((self.path / "test.yaml").read_text())
+
+
+class Shrunk(NamedTuple):
+    """What is left of a finding. Both sizes are infinite if shrinking has stored no run."""
+
+    faults: float
+    operations: float
+    cpu_s: float
+
+
+class Hunt(NamedTuple):
+    """The seeds that a hunt finished within its budget, and its CPU time."""
+
+    runs: Sequence[Run]
+    cpu_s: float
+    finding: Run | None = None
+    """The invalid run that counts as finding the bug, because it needs that bug."""
+    shrunk: Shrunk | None = None
+
+
+class Labrys(NamedTuple):
+    """An installed labrys."""
+
+    name: str = "now"
+    python: Path = Path(sys.executable)
+
+    def test(self, spec: Mapping[str, Any]) -> Run:
+        """Simulate one run."""
+        with TemporaryDirectory(prefix="benchmark-") as folder:
+            path = Path(folder, "spec.yaml")
+            path.write_text(yaml.safe_dump({**spec, "env": "sim"}))
+            command = self._command("test", str(path), "--runs-dir", folder)
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
+        results = json.loads(done.stdout or "{}").get("results")
+        if results is None:
+            return Run(spec["seed"], "error", (), done.stderr.strip())
+        failures = [*sentences_of(results)] if results["verdict"] == "invalid" else []
+        return Run(spec["seed"], results["verdict"], failures, "; ".join(results["errors"]))
+
+    def hunt(
+        self, words: Sequence[str], seed: int, budget_s: float, runs_dir: Path, *, is_endless: bool
+    ) -> Hunt:
+        """Hunt until labrys stops, the budget is used up or, unless `is_endless`, a seed fails."""
+        command = self._command("hunt", "--seed", str(seed), "--jobs", "1")
+        command += ["--runs-dir", str(runs_dir), *words, *(["--findings", "0"] * is_endless)]
+
+        def is_over(printed: str, cpu_s: float) -> bool:
+            has_failed = any(run.verdict == "invalid" for run in _runs(printed))
+            return cpu_s >= budget_s or (has_failed and not is_endless)
+
+        with TemporaryDirectory(prefix="benchmark-") as folder:
+            ended = run_until(is_over, command, Path(folder))
+        runs = _runs(ended.in_time)
+        if not runs and not ended.was_stopped:
+            runs = [Run(seed, "error", (), ended.errors.strip())]
+        return Hunt(runs, ended.cpu_s)
+
+    def shrink(self, run: Path, budget_s: float, folder: Path) -> Shrunk:
+        """Shrink a run. When it is stopped at the budget, labrys keeps the smallest test so far."""
+        command = self._command("shrink", str(run), "--jobs", "1", "--runs-dir", str(folder))
+        command += ["--time", "3600"]  # On a busy machine its own limit would come first.
+        ended = run_until(lambda _, cpu_s: cpu_s >= budget_s, command, folder)
+        sizes = [line["after"] for line in json_lines(ended.printed) if "after" in line]
+        if not sizes:
+            return Shrunk(math.inf, math.inf, ended.cpu_s)
+        return Shrunk(sizes[-1]["faults"], sizes[-1]["operations"], ended.cpu_s)
+
+    def _command(self, command: str, *words: str) -> list[str]:
+        return [str(self.python), "-m", "labrys", command, "--json", *words]
+
+
+def rigs(before: str | None, folder: Path) -> list[Labrys]:
+    """Return today's labrys, preceded by that of a commit, which is installed in `folder`."""
+    return [Labrys(before, install_commit(before, folder)), Labrys()] if before else [Labrys()]
+
+
+def _runs(printed: str) -> list[Run]:
+    return [
+        Run(one["seed"], one["verdict"], [*one.get("failures", ())], one["why"], _path(one["path"]))
+        for one in json_lines(printed)
+        if "seed" in one and "verdict" in one
+    ]
+
+
+def _path(text: str | None) -> Path | None:
+    return Path(text) if text else None
