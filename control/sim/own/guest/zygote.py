@@ -80,11 +80,10 @@ def _main() -> NoReturn:
     if "ssl" in sys.modules:  # its C code wants a real socket; asyncio's TLS does without
         sys.modules["ssl"].SSLContext.wrap_socket = refuse("opens TLS on a blocking socket")
     place = os.path.dirname(os.environ["LD_PRELOAD"])
-    _compiled.install(f"{place}/sources")
+    _compiled.install()
     with open(f"{place}/imported", "w") as file:
         files = (getattr(module, "__file__", None) for module in sys.modules.values())
         file.writelines(f"{name}\n" for name in files if name)
-    # What else a process imports is compiled each time, whatever an earlier run left.
     sys.dont_write_bytecode = True
     sys.pycache_prefix = "/nowhere"
     gc.collect()

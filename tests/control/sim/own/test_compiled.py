@@ -1,11 +1,11 @@
-"""A program's files are compiled before its nodes start, and it cannot tell."""
+"""labrys compiles the modules of a program for all its starts, and the program cannot tell."""
 
 from tests.control.sim.own.simulated_program import SimulatedProgram
 
 WHERE = b"def where():\n    return where.__code__.co_filename\n"
 
 
-def test_only_changed_and_broken_files_are_compiled_at_a_start(tmp_path):
+def test_only_broken_files_are_compiled_at_a_start(tmp_path):
     program = """
         import sys
 
@@ -21,7 +21,7 @@ def test_only_changed_and_broken_files_are_compiled_at_a_start(tmp_path):
         try:
             import broken
         except SyntaxError as error:
-            print(error.filename)
+            print(error.filename, compiled[:1])
         """
     files = {"one.py": WHERE, "twin.py": WHERE, "changed.py": b"VALUE = 1", "broken.py": b"("}
     with SimulatedProgram(tmp_path, program) as simulated:
@@ -29,7 +29,7 @@ def test_only_changed_and_broken_files_are_compiled_at_a_start(tmp_path):
         simulated.start()
         simulated.world.sleep(1)
         assert simulated.output() == [
-            "2 ['/dev/shm/n1/changed.py']",
+            "2 []",
             "/dev/shm/n1/one.py /dev/shm/n1/twin.py",
-            "/dev/shm/n1/broken.py",
+            "/dev/shm/n1/broken.py ['/dev/shm/n1/broken.py']",
         ]
