@@ -68,18 +68,23 @@ _STOPPED: Final = (("kill", "power"), ("pause", "kill"))
 _MIXED: Final = _Sort(None, (5, 7, 9), rate=(15.0, 30.0, 50.0), concurrency=6)
 _SNAPSHOTS: Final = _Sort("snapshots", (14,), rate=(400.0,))
 _STALLS: Final = {"kill": {"at": ["stall"], "targets": ["one"], "within_s": 0.6}}
+_STALLED: Final = _MIXED._replace(rounds=(10,), faults=[_STALLS], rate=(60.0,), cores=2)
+_LOST_SNAPSHOTS: Final = _SNAPSHOTS._replace(faults=_pairs(volume.LOSE, _STOPPED[0]))
+_TORN_SNAPSHOTS: Final = _SNAPSHOTS._replace(faults=_pairs(volume.TEAR, *_CUT, *_STOPPED))
 _SORTS: Final = (
     *(_MIXED,) * 3,
-    _MIXED._replace(rounds=(10,), faults=[_STALLS], rate=(60.0,), cores=2),
+    _STALLED,
     _Sort("elections", (14,), _pairs(volume.LOSE, *_CUT, *_STOPPED)),
     _Sort("logs", (14,), _pairs(volume.LOSE, _CUT[0])),
     _Sort("logs", (14,), _pairs(volume.LOSE, *_CUT, *_STOPPED)),
     _Sort("logs", (10,), _pairs(volume.ALWAYS_TEAR, _CUT[0], _STOPPED[0])),
     _Sort("logs", (4,), _pairs(volume.LOSE, *_CUT), nodes=5),
-    _SNAPSHOTS._replace(faults=_pairs(volume.LOSE, _STOPPED[0])),
-    _SNAPSHOTS._replace(faults=_pairs(volume.TEAR, *_CUT, *_STOPPED)),
+    _LOST_SNAPSHOTS,
+    _TORN_SNAPSHOTS,
 )
 """They take turns."""
+_BESIDE_MOVES: Final = (_LOST_SNAPSHOTS, _MIXED, _TORN_SNAPSHOTS, _STALLED, _MIXED)
+"""The sorts for a system whose other seeds play moves, in the order of their first turns."""
 
 
 def workloads(turn: int) -> Mapping[str, int]:
@@ -125,10 +130,10 @@ def _sort(seed: Draw, *, has_moves: bool) -> _Sort:
     """
     spec, subject = seed.spec, seed.subject
     if has_moves:
-        sorts = [(sort,) for sort in _SORTS if sort.pivots in (None, _SNAPSHOTS.pivots)]
+        sort = seed.deal("sort", _BESIDE_MOVES)
     else:
         sorts = [(sort,) for sort in _SORTS if spec.pivots in (None, sort.pivots)]
-    sort: _Sort = deal(sorts, seed.turn, f"{seed.lap}/sort")
+        sort = deal(sorts, seed.turn, f"{seed.lap}/sort")
     is_free = not (subject.fault_options or spec.roles)
     is_free &= subject.asked_for.isdisjoint((*_TIMES, "faults_at_once"))
     can_pivot = Has.PEERS in subject.has and not {*subject.kinds()}.isdisjoint(pivots.AWAY)

@@ -11,7 +11,7 @@ from typing import Any, Final
 from labrys.checkers._promises.promise import Kind
 from labrys.control.disks import fuse
 from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Draw, Fields
-from labrys.control.hunt._strategies.subject import AGE, ROUTINE, Has, Subject
+from labrys.control.hunt._strategies.subject import AGE, RESTART, ROUTINE, Has, Subject
 from labrys.control.nemesis._timing.application import OVERLOAD_CLIENTS
 from labrys.control.nemesis._timing.events import TIME
 from labrys.control.nemesis.nemesis import _KINDS
@@ -47,7 +47,8 @@ _STEADY_RATE_MAX: Final = 50.0
 _RACE_RATE: Final = 300.0
 _JOBS_RACE_RATE: Final = 100.0
 """For a system that works in the background, since the final phase has to wait for its backlog."""
-_RACE_ROUNDS: Final = 5
+_RACE_ROUNDS: Final = (5, 30, 10)
+"""A race on a new key shows at once, but one on a busy key can take thousands of requests."""
 _RACE_CLIENTS: Final = (8, 4, 16)
 _RACE_OPS_PER_KEY: Final = (4, 60, 2)
 """Most races happen when a key is new, but some need one that has been busy for a while."""
@@ -94,7 +95,7 @@ def races(seed: Draw) -> Fields:
     promise = seed.subject.scenario.declared.promise
     has_jobs = promise is not None and promise.of_kind(Kind.EVENTUALLY)
     own = {"rate": _JOBS_RACE_RATE if has_jobs else _RACE_RATE, "concurrency": clients}
-    own["fault_rounds"] = _rounds(seed.subject, _RACE_ROUNDS)
+    own["fault_rounds"] = _rounds(seed.subject, seed.deal("rounds", _RACE_ROUNDS))
     fields = _test(
         seed,
         {kind: {} for kind in kinds},
@@ -117,7 +118,9 @@ def routine(seed: Draw) -> Fields:
     faults = {
         kind: _ROUTINE_OPTIONS.get(kind, {}) for kind in seed.deal("faults", [kinds, *zip(kinds)])
     }
-    return _test(seed, faults, {}, _large_values(seed.subject))
+    # The Python guest delivers no signals, so the run would begin again at the first restart.
+    own = {"native": True} if RESTART in faults and seed.subject.has_threads else {}
+    return _test(seed, faults, own, _large_values(seed.subject))
 
 
 def routine_workloads(turn: int) -> Mapping[str, int]:

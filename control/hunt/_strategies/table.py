@@ -131,7 +131,7 @@ TABLE: Final = (
     Row(MOVES, 0.0, 0.33, _QUICK | Has.STEPS),
     Row(MOVES, 3.0, 5.0, _QUICK | Has.SIMULATOR | Has.PEERS, unless=Has.STEPS),
     Row(ROUNDS, 0.5, 2.0, _QUICK | Has.PEERS, unless=Has.STEPS),
-    Row(ROUNDS, 2.5, 4.0, _QUICK | Has.STEPS),
+    Row(ROUNDS, 1.1, 1.6, _QUICK | Has.STEPS),
     Row(ROUNDS, 9.0, 9.0, _QUICK, unless=Has.PEERS),
     Row(REQUESTS, 0.8, 3.5, _QUICK, unless=Has.AIMS | Has.STEPS),
     Row(REQUESTS, 4.2, 4.0, _QUICK | Has.STEPS, unless=Has.AIMS),
@@ -146,7 +146,7 @@ TABLE: Final = (
     Row(CRASHES, 2.8, 3.5, _QUICK | Has.SINGLE_DISK, unless=Has.DEPENDENCY),
     Row(CRASHES, 4.6, 7.0, _QUICK | Has.SINGLE_DISK | Has.DEPENDENCY),
     Row(DISK_ERRORS, 5.2, 10.0, _QUICK | Has.DISK, unless=Has.AIMS),
-    Row(STEADY, 10.0, 8.0),
+    Row(STEADY, 9.2, 8.0),
     Row(STEADY, 0.9, 1.2, Has.AIMS),
 )
 """A strategy comes later or less often where it costs more or mostly tests a dependency."""

@@ -50,7 +50,7 @@ class MaintenanceRounds(TakingTurns):
             yield from pace.strike(package, plan | {"within_s": min(events.within_s(plan), left_s)})
             if has_place := pace.done.get("has_event"):
                 oks_at_place = progress.oks
-            if package.kind == "disk":
+            if package.kind == "disk" and has_place:
                 # The undo takes a while. At full load, the next compaction could hide the damage.
                 pace.rate_max = _REST_RATE
             yield from pace.sleep(
