@@ -15,7 +15,7 @@ from labrys.checkers._promises.choices import NewId
 from labrys.checkers._promises.likely_orders import has_likely_order
 from labrys.checkers._promises.model import PlainModel, Response
 from labrys.checkers._promises.objects import Call, Outcome, place_in_model
-from labrys.checkers._promises.promise import PromiseError, shown
+from labrys.checkers._promises.promise import Kind, PromiseError, shown
 from labrys.checkers._promises.results import ANY, is_field_name, scalars, type_of, unknown_fields
 from labrys.checkers.budget import Budget
 from labrys.checkers.checker import Evidence
@@ -58,6 +58,8 @@ class ModelChecker(Linearizable):
     def _judge_object(self, subject: Subject, budget: Budget) -> Judged:
         model = self._plain
         model.objects.make_room()
+        first = subject.operations[0]
+        model.may_be_absent = first.is_info and model.promise.methods[first.f].kind is Kind.CREATES
         decided = self._decided(subject, budget)
         if isinstance(decided, Survived):
             return Judged(Verdict.VALID)

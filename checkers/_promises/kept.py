@@ -48,7 +48,8 @@ _HINTS: Final = {
     "arguments with unique()",
     _REFUSED_CHECK: "if a correct service may refuse here, catch the DefiniteError in the method, "
     "or pass its code to Workload.of as transient=[...]",
-    _NEVER_HELD: "if a correct service may take longer, raise --option eventually_within_s",
+    _NEVER_HELD: "if a correct service may take longer, allow more seconds with --option "
+    "eventually_within_s=N",
 }
 
 
@@ -88,6 +89,12 @@ class _Kept:
         self._answers = 0
         self._acknowledged: dict[str | None, Operation] = {}
         """By object: its first write that succeeded."""
+        self._interrupted: dict[str | None, Operation] = {}
+        """By object: its creation, if that got no response."""
+        self._held: dict[tuple[str | None, str], Operation] = {}
+        """By object and call: the last time that a condition held."""
+        self._written_ns: dict[str | None, int] = {}
+        """By object: when its last write in the final phase began. None stands for any object."""
         self._ids: dict[str, Operation] = {}
         self._waiting: dict[tuple[str | None, str], Operation] = {}
         """By object and call: the last try of a condition that has not held since."""
@@ -107,7 +114,9 @@ class _Kept:
         if phase == FINAL:
             self._see_final(operation, method, is_answer=is_answer)
         if method.kind in CHECKS:
-            self._see_check(operation, method)
+            self._see_check(operation, method, phase)
+        elif method.kind is Kind.CREATES and operation.is_info:
+            self._interrupted[operation.key] = operation
         elif method.kind in WRITES and operation.is_ok:
             self._acknowledged.setdefault(operation.key, operation)
             if method.returns_id:
@@ -116,6 +125,8 @@ class _Kept:
     def _see_final(self, operation: Operation, method: Method, *, is_answer: bool) -> None:
         # A creation is tried again with a new key.
         call = (None if method.kind is Kind.CREATES else operation.key, method.name)
+        if method.kind in WRITES:
+            self._written_ns[operation.key] = self._written_ns[None] = operation.invoke.time
         if not is_answer:
             self._unanswered[call] = operation
             return
@@ -140,7 +151,7 @@ class _Kept:
             )
             self._convict(kinds.DUPLICATED, sentence, operation, first, is_of_key=False)
 
-    def _see_check(self, operation: Operation, method: Method) -> None:
+    def _see_check(self, operation: Operation, method: Method, phase: str) -> None:
         call, end = (operation.key, _call(operation)), ended(operation)
         if operation.is_ok:
             if (result := operation.value[RETURNED]) is not None:
@@ -148,21 +159,27 @@ class _Kept:
                     f"{method.where}: {method.name} returned {shown(result)}, which nothing "
                     f"checks; an @{method.kind} must check its condition with `assert`"
                 )
+            if method.kind is Kind.EVENTUALLY:
+                self._held[call] = operation
             if self._waiting.pop(call, None):
                 self._progress_ns = max(self._progress_ns, end.time)
             return
-        write = self._acknowledged.get(operation.key)
+        write = (self._first_write if phase == FINAL else self._acknowledged.get)(operation.key)
         exists = write is not None and ended(write).index < operation.call
         is_refused = exists and self._promise.refusal_in(end) is not None
         if method.kind is Kind.EVENTUALLY:
             if is_refused or error_code(end) == NOT_YET:
                 self._waiting[call] = operation
         elif is_refused and write is not None:
+            had = "succeeded" if write.is_ok else "created a part of the object"
             sentence = (
                 f"{with_object(operation)} {outcome_text(operation)}, although {_call(write)} had "
-                f"succeeded{place(write)} ({method.where})."
+                f"{had}{place(write)} ({method.where})."
             )
             self._convict(_REFUSED_CHECK, sentence, operation, write)
+
+    def _first_write(self, key: str | None) -> Operation | None:
+        return self._acknowledged.get(key) or self._interrupted.get(key)
 
     def _convict(
         self,
@@ -191,7 +208,13 @@ class _Kept:
                 f"{with_object(operation)} still {_ending(operation)}{place(operation)}, after "
                 f"{waited_s:.0f} s without a fault or any progress."
             )
-            self._convict(_NEVER_HELD, sentence, operation, self._acknowledged.get(operation.key))
+            held = self._held.get((operation.key, _call(operation)))
+            if held is not None and held.invoke.time >= self._written_ns.get(operation.key, 0):
+                sentence = (
+                    f"{with_object(operation)} {_ending(operation)}{place(operation)}, although it "
+                    f"had held{place(held)} and nothing was written since."
+                )
+            self._convict(_NEVER_HELD, sentence, operation, self._first_write(operation.key))
         if findings := tuple(self._findings.values()):
             broken = ", ".join(dict.fromkeys(name for _, name in self._findings))
             summary = f"broken: {broken}" + f", for {counted(len(late), 'object')}" * bool(late)
@@ -249,6 +272,8 @@ def _ending(operation: Operation) -> str:
     end = ended(operation)
     if operation.is_ok:
         return f"returned {shown(end.value[RETURNED])}"
+    if operation.is_info:
+        return "got no response"
     if error_code(end) != NOT_YET:
         return f"was refused with {error_code(end)}"
     where, _, words = _message(end).partition(": ")

@@ -86,6 +86,8 @@ class PlainModel(Narrating):
         """Whether an observation has ruled out a choice or shown an id, and so changed a state."""
         self.mistake: PromiseError | None = None
         """The first mistake of the model since this was reset. Such a step is illegal."""
+        self.may_be_absent = False
+        """Whether the creation of the current object got no response, so that it need not exist."""
         self.budget: Budget | None = None
         """That of the current search. One step may be a lot of work, so it spends moves too."""
         self.initial = (NOT_CREATED,)
@@ -196,6 +198,8 @@ class PlainModel(Narrating):
         """Judge a call before its object is created, or a second creation."""
         if response is not None and response.refusal is not None:
             return states
+        if self.may_be_absent and states[0] is NOT_CREATED:
+            return _ILLEGAL
         problem = (
             f"{call.method.name} was called for an object that "
             + ("was not created yet" if states[0] is NOT_CREATED else "was already created")

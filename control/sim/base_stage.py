@@ -31,6 +31,7 @@ _TIMERS_NS: Final = range(30 * SECOND_NS, 8 * 86400 * SECOND_NS)
 _AGE_OFFSET_MS: Final = 20_000
 """When time is skipped, the clocks start this much after midnight. Timers with round periods then
 do not fire at a full minute, when quotas may be reset."""
+_IDLE_STEP_S: Final = 5.0
 _spectator: "ContextVar[Callable[[BaseStage], None]]" = ContextVar("spectator")
 """Is called before the first step of a run, so that a replay can trace or stop it."""
 
@@ -106,6 +107,15 @@ class BaseStage:
                     "was_reached": longest_ns <= self.world._skipped_ns,
                 }
         return found
+
+    def _idle(self, seconds: float, events_max: float) -> float:
+        """See `Stage`."""
+        world, waited_s = self.world, 0.0
+        last_event = world._planned + events_max
+        while waited_s < seconds and world._planned < last_event:
+            world.sleep(_IDLE_STEP_S)
+            waited_s += _IDLE_STEP_S
+        return waited_s
 
     def _end_delays(self) -> None:
         """See `Stage`."""

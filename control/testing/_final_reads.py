@@ -14,6 +14,7 @@ from labrys.control.run import lifecycle
 from labrys.control.run._deployment.clients import Clients, interpreter_for
 from labrys.control.run._deployment.deadlock import Observed, find_deadlock
 from labrys.control.run._deployment.final_reads import FinalReads
+from labrys.control.run._deployment.unrecorded import Aside
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
 from labrys.control.store.run_directory import RunDirectory
@@ -38,6 +39,9 @@ def read_at_last(
         _interpreter(scenario, nodes, clients, record),
         recorded=run.read_history,
         clock_ns=nodes.clock_ns,
+        aside=Aside(
+            partial(_interpreter, scenario, nodes, clients.quiet()), nodes._idle, nodes._note
+        ),
         is_scripted=True,
     )
     # The test may never have asked a follower, so the reads move on from nodes that refuse them.

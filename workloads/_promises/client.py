@@ -13,6 +13,9 @@ from labrys.workloads.run_keys import RunKeys
 
 CONNECT: Final = "labrys_open"
 DISCONNECT: Final = "labrys_close"
+COUNT_REQUESTS: Final = "labrys_count_requests"
+COUNTING: Final = "for"
+"""With this argument, a call returns its number of requests. No parameter can have that name."""
 
 
 class PromiseClient:
@@ -35,7 +38,10 @@ class PromiseClient:
         if self._promise.methods[op.f].has_key:
             arguments.setdefault(KEY, f"{self._prefix}{op.key}")
         try:
-            result = getattr(self._connection, op.f)(**arguments)
+            if arguments.pop(COUNTING, False):
+                result = getattr(self._connection, COUNT_REQUESTS)(op.f, arguments)
+            else:
+                result = getattr(self._connection, op.f)(**arguments)
         except UnavailableError:
             raise
         except DefiniteError as error:

@@ -8,7 +8,7 @@
 
 A call without an answer is repeated. A condition is given up once it has failed for
 `eventually_within_s` in which no other condition came to hold, so a service that is working off a
-backlog is not accused.
+backlog is not accused. See `control.run._deployment.final_reads` for what follows these stages.
 """
 
 import heapq
@@ -27,7 +27,10 @@ from labrys.workloads.generator import PENDING, Pending, assign, template
 from labrys.workloads.generator.context import Context
 
 _FIRST_PAUSE_NS: Final = 200_000_000
-_DOUBLINGS_MAX: Final = 4
+_PAUSE_MAX_NS: Final = 3_200_000_000
+TRIES_PER_WAIT: Final = 8
+"""A long wait for a condition allows longer pauses, up to this part of it."""
+_DOUBLINGS_MAX: Final = 20
 _MISTAKES_MAX: Final = 3
 """A call is not repeated more often if the client itself fails."""
 _REWRITTEN_MAX: Final = 3
@@ -41,12 +44,14 @@ class _Call(NamedTuple):
     arguments: dict[str, Any] | None
     """None: they are drawn for each try."""
     tries: int = 0
-    has_failed: bool = False
-    """Whether it is a condition that was found not to hold."""
+    failed_ns: int | None = None
+    """When it was first found not to hold, if it is a condition."""
 
 
 class FinalPhase:
     """A `Planner`."""
+
+    _KEY_PREFIX = "final"
 
     def __init__(
         self,
@@ -65,7 +70,7 @@ class FinalPhase:
         self._objects: dict[str | None, Known] = {}
         self._hurt: deque[str | None] = deque(maxlen=_REWRITTEN_MAX)
         """The last objects with an unknown outcome: a fault may have left their locks held."""
-        self._new_keys = (f"final{number}" for number in itertools.count())
+        self._new_keys = (f"{self._KEY_PREFIX}{number}" for number in itertools.count())
         self._stages: Iterator[list[_Call]] | None = None
         self._deadline_ns = 0
         self._ready: deque[_Call] = deque()
@@ -111,7 +116,7 @@ class FinalPhase:
         is_answer = self._promise.is_answer(completion)
         if completion.type is OpType.OK:
             self._learn(completion)
-            if call.has_failed or call.mark.method.kind in WRITES:
+            if call.failed_ns is not None or call.mark.method.kind in WRITES:
                 self._deadline_ns = max(self._deadline_ns, completion.time + self._within_ns)
                 self._ready += self._overdue
                 self._overdue = []
@@ -120,15 +125,17 @@ class FinalPhase:
             if call.tries < _MISTAKES_MAX or not (code == _BAD_COMPLETION or _is_mistake(code)):
                 self._pause(call, completion.time)
         elif call.mark.method.kind is Kind.EVENTUALLY:
-            call = call._replace(has_failed=True)
-            if began_ns >= self._deadline_ns:
+            failed_ns = began_ns if call.failed_ns is None else call.failed_ns
+            call = call._replace(failed_ns=failed_ns)
+            deadline_ns = max(self._deadline_ns, failed_ns + self._within_ns)
+            if began_ns >= deadline_ns:
                 self._overdue.append(call)
             else:
-                self._pause(call, completion.time, until_ns=self._deadline_ns)
+                longest_ns = max(_PAUSE_MAX_NS, self._within_ns // TRIES_PER_WAIT)
+                self._pause(call, completion.time, min(longest_ns, deadline_ns - completion.time))
 
-    def _pause(self, call: _Call, now_ns: int, until_ns: int | None = None) -> None:
-        due_ns = now_ns + (_FIRST_PAUSE_NS << min(call.tries, _DOUBLINGS_MAX))
-        due_ns = due_ns if until_ns is None else min(due_ns, until_ns)
+    def _pause(self, call: _Call, now_ns: int, longest_ns: int = _PAUSE_MAX_NS) -> None:
+        due_ns = now_ns + min(_FIRST_PAUSE_NS << min(call.tries, _DOUBLINGS_MAX), longest_ns)
         again = call._replace(tries=call.tries + 1)
         heapq.heappush(self._paused, (due_ns, next(self._turns), again))
 
@@ -150,7 +157,7 @@ class FinalPhase:
 
     def _in_stages(self, ctx: Context) -> Iterator[list[_Call]]:
         objects = [*self._objects.values()][::-1]
-        yield self._reads(ctx, objects, Kind.EVENTUALLY)
+        yield self._reads(ctx, objects[::-1], Kind.EVENTUALLY)  # as a queue works them off
         yield self._reads(ctx, objects, *_READS)
         if self._overdue:
             return
@@ -172,3 +179,33 @@ class FinalPhase:
             for target in (objects if mark.method.has_key else [self._whole])
             for arguments in target.all_arguments(mark, ctx.rng, self._numbers)
         ]
+
+
+class OnlyReads(FinalPhase):
+    """The first two stages, for objects that are checked after all others."""
+
+    def _in_stages(self, ctx: Context) -> Iterator[list[_Call]]:
+        for kinds in ((Kind.EVENTUALLY,), _READS):
+            reads = self._reads(ctx, [*self._objects.values()], *kinds)
+            yield [call for call in reads if call.mark.method.has_key]
+
+
+class NewObjects(FinalPhase):
+    """Creates and reads objects in different states: each gets one operation more than the last."""
+
+    _KEY_PREFIX = "fresh"
+
+    def _in_stages(self, ctx: Context) -> Iterator[list[_Call]]:
+        creating = of_kind(self._marks, Kind.CREATES)
+        operations = [mark for mark in of_kind(self._marks, Kind.OPERATION) if mark.method.has_key]
+        count = len(operations) + 1
+        for mark in creating:
+            yield [_Call(mark, self._whole, None)] * count
+        for key in itertools.islice(self._new_keys, 0 if creating else count):
+            self._objects[key] = Known(key)
+        objects = [*self._objects.values()]
+        for number, mark in enumerate(operations):
+            later = (each for place, each in enumerate(objects) if place % count > number)
+            yield [_Call(mark, each, None) for each in later if each.allows(mark)]
+        yield self._reads(ctx, objects, Kind.EVENTUALLY)
+        yield self._reads(ctx, objects, *_READS)

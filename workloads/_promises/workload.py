@@ -1,5 +1,7 @@
 """The workload of a client with marked methods; see docs/promise-reference.md."""
 
+import itertools
+import random
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
@@ -11,25 +13,27 @@ from labrys.checkers._promises.kept import EVENTUALLY_WITHIN_S, Promises
 from labrys.checkers._promises.model import PlainModel
 from labrys.checkers._promises.promise import READS, WRITES, Kind, Promise, PromiseError
 from labrys.checkers.checker import DataChecker
-from labrys.checkers.history import Operation
-from labrys.checkers.op import Op
+from labrys.checkers.history import RETURNED, Operation
+from labrys.checkers.op import Op, OpType
 from labrys.workloads import option_error
-from labrys.workloads._promises.client import PromiseClient
-from labrys.workloads._promises.final_phase import FinalPhase
+from labrys.workloads._promises.client import COUNTING, PromiseClient
+from labrys.workloads._promises.final_phase import FinalPhase, NewObjects, OnlyReads
+from labrys.workloads._promises.known import Known
 from labrys.workloads._promises.listed import Listed, check_listed, without_ids
 from labrys.workloads._promises.main_phase import MainPhase
-from labrys.workloads._promises.marks import Mark, did_you_mean, marks_of
+from labrys.workloads._promises.marks import Mark, did_you_mean, marks_of, of_kind
 from labrys.workloads._promises.mistakes import check_all_are_marked, check_client, check_model
 from labrys.workloads._promises.planner import Planning
 from labrys.workloads._promises.rehearsal import rehearsed
 from labrys.workloads.client import DefiniteError
-from labrys.workloads.generator import Generator
+from labrys.workloads.generator import Generator, template
 from labrys.workloads.generator.operation_plan import PlannedOperation, play
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
 
 _FINAL_NUMBERS: Final = 1_000_000_000
 """Added to the numbers for `unique` in the final phase, so that they are new."""
+_COUNTED_CREATIONS: Final = 4
 
 
 class PromiseOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -50,6 +54,8 @@ class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
     """The class of the client."""
     marks: Mapping[str, Mark]
     promise: Promise
+    states_patience: bool = False
+    """Whether the user has given `eventually_within_s` to `Workload.of`."""
 
     @property
     def has_one_object(self) -> bool:
@@ -76,6 +82,44 @@ class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
     def playing(self, planned: Sequence[PlannedOperation], concurrency: int) -> Generator:
         """Return the generator of such a list."""
         return Planning(Listed(play(planned, concurrency), self.marks))
+
+    def new_objects(self, options: PromiseOptions) -> Generator:
+        """Return calls that create and read a few objects, after the final phase."""
+        first = options.unique_from + 2 * _FINAL_NUMBERS
+        return Planning(
+            NewObjects(self.promise, self.marks, options.eventually_within_s, (), first)
+        )
+
+    def counted_creations(self, options: PromiseOptions, name: str) -> list[Op]:
+        """Return calls of a `@creates` method whose results are their numbers of requests."""
+        rng, numbers = random.Random(0), itertools.count(options.unique_from + 3 * _FINAL_NUMBERS)
+        return [
+            template(
+                name,
+                {**Known(None).arguments(self.marks[name], rng, numbers), COUNTING: True},
+                key=f"counted{number}-{name}",
+            )
+            for number in range(_COUNTED_CREATIONS)
+        ]
+
+    def reads_of(self, key: str) -> list[Op]:
+        """Return the reads of an object that has no results yet; they are the same for all keys."""
+        rng, numbers = random.Random(0), itertools.count(_FINAL_NUMBERS)
+        return [
+            template(mark.method.name, arguments, key=key)
+            for mark in of_kind(self.marks, *READS)
+            if mark.method.has_key
+            for arguments in Known(key).all_arguments(mark, rng, numbers)
+        ]
+
+    def checks_after(self, options: PromiseOptions, creations: Iterable[Operation]) -> Generator:
+        """Return the final reads of objects that exist although their creation was interrupted."""
+        made = (
+            msgspec.structs.replace(one.invoke, type=OpType.OK, value={RETURNED: None})
+            for one in creations
+        )
+        within_s, first = options.eventually_within_s, options.unique_from + _FINAL_NUMBERS
+        return Planning(OnlyReads(self.promise, self.marks, within_s, made, first))
 
 
 def workload_of(
@@ -127,6 +171,7 @@ def workload_of(
         marked=client,
         marks=marks,
         promise=promise,
+        states_patience="eventually_within_s" in defaults,
     )
 
 

@@ -65,7 +65,7 @@ _RESTARTING: Final = ("kill", "restart")
 _RESTARTS: Final = 7
 _OVERLOAD_RATE: Final = 15.0
 """Between the bursts during its faults."""
-_OUTAGES_S: Final = (900.0, 130.0)
+_OUTAGE_S: Final = 900.0
 """Clients of a dependency commonly stop reconnecting after one to ten minutes."""
 
 
@@ -188,9 +188,8 @@ def can_have_outage(subject: Subject) -> bool:
 def outage(seed: Draw) -> Fields:
     """Return a test in which a dependency is down for so long that retries may run out."""
     target = seed.deal("dependency", seed.subject.called_roles)
-    hold_s = seed.deal("outage", _OUTAGES_S)
-    own = {"fault_rounds": 1, "time_limit": 3 * hold_s, "rate": _RATES[0]}
-    return _test(seed, {"kill": {"targets": [target], "at": [TIME], "hold_s": hold_s}}, own)
+    own = {"fault_rounds": 1, "time_limit": 3 * _OUTAGE_S, "rate": _RATES[0]}
+    return _test(seed, {"kill": {"targets": [target], "at": [TIME], "hold_s": _OUTAGE_S}}, own)
 
 
 def _among(kinds: Sequence[str], allowed: Collection[str]) -> list[str]:

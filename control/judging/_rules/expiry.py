@@ -168,7 +168,7 @@ def _is_gone(operation: Operation) -> bool:
 def _is_locked_out(operation: Operation, lapse: Operation | None, lifetimes: Lifetimes) -> bool:
     if lapse is not None and operation.call >= lapse.call:
         return True
-    return lifetimes.skipped_ns(operation.invoke.time) > 0 and _says(_CREDENTIALS, operation)
+    return lifetimes.is_much_later(operation.invoke.time) and _says(_CREDENTIALS, operation)
 
 
 def _lapse(history: History, lifetimes: Lifetimes) -> Operation | None:
@@ -189,7 +189,7 @@ def _note(
 ) -> CheckResult:
     """Say what disappeared after how long, and how to state whether it may."""
     if lapse is not None:
-        after = in_words(lifetimes.skipped_ns(lapse.invoke.time))
+        after = in_words(lifetimes.between_ns(0, lapse.invoke.time))
         says = f"the clients' credentials were refused after {after}: {error_code(ended(lapse))}"
         return CheckResult(Verdict.VALID, says, _LAPSED_HINT)
     findings = [each for one in excused if one.verdict is Verdict.INVALID for each in one.findings]

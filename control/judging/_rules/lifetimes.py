@@ -4,6 +4,8 @@ A system can state that with `keeps_data_s`. Otherwise only time that the fault 
 makes an object suspect, so that runs without this fault are judged in full. An object then counts
 as young for a few seconds, and only within one minute of the calendar, because quotas are reset at
 such times. A system that need not keep its data through a restart may drop it at any timer.
+
+The long outage in some seeds of a hunt also makes objects suspect, once they are a minute old.
 """
 
 import math
@@ -18,11 +20,13 @@ from labrys.checkers.text import counted
 from labrys.checkers.wording import ended
 from labrys.control.nemesis._routine.age import Age
 from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec._scenario.timing import APPLICATION
 
 _SECOND_NS: Final = 10**9
 _YOUNG_NS: Final = 5 * _SECOND_NS
 _MINUTE_NS: Final = 60 * _SECOND_NS
 _CLOCK_ERROR_NS: Final = _SECOND_NS // 20
+_LONG_OUTAGE_S: Final = 120
 
 
 def _stated_s(scenario: Scenario) -> float | None:
@@ -35,7 +39,16 @@ def _stated_s(scenario: Scenario) -> float | None:
 def may_expire(scenario: Scenario) -> bool:
     """Whether a violation in this test may turn out to be an expiry."""
     stated_s = _stated_s(scenario)
-    return Age.kind in scenario.spec.fault_kinds if stated_s is None else stated_s < math.inf
+    if stated_s is not None:
+        return stated_s < math.inf
+    return Age.kind in scenario.spec.fault_kinds or _has_long_outage(scenario)
+
+
+def _has_long_outage(scenario: Scenario) -> bool:
+    spec = scenario.spec
+    kill = spec.faults.get("kill") if isinstance(spec.faults, dict) else None
+    hold_s: float = (kill or {}).get("hold_s") or 0
+    return spec.fault_timing == APPLICATION and spec.fault_rounds == 1 and hold_s >= _LONG_OUTAGE_S
 
 
 class Lifetimes:
@@ -44,6 +57,7 @@ class Lifetimes:
     def __init__(self, scenario: Scenario, faults: Sequence[FaultEvent]) -> None:
         self._stated_s = _stated_s(scenario)
         self.is_stated = self._stated_s is not None
+        self._has_long_outage = _has_long_outage(scenario)
         seen = (event.observed.get("clocks") for event in faults if event.kind == Age.kind)
         passages = [facts for facts in seen if isinstance(facts, dict) and facts.get("hops")]
         hops = [hop for facts in passages for hop in facts["hops"]]
@@ -55,6 +69,10 @@ class Lifetimes:
     def skipped_ns(self, time_ns: int) -> int:
         """Return how much time had been skipped by then."""
         return self._sums_ns[bisect_left(self._hops_ns, time_ns)]
+
+    def is_much_later(self, time_ns: int) -> bool:
+        """Whether so much time had passed by then that a login may have expired."""
+        return self.skipped_ns(time_ns) > 0 or (self._has_long_outage and time_ns > _MINUTE_NS)
 
     def between_ns(self, begin_ns: int, end_ns: int) -> int:
         """Return how much time passed on the clocks of the nodes."""
@@ -85,6 +103,8 @@ class Lifetimes:
         age_ns = self.between_ns(born_ns, time_ns)
         if self._stated_s is not None:
             return age_ns >= self._stated_s * _SECOND_NS
+        if self._has_long_outage and age_ns > _MINUTE_NS:
+            return True
         if not self._hops_ns or time_ns <= self._hops_ns[0]:
             return False
         is_during = born_ns <= self._hops_ns[-1]

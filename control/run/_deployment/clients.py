@@ -38,6 +38,10 @@ class Clients:
         self._address = address
         self._report = report
 
+    def quiet(self) -> "Clients":
+        """Return the same clients, but without reports of their errors."""
+        return Clients(self._scenario, self._run, self._system, self._address)
+
     def at(
         self,
         node: str,

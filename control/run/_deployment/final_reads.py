@@ -1,25 +1,35 @@
 """The reads after recovery: every key once more, and every node until it answers.
 
-If they succeed, the final writes follow.
+If they succeed, the final writes follow. A client with marked methods first gets `late_checks`, and
+the checks of `interrupted_creations`.
 """
 
 from collections.abc import Callable, Collection, Sequence
-from typing import Final
+from typing import Any, Final
 
-from labrys.checkers._promises.promise import Kind
-from labrys.checkers.history import History
+import msgspec
+
+from labrys.checkers._promises.promise import Kind, Promise
+from labrys.checkers.history import FINAL, History, Operation
 from labrys.checkers.live.long_history import LongHistory, paired
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run._facts.after_heal import AfterHeal
+from labrys.checkers.run.assertions import is_failed_assert
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
+from labrys.control.nemesis._routine.age import Age
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._deployment.final_writes import FinalWrites
+from labrys.control.run._deployment.interrupted_creations import existing
+from labrys.control.run._deployment.late_checks import LateChecks
+from labrys.control.run._deployment.unrecorded import Aside, Call, Unrecorded
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads import generator
 from labrys.workloads._eventual.converging import ConvergingReads
 from labrys.workloads._final.writes import Writes
+from labrys.workloads._promises.final_phase import TRIES_PER_WAIT
+from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.generator import Generator, Pending, Source, Step
 from labrys.workloads.generator.context import Context
 from labrys.workloads.keyed_workload import FINAL_RETRY_S
@@ -32,6 +42,9 @@ _OTHERS_S: Final = 10.0
 """How long the reads may take at nodes that had no client."""
 _FOLLOWERS_S: Final = 1.0
 """How long nodes are asked again that may be followers: a list of operations need not show that."""
+_SIMULATED_WAIT_S: Final = 420.0
+"""How long work in the background may take in the simulator. It outlasts a timeout of five minutes
+and the polling that notices it."""
 
 
 class FinalReads:
@@ -45,6 +58,7 @@ class FinalReads:
         *,
         recorded: Callable[[], History | LongHistory],
         clock_ns: Callable[[], int],
+        aside: Aside,
         is_scripted: bool = False,
     ) -> None:
         """`recorded` returns the history so far."""
@@ -58,6 +72,8 @@ class FinalReads:
         self._recorded = recorded
         self._clock_ns = clock_ns
         self._is_scripted = is_scripted
+        self._aside = aside
+        self._options = self._final_options()
         self._answered_ns = 0
 
     def read(
@@ -70,28 +86,87 @@ class FinalReads:
         node is asked, but the clients of one that refuses soon move on.
         """
         needed_s = self._scenario.system.healthy_within_s, self._spec.time_limit * _SHARE_OF_RUN
-        waiting_s, backlog_s = self._waiting_s()
-        usual_s = max(within_s, *needed_s) + waiting_s
+        usual_s = max(within_s, *needed_s) + self._pause_max_s()
         self._answered_ns = began_ns = self._clock_ns()
 
         def left_s() -> float:
-            until_s = min(began_ns / 1e9 + backlog_s, self._answered_ns / 1e9) + usual_s
-            return until_s - self._clock_ns() / 1e9
+            return (self._answered_ns - self._clock_ns()) / 1e9 + usual_s
 
         after = self._read(left_s, without, router)
         if after is not None and left_s() <= _LAST_TRY_S:
             return after
+        if isinstance(self._workload, PromiseWorkload):
+            self._look_again(self._workload, began_ns, left_s, without, router)
         return self._write(within_s, without)
 
-    def _waiting_s(self) -> tuple[float, float]:
-        """Return the additional time for conditions to hold, and for a backlog to be worked off.
+    def _final_options(self) -> Any:
+        """Return the options of the workload. Simulated work may take longer, unless they say."""
+        workload, options = self._workload, self._scenario.options
+        if not (isinstance(workload, PromiseWorkload) and self._scenario.backend.is_simulated):
+            return options
+        if workload.states_patience or "eventually_within_s" in self._spec.workload_options:
+            return options
+        return msgspec.structs.replace(options, eventually_within_s=_SIMULATED_WAIT_S)
 
-        A system gets the time for a backlog only as long as it answers.
-        """
+    def _pause_max_s(self) -> float:
+        """Return for how long the reads may pause while they wait for a condition to hold."""
         promise = self._scenario.declared.promise
         if promise is None or not promise.of_kind(Kind.EVENTUALLY):
-            return 0.0, 0.0
-        return float(self._scenario.options.eventually_within_s), self._spec.time_limit
+            return 0.0
+        stated_s: float = self._scenario.options.eventually_within_s
+        return max(stated_s, float(self._options.eventually_within_s) / TRIES_PER_WAIT)
+
+    def _look_again(
+        self,
+        workload: PromiseWorkload,
+        began_ns: int,
+        left_s: Callable[[], float],
+        without: Collection[str],
+        router: Router | None,
+    ) -> None:
+        """Look for broken promises that the final phase of marked methods cannot have seen."""
+        promise, history, options = workload.promise, self._recorded(), self._options
+        final, interrupted, is_broken = [], [], False
+        for one in paired(history.ops):
+            is_broken |= one.completion is not None and is_failed_assert(one.completion)
+            final += [one] if history.phases.of(one.call) == FINAL else []
+            interrupted += [one] if one.is_info else []
+        last = {Call.of(one.invoke): one for one in final if workload.has_no_effect(one.invoke)}
+        if is_broken or any(_is_open(promise, one) for one in last.values()):
+            return
+
+        def play(interpreter: Interpreter, source: Source) -> None:
+            self._answered_ns = self._clock_ns()
+            interpreter.run(self._limited(source, left_s), without=without, _router=router)
+
+        unrecorded = Unrecorded(promise, self._aside, play)
+        if self._lets_time_pass():
+            now_s, wait_s = (
+                self._clock_ns() / 1e9,
+                max(_SIMULATED_WAIT_S, options.eventually_within_s),
+            )
+            checks = LateChecks(self._scenario, workload, self._aside, unrecorded)
+            if changed := checks.changed_reads(final, began_ns / 1e9 + wait_s - now_s, now_s):
+                play(self._interpreter, changed)
+        if found := existing(workload, options, interrupted, unrecorded, self._aside.say):
+            play(self._interpreter, workload.checks_after(options, found))
+
+    def _lets_time_pass(self) -> bool:
+        """Whether a later change could be a bug. The fault `age` has let hours pass already."""
+        scenario = self._scenario
+        has_faults = self._is_scripted or self._spec.fault_kinds
+        may_be_bug = has_faults or scenario.system.keeps_data_s is not None
+        is_aged = Age.kind in self._spec.fault_kinds
+        return bool(scenario.backend.is_simulated and may_be_bug and not is_aged)
+
+    def _limited(self, reads: Source, left_s: Callable[[], float]) -> Generator:
+        """Return these reads, which end once there is no time left."""
+        least_ns = self._clock_ns() + FINAL_RETRY_S * 1e9
+
+        def limit_ns() -> int:
+            return round(max(self._clock_ns() + left_s() * 1e9, least_ns))
+
+        return _Until(generator.clients(reads), limit_ns, self._see)
 
     def _see(self, op: Op) -> None:
         promise = self._scenario.declared.promise
@@ -127,13 +202,7 @@ class FinalReads:
             reads = reads.at([node for node in self._nodes if node not in without])
             summary = self._play(generator.clients(reads), without=without, by_node=True)
             return self._after_heal() if summary.fail else None
-        least_ns = self._clock_ns() + FINAL_RETRY_S * 1e9
-
-        def limit_ns() -> int:
-            return round(max(self._clock_ns() + left_s() * 1e9, least_ns))
-
-        reads = _Until(generator.clients(reads), limit_ns, self._see)
-        summary = self._play(reads, without=without, _router=router)
+        summary = self._play(self._limited(reads, left_s), without=without, _router=router)
         if not summary.fail and not summary.info:
             return None
         if not summary.ok:
@@ -141,8 +210,8 @@ class FinalReads:
         return self._ask_silent_nodes(left_s)
 
     def _reads(self) -> Source:
-        options, recorded = self._scenario.options, self._recorded().ops
-        return self._workload.final_generator(options, self._scenario.final_readers, recorded)
+        readers, recorded = self._scenario.final_readers, self._recorded().ops
+        return self._workload.final_generator(self._options, readers, recorded)
 
     def _ask_nodes_without_client(self, nodes: Sequence[str]) -> None:
         """Read there, too, until one answers: it may be the leader, and no other serves."""
@@ -201,6 +270,12 @@ class _Until(Generator, frozen=True):
     def update(self, ctx: Context, event: Op) -> Generator:
         self.see(event)
         return _Until(self.child.update(ctx, event), self.deadline_ns, self.see)
+
+
+def _is_open(promise: Promise, read: Operation) -> bool:
+    """Whether a read got no answer, or is a condition that does not hold."""
+    is_condition = promise.methods[read.f].kind is Kind.EVENTUALLY
+    return not (read.is_ok if is_condition else promise.is_answer(read.completion))
 
 
 def _until_answered(thread: int, failed: Op) -> Generator:

@@ -5,7 +5,7 @@ be turned into JSON, and the traceback of a failed assertion be read.
 """
 
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -13,8 +13,9 @@ from labrys.checkers._promises.promise import NOT_YET, Kind, Method, place_of, s
 from labrys.checkers._promises.results import as_json
 from labrys.checkers.run.errors import _BAD_COMPLETION
 from labrys.control.systems._clients.raised import failed_assertion
+from labrys.control.systems._clients.round_trips import count_round_trips
 from labrys.control.systems.process_system import Access
-from labrys.workloads._promises.client import CONNECT, DISCONNECT
+from labrys.workloads._promises.client import CONNECT, COUNT_REQUESTS, DISCONNECT
 from labrys.workloads._promises.marks import marks_of
 from labrys.workloads.client import DefiniteError, IndefiniteError
 
@@ -39,13 +40,14 @@ class _MarkedClient:
         self.__loop: EventLoop | None = None
         # Under these names `open` and `close` are found even if operations have taken theirs.
         vars(self).update({CONNECT: self.open, DISCONNECT: self.close})
+        vars(self)[COUNT_REQUESTS] = self.__count_requests
         vars(self).update({method.name: partial(self.__call, method) for method in methods})
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.__client, name)
 
     def __dir__(self) -> list[str]:
-        return [*{*dir(self.__client), "open", "close", CONNECT, DISCONNECT}]
+        return [*{*dir(self.__client), "open", "close", CONNECT, DISCONNECT, COUNT_REQUESTS}]
 
     def open(self) -> None:
         self.__finished(self.__unmarked("open")())
@@ -56,6 +58,9 @@ class _MarkedClient:
             disconnect()
         else:
             self.__event_loop().end(disconnect, self.__access.timeout_s)
+
+    def __count_requests(self, name: str, arguments: Mapping[str, Any]) -> int:
+        return count_round_trips(partial(getattr(self, name), **arguments))
 
     def __unmarked(self, name: str) -> Callable[[], Any]:
         """Return the client's method, or the inherited one if an operation has taken the name."""

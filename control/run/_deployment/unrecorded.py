@@ -1,0 +1,107 @@
+"""Calls of marked methods that stay out of the history, because they may fail without any bug."""
+
+import re
+from collections.abc import Callable, Collection, Iterable
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from labrys.checkers._promises.promise import READS, WRITES, Promise
+from labrys.checkers.history import History, Operation
+from labrys.checkers.op import Op
+from labrys.checkers.run.errors import _message, error_code
+from labrys.checkers.text import json_text
+from labrys.checkers.wording import ended
+from labrys.control.clients.interpreter import Interpreter
+from labrys.workloads import generator
+from labrys.workloads.generator import Source
+
+_TRIES: Final = 3
+
+
+class Aside(NamedTuple):
+    """What a run, or a test with the fixture, offers for looking at a recovered system."""
+
+    interpreter: Callable[[Callable[[Op], Op]], Interpreter]
+    """Returns an interpreter that passes its operations to a function, instead of the history."""
+    idle: Callable[[float, float], float]
+    """See `Stage._idle`."""
+    say: Callable[[str], None]
+
+
+class Call(NamedTuple):
+    """A call of a marked method, with its arguments as JSON."""
+
+    name: str
+    key: str | None
+    arguments: str
+
+    @classmethod
+    def of(cls, op: Op) -> "Call":
+        """Return the call of an invocation."""
+        return cls(op.f, op.key, json_text(op.value))
+
+
+class Unrecorded:
+    """Performs calls and returns their outcomes."""
+
+    def __init__(
+        self, promise: Promise, aside: Aside, play: Callable[[Interpreter, Source], object]
+    ) -> None:
+        """`play` runs a source at the nodes that can be asked."""
+        self._promise = promise
+        self._aside = aside
+        self._play = play
+
+    def perform(self, source: Source) -> list[Operation]:
+        """Return the operations of a source."""
+        ops: list[Op] = []
+
+        def record(op: Op) -> Op:
+            ops.append(op := msgspec.structs.replace(op, index=len(ops)))
+            return op
+
+        self._play(self._aside.interpreter(record), generator.clients(source))
+        return [*History(ops).operations]
+
+    def ask(self, invocations: Iterable[Op]) -> dict[Call, Operation]:
+        """Make each call once, or a few times if it gets no answer. Return the last tries."""
+        left, last = [*invocations], dict[Call, Operation]()
+        for _ in range(_TRIES):
+            tries = self.perform([*map(again, left)]) if left else []
+            last |= {Call.of(one.invoke): one for one in tries}
+            left = [one.invoke for one in tries if not self._promise.is_answer(one.completion)]
+        return last
+
+
+def again(invocation: Op) -> Op:
+    """Return the same call for any worker."""
+    return generator.template(invocation.f, invocation.value, key=invocation.key)
+
+
+def last_reads(promise: Promise, operations: Iterable[Operation]) -> dict[Call, Operation]:
+    """Return the last answer to each read, unless its object was written afterwards."""
+    by_key: dict[str | None, dict[Call, Operation]] = {}
+    for one in operations:
+        kind = promise.methods[one.f].kind
+        if kind in WRITES and not one.is_fail:
+            by_key.pop(one.key, None)
+            by_key.pop(None, None)
+        elif kind in READS and promise.is_answer(one.completion):
+            by_key.setdefault(one.key, {})[Call.of(one.invoke)] = one
+    return {call: one for reads in by_key.values() for call, one in reads.items()}
+
+
+def outcomes(operation: Operation) -> tuple[Any, ...]:
+    """Return how a call ended, first roughly and then exactly, without the name of its object."""
+    end = ended(operation)
+    text = json_text(end.value) if operation.is_ok else _message(end)
+    if operation.key is not None:
+        text = re.sub(rf"(?i){re.escape(operation.key)}(?!\d)", "KEY", text)
+    rough = "ok" if operation.is_ok else (error_code(end), _line(text))
+    return rough, (rough, text)
+
+
+def _line(message: str) -> Collection[str]:
+    """Return the `FILE:LINE` at which the message of a failed assertion begins."""
+    return tuple(re.findall(r"^\S+:\d+(?=: )", message))

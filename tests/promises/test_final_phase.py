@@ -1,0 +1,50 @@
+"""The final phase checks interrupted creations and late work, and accuses no correct service."""
+
+import pytest
+from tests.promises.promise_runs import run_service
+from tests.promises.test_bugs import call, fault
+
+pytestmark = [pytest.mark.integration, pytest.mark.always]
+
+DURING_CREATION, DURING_MAIL = 1.012, 1.3
+
+
+def checkouts(folder, bug, kill_at_s, **fields):
+    operations = [call(0.01, 0, "check_out", "early"), call(1, 0, "check_out")]
+    plan = {"operations": operations, "fault_plan": [fault(kill_at_s, "kill")]}
+    return run_service(folder, "checkouts", bug, regression=True, **plan, **fields)
+
+
+@pytest.mark.parametrize(
+    ("bug", "verdict"), [("halves", "invalid"), ("none", "valid"), ("two-requests", "valid")]
+)
+def test_an_interrupted_creation_is_absent_or_complete(tmp_path, bug, verdict):
+    run = checkouts(tmp_path, bug, DURING_CREATION)
+    assert run.verdict == verdict, run.output
+    assert ("k: is_complete() failed" in run.output) == (bug == "halves")
+    assert ("not known to send a single request" in run.output) == (bug == "two-requests")
+
+
+@pytest.mark.parametrize(("bug", "verdict"), [("mails-twice", "invalid"), ("none", "valid")])
+def test_a_job_may_be_delivered_late_but_not_run_twice(tmp_path, bug, verdict):
+    run = checkouts(tmp_path, bug, DURING_MAIL)
+    assert run.verdict == verdict, run.output
+    assert ("row['mails'] is 2" in run.output) == (bug == "mails-twice")
+
+
+def test_a_stated_limit_holds_in_the_simulator_too(tmp_path):
+    run = checkouts(tmp_path, "none", DURING_MAIL, workload_options={"eventually_within_s": 10})
+    assert run.verdict == "invalid"
+    assert "after 10 s without a fault" in run.output
+
+
+@pytest.mark.parametrize("bug", ["expires", "closes"])
+def test_what_time_alone_changes_is_no_violation(tmp_path, bug):
+    run = checkouts(tmp_path, bug, 3)
+    assert run.verdict == "valid", run.output
+    assert "set keeps_data_s = math.inf" in run.output
+
+
+def test_it_is_one_if_the_system_keeps_its_data(tmp_path, monkeypatch):
+    monkeypatch.setenv("CHECKOUTS_NEVER_EXPIRE", "1")
+    assert checkouts(tmp_path, "closes", 3).verdict == "invalid"
