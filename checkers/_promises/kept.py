@@ -205,7 +205,7 @@ class _Kept:
         for operation in late:
             waited_s = (operation.invoke.time - self._progress_ns) / 1e9
             sentence = (
-                f"{with_object(operation)} still {_ending(operation)}{place(operation)}, after "
+                f"{with_object(operation)} {_still(operation)}{place(operation)}, after "
                 f"{waited_s:.0f} s without a fault or any progress."
             )
             held = self._held.get((operation.key, _call(operation)))
@@ -265,6 +265,13 @@ def _call(operation: Operation) -> str:
 
 def _name(operation: Operation) -> str:
     return "another object" if operation.key is None else key_name(operation.key)
+
+
+def _still(operation: Operation) -> str:
+    ending = _ending(operation)
+    return (
+        ending.replace("was ", "was still ", 1) if ending.startswith("was ") else f"still {ending}"
+    )
 
 
 def _ending(operation: Operation) -> str:

@@ -1,8 +1,8 @@
 """Finds the objects that exist although their creation got no response.
 
 Such an object may be absent, and then its checks may fail. It counts as absent if every read of it
-ends as it does for keys that were never used. Two such keys are read, one before and one after, so
-that a detail that varies by itself, such as a timestamp, is not taken for a difference.
+ends as it does for keys that were never used. Such keys are read before and after it, so that a detail
+that varies by itself, such as a timestamp or the name of a replica, is not taken for a difference.
 
 If a `@creates` method sends several requests, the client itself may have left an object half made.
 The service is not to blame for that, so such an object is not checked.
@@ -21,7 +21,8 @@ from labrys.workloads import generator
 from labrys.workloads._promises.workload import PromiseOptions, PromiseWorkload
 
 _OBJECTS_MAX: Final = 200
-_UNUSED_KEYS: Final = ("absent0", "absent-object1")
+_UNUSED_KEYS: Final = tuple(f"absent{7**power}" for power in range(8))
+_LOOKS: Final = 2
 
 
 def existing(
@@ -34,28 +35,13 @@ def existing(
     """Return the interrupted creations whose objects exist, and may break a promise."""
     promise = workload.promise
     creating = {method.name for method in promise.of_kind(Kind.CREATES) if method.has_key}
-    interrupted = [
+    suspects = [
         one
         for one in operations
         if one.f in creating and one.is_info and error_code(ended(one)) != FAILED_ASSERT
     ][-_OBJECTS_MAX:]
-    if not interrupted:
-        return []
-
-    def read(keys: Sequence[str]) -> list[list[Operation]]:
-        asked = [workload.reads_of(key) for key in keys]
-        answers = unrecorded.ask(op for reads in asked for op in reads)
-        return [[*filter(None, map(answers.get, map(Call.of, reads)))] for reads in asked]
-
-    [before] = read(_UNUSED_KEYS[:1])
-    found = read([str(one.key) for one in interrupted])
-    [after] = read(_UNUSED_KEYS[1:])
-    suspects = [
-        creation
-        for creation, reads in zip(interrupted, found, strict=True)
-        if (promise.model or not all(one.is_ok for one in reads))
-        and any(_shows_object(workload, *each) for each in zip(reads, before, after, strict=False))
-    ]
+    for _ in range(_LOOKS):
+        suspects = _differing(workload, suspects, unrecorded) if suspects else []
     for name in sorted({one.f for one in suspects}):
         if _requests(workload.counted_creations(options, name), unrecorded) != 1:
             key = next(one.key for one in suspects if one.f == name)
@@ -67,13 +53,31 @@ def existing(
     return suspects
 
 
-def _shows_object(
-    workload: PromiseWorkload, read: Operation, before: Operation, after: Operation
-) -> bool:
-    """Whether a read has an answer that the reads of both unused keys did not have."""
-    is_answer = workload.promise.is_answer(read.completion)
-    by_exactness = zip(outcomes(read), outcomes(before), outcomes(after), strict=True)
-    return is_answer and any(own != first == second for own, first, second in by_exactness)
+def _differing(
+    workload: PromiseWorkload, creations: Sequence[Operation], unrecorded: Unrecorded
+) -> list[Operation]:
+    """Return the creations whose objects do not look absent, unless they pass all checks."""
+
+    def read(keys: Iterable[str]) -> list[list[Operation | None]]:
+        asked = [workload.reads_of(key) for key in keys]
+        answers = unrecorded.ask(op for reads in asked for op in reads)
+        return [[answers.get(Call.of(op)) for op in reads] for reads in asked]
+
+    def shows_object(own: Operation | None, *of_unused: Operation | None) -> bool:
+        if own is None or None in of_unused or not workload.promise.is_answer(own.completion):
+            return False
+        by_exactness = zip(outcomes(own), *map(outcomes, filter(None, of_unused)), strict=True)
+        return any(len({*usual}) == 1 and its not in usual for its, *usual in by_exactness)
+
+    unused = read(_UNUSED_KEYS[::2])
+    found = read(str(one.key) for one in creations)
+    unused += read(_UNUSED_KEYS[1::2])
+    return [
+        creation
+        for creation, reads in zip(creations, found, strict=True)
+        if (workload.promise.model or not all(one and one.is_ok for one in reads))
+        and any(map(shows_object, reads, *unused))
+    ]
 
 
 def _requests(counted: list[Op], unrecorded: Unrecorded) -> int | None:

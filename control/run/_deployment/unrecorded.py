@@ -97,7 +97,7 @@ def outcomes(operation: Operation) -> tuple[Any, ...]:
     end = ended(operation)
     text = json_text(end.value) if operation.is_ok else _message(end)
     if operation.key is not None:
-        text = re.sub(rf"(?i){re.escape(operation.key)}(?!\d)", "KEY", text)
+        text = re.sub(rf"(?<![^\W_]){re.escape(operation.key)}(?![^\W_])", "KEY", text)
     rough = "ok" if operation.is_ok else (error_code(end), _line(text))
     return rough, (rough, text)
 
