@@ -21,7 +21,7 @@ from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.role import Role
 from labrys.workloads import generator
 from labrys.workloads._promises.marks import creates, eventually, invariant, operation, query
-from labrys.workloads._promises.values import result_of, unique
+from labrys.workloads._promises.values import other_key, result_of, unique
 from labrys.workloads.client import (
     Client,
     DefiniteError,
@@ -82,6 +82,7 @@ __all__ = [
     "new_id",
     "on_nodes",
     "operation",
+    "other_key",
     "pypi",
     "query",
     "raise_failure",

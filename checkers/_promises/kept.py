@@ -95,6 +95,8 @@ class _Kept:
         """By object and call: the last time that a condition held."""
         self._written_ns: dict[str | None, int] = {}
         """By object: when its last write in the final phase began. None stands for any object."""
+        self._repeats_key: dict[tuple[Method, str], bool] = {}
+        """By method and parameter: whether its argument has always been the call's own object."""
         self._ids: dict[str, Operation] = {}
         self._waiting: dict[tuple[str | None, str], Operation] = {}
         """By object and call: the last try of a condition that has not held since."""
@@ -113,6 +115,8 @@ class _Kept:
         self._answers += is_answer
         if phase == FINAL:
             self._see_final(operation, method, is_answer=is_answer)
+        if method.sources and method.has_key:
+            self._see_arguments(operation, method)
         if method.kind in CHECKS:
             self._see_check(operation, method, phase)
         elif method.kind is Kind.CREATES and operation.is_info:
@@ -135,6 +139,12 @@ class _Kept:
             self._checked.add(call)
         elif method.kind in WRITES and operation.is_ok:
             self._progress_ns = max(self._progress_ns, ended(operation).time)
+
+    def _see_arguments(self, operation: Operation, method: Method) -> None:
+        arguments = operation.invoke.value
+        for name in method.parameters:
+            is_own = arguments[name] == arguments.get(KEY, operation.key)
+            self._repeats_key[method, name] = is_own and self._repeats_key.get((method, name), True)
 
     def _see_id(self, operation: Operation, method: Method) -> None:
         made = operation.value[RETURNED]
@@ -224,9 +234,15 @@ class _Kept:
         if lack := next(self._lacks(), None):
             return CheckResult(Verdict.UNKNOWN, *lack, cause=Cause.INCOMPLETE)
         objects, answers = len(self._acknowledged), self._answers
-        return CheckResult(
-            Verdict.VALID, f"{counted(objects, 'object')}, {counted(answers, 'answered call')}"
-        )
+        summary = f"{counted(objects, 'object')}, {counted(answers, 'answered call')}"
+        notes = [
+            f"{method.where}: in {method.name}, `{name}` always equals `key`, because result_of() "
+            f"stays with one object; to name another object, write {name}=other_key()"
+            for (method, name), is_repeated in self._repeats_key.items()
+            if is_repeated
+        ]
+        data = {"notes": notes} if notes else {}
+        return CheckResult(Verdict.VALID, summary, next(iter(notes), None), data=data)
 
     def _is_late(self, operation: Operation) -> bool:
         waited_ns = operation.invoke.time - self._progress_ns

@@ -14,7 +14,7 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
-from labrys.checkers.run._logs.marks import ASSERTIONS, ENDED, GRACE_S, STARTED
+from labrys.checkers.run._logs.marks import ASSERTIONS, ENDED, GRACE_S, STARTED, read_end
 from labrys.checkers.run.properties import VARIABLE
 from labrys.control.environments import process
 from labrys.control.environments.base import Environment, check
@@ -79,6 +79,10 @@ class Supervisor(Protocol):
         self.signal(node, SIGTERM)
         return None
 
+    def _exit_code(self, node: str) -> int | None:
+        """Return the code with which the program has just ended by itself, if that is known."""
+        return None
+
     def state(self, node: str) -> State:
         """Return whether the program is running, paused or dead."""
 
@@ -140,6 +144,12 @@ def excerpt(log: Iterable[str], lines: int, since: int | None) -> tuple[str, ...
     return own[-lines:] if since is None else own[:lines]
 
 
+def _last_exit_code(log: Iterable[str]) -> int | None:
+    """Return the exit code of the last process that has ended by itself, by its log."""
+    ends = [line for line in log if line.startswith(ENDED)]
+    return read_end(ends[-1]).code if ends else None
+
+
 class _ShellSupervisor(Supervisor):
     """Processes on machines that run scripts; see `process`."""
 
@@ -162,6 +172,10 @@ class _ShellSupervisor(Supervisor):
 
     def _stop(self, node: str) -> int | None:
         return process._stop(self._env, node, self._name, self._log(node), GRACE_S)
+
+    def _exit_code(self, node: str) -> int | None:
+        self.note_end(node)
+        return _last_exit_code(self._read_log(node, "tail -n 2").splitlines())
 
     def state(self, node: str) -> State:
         return process.state(self._env, node, self._name)

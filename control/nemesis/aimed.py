@@ -18,7 +18,9 @@ from labrys.control.nemesis.package import (
     only,
 )
 from labrys.control.node_names import by_role
+from labrys.control.systems._roles.stack import Stack
 from labrys.control.systems.base import System
+from labrys.control.systems.role import Role
 
 GROUPS: Final = (
     ("leader",),
@@ -90,19 +92,16 @@ class AimedFault(TargetedFault):
     """The option of which each fault draws one value. Its plan has that value by the same name."""
 
     @classmethod
-    def _out_of_reach(cls, system: type) -> Mapping[str, str]:
-        """Return the roles in which this fault has nothing to hit, each with the reason."""
-        return {}
-
-    @classmethod
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
         """See `FaultPackage`; also for a target that lies wholly in such roles."""
-        spared = cls._out_of_reach(system)
+        roles: Mapping[str, Role] = system.roles if issubclass(system, Stack) else {}
+        spared = {name: "runs only once" for name, role in roles.items() if role.once}
+        spared |= cls._out_of_reach(system)
         for target in given.get("targets") or () if spared else ():
             words = target if isinstance(target, list | tuple) else [target]
-            roles = [target_words.role_in(str(word)) for word in words]
-            if roles and spared.keys() >= {*roles}:
-                return f"{words[0]}: {roles[0]} {spared[roles[0]]}"
+            hit = [target_words.role_in(str(word)) for word in words]
+            if hit and spared.keys() >= {*hit}:
+                return f"{words[0]}: {hit[0]} {spared[hit[0]]}"
         return super().refusal(system, given)
 
     def __init__(self, env: Environment, system: System, options: AimedOptions) -> None:
@@ -116,9 +115,15 @@ class AimedFault(TargetedFault):
         usual = only(GROUPS, [target for target in wanted if isinstance(target, str)])
         leading = _leading_roles(type(system))
         drawn = target_words.for_each_role(usual, env.nodes, leading)
-        spared = self._out_of_reach(type(system))
+        spared = self._spared(type(system))
+        left_out = {*spared, *self._out_of_reach(type(system))}
+        others = tuple(role for role in by_role(env.nodes) if role not in spared)
         useful = [
-            tuple(word for word in group if target_words.role_in(word) not in spared)
+            tuple(
+                others if word == "all" and spared and others else word
+                for word in group
+                if target_words.role_in(word) not in left_out
+            )
             for group in drawn
         ]
         self._groups = [*filter(None, useful), *named] or drawn

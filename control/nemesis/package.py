@@ -24,6 +24,7 @@ from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.errors import LabrysError, UsageError
 from labrys.control.nemesis import targets
 from labrys.control.nemesis._targeting import target_words
+from labrys.control.nemesis._targeting.spared import spared_roles
 from labrys.control.nemesis.down import DownNodes
 from labrys.control.systems._roles.stack import classes_of
 from labrys.control.systems.base import KnowsLeaders, System, lacking
@@ -215,6 +216,9 @@ class FaultPackage(ABC):
         """Return why `--faults all` leaves this fault out for a system, or None."""
         if not cls._is_survived_by(system):
             return "the system does not list this fault in survives_faults"
+        spared = cls._spared(system)
+        if spared and spared >= classes_of(system).keys() - cls._out_of_reach(system).keys():
+            return "every role that it could hit is spared this fault"
         return cls.refusal(system, {}) or getattr(system, "_faults_only_by_name", {}).get(cls.kind)
 
     @classmethod
@@ -222,6 +226,16 @@ class FaultPackage(ABC):
         """Whether the system's `survives_faults` covers this fault."""
         survived = getattr(system, "survives_faults", None)
         return survived is None or cls.kind in survived
+
+    @classmethod
+    def _spared(cls, system: type) -> frozenset[str]:
+        """Return the roles that this fault leaves alone, unless a test names them."""
+        return spared_roles(system, cls.kind, cls._is_survived_by)
+
+    @classmethod
+    def _out_of_reach(cls, system: type) -> Mapping[str, str]:
+        """Return the roles in which this fault has nothing to hit, each with the reason."""
+        return {}
 
     @property
     def knows_leaders(self) -> bool:

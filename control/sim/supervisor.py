@@ -5,7 +5,13 @@ from signal import SIGCONT, SIGSTOP, SIGTERM, Signals
 from typing import Any, Generic, TypeVar
 
 from labrys.control.environments.process import State
-from labrys.control.environments.supervisor import Launch, Supervisor, _Life, excerpt
+from labrys.control.environments.supervisor import (
+    Launch,
+    Supervisor,
+    _last_exit_code,
+    _Life,
+    excerpt,
+)
 from labrys.control.sim.base_environment import BaseEnvironment
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.simulator import SECOND_NS
@@ -33,6 +39,9 @@ class SimSupervisor(Supervisor, Generic[_MachineT]):
 
     def _stop(self, node: str) -> int | None:
         return self._env.awake(node)._stop()
+
+    def _exit_code(self, node: str) -> int | None:
+        return _last_exit_code(text for _, text in self._env.machines[node].log)
 
     def state(self, node: str) -> State:
         return self._env.machines[node].state

@@ -9,8 +9,9 @@ import select
 import socket
 from collections.abc import Collection, Mapping
 from http.client import HTTPConnection, HTTPSConnection
+from itertools import starmap
 from typing import Any, Final
-from urllib.parse import quote, urlsplit
+from urllib.parse import quote, urlencode, urlsplit
 
 import msgspec
 
@@ -22,6 +23,8 @@ from labrys.workloads.http_store import json_object
 CONNECT_TIMEOUT_S = 1.0
 _UNQUOTED: Final = "!$%&'()*+,/:;=?@[]"
 _HEADER_NAME: Final = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
+_JSON, _FORM = "application/json", "application/x-www-form-urlencoded"
+_DELETES_COOKIE: Final = re.compile(r";\s*(max-age=(0|-\d+)\s*(;|$)|expires=[^;]*\b1970\b)", re.I)
 
 
 class JsonClient:
@@ -34,6 +37,18 @@ class JsonClient:
         self._place = urlsplit(url)
         kind = HTTPSConnection if self._place.scheme == "https" else HTTPConnection
         self._connection = kind(self._place.netloc, timeout=min(CONNECT_TIMEOUT_S, timeout_s))
+        # With two underscores, since subclasses of users may have these names with one.
+        self.__cookies: dict[str, str] = {}
+        self.__login: dict[str, str] | None = None
+        """The headers of every request, once `keep_login` was called."""
+
+    def keep_login(self, headers: Mapping[str, object] | None = None) -> dict[str, str]:
+        """Send the server's cookies, and these `headers`, with every request from now on.
+
+        Returns the cookies by name. That dictionary stays up to date, and you may change it.
+        """
+        self.__login = (self.__login or {}) | dict(starmap(_header, (headers or {}).items()))
+        return self.__cookies
 
     def open(self) -> None:
         """Do nothing: the first request opens the connection."""
@@ -52,8 +67,12 @@ class JsonClient:
         successes: Collection[int] = (),
         headers: Mapping[str, object] | None = None,
         raw: bool = False,
+        data: Mapping[str, object] | bytes | str | None = None,
     ) -> Any:
         """Send a request and return the JSON of a successful response. `body` is sent as JSON.
+
+        Instead of `body`, `data` sends a mapping as a form, or bytes or a string as they are. A
+        `body` of bytes is also sent as it is if `headers` has a Content-Type other than JSON.
 
         The statuses 200, 201 and 204 and those in `successes` count as success. 202 counts only if
         you list it, because it means that the request is not complete. With `raw`, the result is
@@ -64,7 +83,7 @@ class JsonClient:
         other failure. Once an operation has sent a request that was not refused, a failure to
         connect is indefinite too.
         """
-        content = b"" if body is None else msgspec.json.encode(body)
+        content, headers = _content(body, data, headers or {})
         answer = self._exchange(method, path, content, headers)
         if answer.status in (200, 201, 204, *successes):
             return answer.raw() if raw else answer.decoded()
@@ -91,8 +110,11 @@ class JsonClient:
     def _exchange(
         self, method: str, path: str, content: bytes, headers: Mapping[str, object] | None = None
     ) -> Answer:
-        fields = {"Host": self._place.netloc, "Content-Type": "application/json"}
-        fields.update(_header(name, value) for name, value in (headers or {}).items())
+        fields = {"Host": self._place.netloc, "Content-Type": _JSON, **(self.__login or {})}
+        if self.__login is not None and self.__cookies:
+            cookies = "; ".join(map("=".join, self.__cookies.items()))
+            fields.update([_header("Cookie", cookies)])
+        fields.update(starmap(_header, (headers or {}).items()))
         lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
         head = (
             f"{method} {quote(self._place.path + path, _UNQUOTED)} HTTP/1.1\r\n"
@@ -110,6 +132,11 @@ class JsonClient:
             raise IndefiniteError(code, str(error)) from error
         if answer.is_last:
             self._connection.close()
+        for cookie in (each.decode("latin-1") for each in answer.cookies):
+            name, _, value = cookie.partition(";")[0].strip().partition("=")
+            self.__cookies[name] = value
+            if _DELETES_COOKIE.search(cookie):
+                del self.__cookies[name]
         return answer
 
     def _connected(self) -> socket.socket:
@@ -133,6 +160,26 @@ class JsonClient:
         connected: socket.socket = self._connection.sock
         connected.settimeout(self._timeout_s)
         return connected
+
+
+def _content(
+    body: Any, data: object, headers: Mapping[str, object]
+) -> tuple[bytes, Mapping[str, object]]:
+    """Return the content of a request, and its headers with the type of that content."""
+    if data is None:
+        kinds = (str(value) for name, value in headers.items() if name.lower() == "content-type")
+        if isinstance(body, bytes) and "json" not in next(kinds, _JSON).lower():
+            return body, headers
+        return b"" if body is None else msgspec.json.encode(body), headers
+    if body is not None:
+        raise TypeError("call: give either `body`, which is sent as JSON, or `data`, but not both")
+    if isinstance(data, Mapping):
+        return urlencode(data, doseq=True).encode(), {"Content-Type": _FORM, **headers}
+    if isinstance(data, str):
+        return data.encode(), {"Content-Type": "text/plain; charset=utf-8", **headers}
+    if isinstance(data, bytes):
+        return data, {"Content-Type": "application/octet-stream", **headers}
+    raise TypeError(f"call: data must be a mapping, bytes or a string, not {type(data).__name__}")
 
 
 def _header(name: str, value: object) -> tuple[str, str]:

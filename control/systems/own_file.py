@@ -36,12 +36,13 @@ from labrys.control.systems._programs import run_code
 from labrys.control.systems._programs.fault_needs import needs_undo
 from labrys.control.systems._reading import files_read
 from labrys.control.systems._roles import checks
+from labrys.control.systems._roles.serving import serving_role
 from labrys.control.systems._roles.stack import classes_of
 from labrys.control.systems.aim import Aim
 from labrys.control.systems.own_fault import Fault, name_of
 from labrys.control.systems.own_results import check_results, is_words
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.control.systems.role import _marks, _roles_of, _serving
+from labrys.control.systems.role import _marks, _roles_of
 from labrys.moved import own_names
 from labrys.workloads import made
 from labrys.workloads._lines.asked_store import OFFERS
@@ -49,6 +50,8 @@ from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.workload import Workload
 
 _PATTERNS: Final = "a list of regular expressions, e.g. ['^bye']"
+_NO_PORT: Final = False
+"""Replaces `port = None`. It is a number, but a user's 0 is still refused."""
 CAPABILITIES: Final = (
     base.KnowsLeaders, base.KeepsData, base.KnowsMembers, base.HandsOver, base.ChangesMembers,
     base.KnowsFiles,
@@ -324,7 +327,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
         if problem := _misfit(name, getattr(system, name), lambda self: None):
             raise wrong(name, problem)
     roles = _roles_of(system)
-    needs_client = not is_role and (not roles or roles[_serving(roles)].system is None)
+    needs_client = not is_role and (not roles or roles[serving_role(system)].system is None)
     has_command = system._has_client_command()
     if needs_client and system.client is ProcessSystem.client and not has_command:
         told = (
@@ -345,6 +348,8 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     for name, _ in inspect.getmembers(ProcessSystem, inspect.ismethod):
         if not (inspect.ismethod(getattr(system, name)) or _is_static(system, name)):
             raise wrong(name, f"{name} must be a class method; write @classmethod above it")
+    if system.port is None:  # type: ignore[comparison-overlap]
+        system.port = _NO_PORT
     is_lifetime = system.keeps_data_s is None or system.keeps_data_s > 0
     if not is_lifetime and own_names.is_used(system, "keeps_data_s"):
         own_names.set_apart(system, "keeps_data_s")  # In its own code, 0 may mean "for ever".
@@ -403,7 +408,12 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
             system.survives_faults is None or is_words(system.survives_faults),
             "a list of fault kinds, e.g. ['kill']",
         ),
-        ("port", system.port, _is_port(system.port), "a whole number from 1 to 65535"),
+        (
+            "port",
+            system.port,
+            system.port is _NO_PORT or _is_port(system.port),
+            "a whole number from 1 to 65535, or None",
+        ),
         ("health_path", system.health_path, _is_page(system.health_path), "a string such as '/ok'"),
         (
             "option_defaults",

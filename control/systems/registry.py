@@ -9,6 +9,7 @@ from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import RAFTKV
 from labrys.control.errors import UsageError
 from labrys.control.systems import own_file
+from labrys.control.systems._hosting.system import faults_of_host, with_hosting
 from labrys.control.systems._programs.run_code import stand_ins
 from labrys.control.systems._promises import clients_of
 from labrys.control.systems._roles.stack import classes_of, stacked
@@ -74,7 +75,7 @@ def find_system(name: str) -> type[ProcessSystem]:
     if is_file(name):
         path, inside = split(name)
         own: type = own_file.load(path).system(inside)
-        return stacked(own, _built_in)
+        return stacked(with_hosting(own, name), _built_in)
     if name in stand_ins:
         return stand_ins[name]
     if "/" in name:
@@ -158,7 +159,9 @@ def workloads_for(system: str) -> Mapping[str, Workload[Any]]:
 
 def faults_in_file_of(system: str) -> Mapping[str, type[Fault]]:
     """Return the faults in the system's own file by name. Raises UsageError."""
-    return own_file.load(split(system)[0]).faults if is_file(system) else {}
+    if not is_file(system):
+        return {}
+    return {**faults_of_host(find_system(system)), **own_file.load(split(system)[0]).faults}
 
 
 def default_workload(system: str) -> str:

@@ -3,7 +3,7 @@
 This is what a user's file declares; `_roles.stack` makes one system of it. docs/roles.md shows how.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final, TypeVar, overload
 
 from labrys.control.systems.process_system import Option, ProcessSystem
@@ -33,13 +33,16 @@ class Role:
         health_path: str | None = None,
         options: Mapping[str, Option] | None = None,
         serves: bool = False,
+        once: bool = False,
+        faults: Collection[str] | None = None,
     ) -> None:
         """`system` is a built-in one or a class, and `options` are its options.
 
         `command`, `image`, `port` and `health_path` replace those of the system; a function as
         `command` is called like a method of the class. `service` names the services of a compose
         file, if they are not called like the role. Clients go to the role that `serves`, by default
-        the last.
+        the last. A role with `once` runs to its end before the next role starts, like a migration.
+        `faults` lists the only kinds of faults that the role gets, unless a test names the role.
         """
         self.system = system
         self.count = count
@@ -50,6 +53,8 @@ class Role:
         self.health_path = health_path
         self.options = {} if options is None else options
         self.serves = serves
+        self.once = once
+        self.faults = faults
         self._name = ""
 
     def once_listening(self, method: _HookT) -> _HookT:
@@ -87,20 +92,6 @@ def _members(system: type) -> dict[str, Any]:
 def _roles_of(system: type) -> dict[str, Role]:
     """Return the roles of a class by name, in the order of their start."""
     return {name: each for name, each in _members(system).items() if isinstance(each, Role)}
-
-
-def _serving(roles: Mapping[str, Role]) -> str:
-    """Return the name of the role that clients go to."""
-    return next((name for name, role in roles.items() if role.serves), [*roles][-1])
-
-
-def _without_port(roles: Mapping[str, Role]) -> list[str]:
-    """Return the roles of which nothing says where they listen, such as workers."""
-    return [
-        name
-        for name, role in roles.items()
-        if name != _serving(roles) and not (role.system or role.port or role.health_path)
-    ]
 
 
 def _marks(system: type) -> list[tuple[str, str, str]]:

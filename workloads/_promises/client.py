@@ -37,6 +37,9 @@ class PromiseClient:
         arguments = msgspec.json.decode(msgspec.json.encode(op.value))  # the method may change them
         if self._promise.methods[op.f].has_key:
             arguments.setdefault(KEY, f"{self._prefix}{op.key}")
+        if self._prefix and not self._promise.has_server_ids:
+            others = self._promise.methods[op.f].others
+            arguments |= {name: f"{self._prefix}{arguments[name]}" for name in others}
         try:
             if arguments.pop(COUNTING, False):
                 result = getattr(self._connection, COUNT_REQUESTS)(op.f, arguments)

@@ -35,6 +35,7 @@ _MISTAKES_MAX: Final = 3
 """A call is not repeated more often if the client itself fails."""
 _REWRITTEN_MAX: Final = 3
 """The number of newest objects that are written again, and also of those with unknown outcomes."""
+_PEERS_MAX: Final = 8
 _READS: Final = (Kind.QUERY, Kind.INVARIANT)
 
 
@@ -66,7 +67,7 @@ class FinalPhase:
         self._marks = marks
         self._within_ns = round(eventually_within_s * 1e9)
         self._numbers = itertools.count(first_number)
-        self._whole = Known(None)
+        self._whole = Known(None, self._peers)
         self._objects: dict[str | None, Known] = {}
         self._hurt: deque[str | None] = deque(maxlen=_REWRITTEN_MAX)
         """The last objects with an unknown outcome: a fault may have left their locks held."""
@@ -139,6 +140,9 @@ class FinalPhase:
         again = call._replace(tries=call.tries + 1)
         heapq.heappush(self._paused, (due_ns, next(self._turns), again))
 
+    def _peers(self) -> list[Known]:
+        return [*itertools.islice(reversed(self._objects.values()), _PEERS_MAX)]
+
     def _learn(self, completion: Op) -> None:
         mark, key = self._marks[completion.f], completion.key
         method, is_ok = mark.method, completion.type is OpType.OK
@@ -148,7 +152,7 @@ class FinalPhase:
         else:
             is_new = method.kind in WRITES and not self._promise.of_kind(Kind.CREATES)
         if is_new and key is not None:
-            self._objects.setdefault(key, Known(key))
+            self._objects.setdefault(key, Known(key, self._peers))
         target = self._whole if key is None else self._objects.get(key)
         if target is not None and is_ok:
             target.learn(mark, result, self._marks)
@@ -202,7 +206,7 @@ class NewObjects(FinalPhase):
         for mark in creating:
             yield [_Call(mark, self._whole, None)] * count
         for key in itertools.islice(self._new_keys, 0 if creating else count):
-            self._objects[key] = Known(key)
+            self._objects[key] = Known(key, self._peers)
         objects = [*self._objects.values()]
         for number, mark in enumerate(operations):
             later = (each for place, each in enumerate(objects) if place % count > number)

@@ -3,13 +3,13 @@
 import itertools
 import math
 import random
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from labrys.checkers._promises.promise import KEY
 from labrys.checkers._promises.results import as_json
 from labrys.workloads._promises.marks import Mark
-from labrys.workloads._promises.values import draw, result_of
+from labrys.workloads._promises.values import draw, other_key, result_of
 
 _RESULTS_MAX: Final = 16
 _COMBINATIONS_MAX: Final = 16
@@ -20,9 +20,11 @@ _LATEST_SHARE: Final = 0.5
 class Known:
     """One object."""
 
-    __slots__ = ("_results", "id", "key")
+    __slots__ = ("_peers", "_results", "id", "key")
 
-    def __init__(self, key: str | None) -> None:
+    def __init__(self, key: str | None, peers: "Callable[[], Sequence[Known]]" = tuple) -> None:
+        """`peers` returns the existing objects that an argument may name."""
+        self._peers = peers
         self.key = key
         """Its name in the history; None stands for the service as a whole."""
         self.id: Any = None
@@ -40,14 +42,21 @@ class Known:
             del results[:-_RESULTS_MAX]
 
     def allows(self, mark: Mark) -> bool:
-        """Whether it has all results that a method takes."""
-        return not mark.method.sources or all(map(self._taken, mark.results().values()))
+        """Whether it has all results that a method takes, and enough other objects exist."""
+        method = mark.method
+        if method.others and len(self._others()) < len(method.others):
+            return False
+        return not method.sources or all(map(self._taken, mark.results().values()))
 
     def arguments(self, mark: Mark, rng: random.Random, numbers: Iterator[int]) -> dict[str, Any]:
         """Draw the arguments of one call. `numbers` are for `unique`."""
-        drawn = {}
+        drawn, count = {}, len(mark.method.others)
+        others = rng.sample(self._others(), count) if count else []
         for name, values in mark.values.items():
-            if isinstance(values, result_of):
+            if isinstance(values, other_key):
+                other = others.pop()
+                drawn[name] = other.key if other.id is None else other.id
+            elif isinstance(values, result_of):
                 taken = self._taken(values)
                 drawn[name] = taken[-1] if rng.random() < _LATEST_SHARE else rng.choice(taken)
             else:
@@ -68,6 +77,9 @@ class Known:
             return [self._with_id(mark, as_json(dict(each))) for each in combined]
         count = _COMBINATIONS_MAX if self.allows(mark) else 0
         return [self.arguments(mark, rng, numbers) for _ in range(count)]
+
+    def _others(self) -> "list[Known]":
+        return [each for each in self._peers() if each is not self]
 
     def _taken(self, values: result_of) -> list[Any]:
         found = map(values._value, self._results.get(values._method, ()))

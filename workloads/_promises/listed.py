@@ -6,6 +6,8 @@ the id of an object, and names the call whose result an argument takes:
     {f: place, key: k3, value: {quantity: 2, as: 17}}
     {f: cancel, key: k3, value: {order: {result_of: 17}}}
 
+An argument from `other_key` is always labrys's name for that object.
+
 `as` is a keyword of Python, so no parameter has that name. A call waits for the calls that it
 depends on. If one of them is not in the list or has failed, the call is left out.
 """
@@ -36,9 +38,16 @@ def without_ids(
     values: list[dict[str, Any]] = []
     sources: dict[tuple[Any, ...], int] = {}
     """By object, method, field and value: the number of the first call that returned it."""
+    keys: dict[str, str | None] = {}
+    """By the id that the service gave to an object."""
     for number, operation in zip(range(len(planned)), operations, strict=False):
         value = {name: each for name, each in operation.invoke.value.items() if name != KEY}
         values.append(value)
+        method = marks[operation.f].method if operation.f in marks else None
+        for name in method.others if method else ():
+            value[name] = keys.get(json_text(value[name]), value[name])
+        if method and method.returns_id and operation.is_ok:
+            keys[json_text(operation.value[RETURNED])] = operation.key
         for name, taken in marks[operation.f].results().items() if operation.f in marks else ():
             found = (operation.key, taken._method, taken._field, json_text(value.get(name)))
             if (source := sources.get(found)) is not None:
@@ -57,6 +66,9 @@ def check_listed(op: Op, marks: Mapping[str, Mark]) -> None:
     if not isinstance(value, dict) or value.keys() - {_AS} != {*method.parameters}:
         wanted = ", ".join(f"{name}: ..." for name in method.parameters)
         raise ValueError(f"its value must map parameter names to arguments: {{{wanted}}}")
+    for name in method.others:
+        if not isinstance(value[name], str):
+            raise ValueError(f"its argument {name} must be the key of another object, such as k1")
     if (op.key is None) is (method.has_key or method.kind is Kind.CREATES):
         raise ValueError("it needs a key" if op.key is None else "it takes no key")
 
@@ -100,6 +112,7 @@ class Listed:
     def _needs(self, op: Op, mark: Mark) -> list[tuple[str, Any]]:
         is_of_object = self._needs_creating and op.key is not None
         needs = [(KEY, op.key)] if is_of_object and mark.method.kind is not Kind.CREATES else []
+        needs += [(KEY, op.value[name]) for name in mark.method.others if self._needs_creating]
         return needs + [(_AS, number) for number in _references(op, mark).values()]
 
     def _begun(self, op: Op, mark: Mark, arguments: dict[str, Any]) -> Op | None:
@@ -108,6 +121,9 @@ class Listed:
             arguments[name] = mark.results()[name]._value(self._results[_AS, number])
             if arguments[name] is None:
                 return None
+        for name in mark.method.others:
+            if (other := self._results.get((KEY, arguments[name]))) is not None:
+                arguments[name] = other
         if mark.method.kind is Kind.CREATES:
             names.append((KEY, op.key))
         elif mark.method.has_key and (known_as := self._results.get((KEY, op.key))) is not None:

@@ -11,7 +11,7 @@ import itertools
 import math
 import random
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from labrys.checkers._promises.promise import WRITES, Kind, Promise
@@ -31,6 +31,8 @@ _IN_FLIGHT_MAX: Final = 4
 _WRITE_SHARE: Final = 0.6
 _OLD_SHARE: Final = 0.1
 _OLD_MAX: Final = 100
+_OLD_PEERS: Final = 2
+_PEERS_MAX: Final = 8
 _REFUSAL_COST: Final = 5
 """A refused write counts as this number of calls, since an empty card shows little that is new."""
 
@@ -38,8 +40,10 @@ _REFUSAL_COST: Final = 5
 class _Object(Known):
     __slots__ = ("calls_left", "is_written", "open_writes", "orders")
 
-    def __init__(self, key: str | None, calls_left: float) -> None:
-        super().__init__(key)
+    def __init__(
+        self, key: str | None, calls_left: float, peers: Callable[[], Sequence[Known]]
+    ) -> None:
+        super().__init__(key, peers)
         self.calls_left = calls_left
         self.is_written = False
         self.open_writes = 0
@@ -68,7 +72,7 @@ class MainPhase:
         self._ops_per_key = ops_per_key if self._writes else 1
         self._hot_max = max(_HOT_MIN, math.ceil(concurrency / _WORKERS_PER_OBJECT))
         self._keys, self._numbers = itertools.count(), itertools.count(first_number)
-        self._whole = _Object(None, math.inf)
+        self._whole = _Object(None, math.inf, self._peers)
         """What the methods without `key` act on."""
         self._has_keys = bool(self._creating) or any(m.method.has_key for m in marks.values())
         self._hot: list[_Object] = []
@@ -114,6 +118,10 @@ class MainPhase:
             target.calls_left -= _REFUSAL_COST if kind in WRITES and not is_ok else 1
         self._retire(target)
 
+    def _peers(self) -> list[Known]:
+        """Return the objects in use, so that calls in opposite directions race, and a few more."""
+        return [*self._hot, *itertools.islice(reversed(self._old), _OLD_PEERS)]
+
     def _object(self, rng: random.Random) -> _Object | None:
         """Return the object of the next call; None for a new one."""
         if not self._has_keys:
@@ -126,12 +134,17 @@ class MainPhase:
 
     def _on_new_object(self, ctx: Context) -> Op | Pending:
         rng = ctx.rng
-        new = _Object(f"k{next(self._keys)}", rng.randint(1, 2 * self._ops_per_key - 1))
+        new = _Object(
+            f"k{next(self._keys)}", rng.randint(1, 2 * self._ops_per_key - 1), self._peers
+        )
         if self._creating:
             self._being_created += 1
             return self._call(ctx, rng.choice(self._creating), new)
         if (mark := self._method(new, rng)) is None:
-            return PENDING
+            if not any(each.method.others for each in self._writes):
+                return PENDING
+            self._hot.append(new)  # The first call needs a second object.
+            return self._on_new_object(ctx) if len(self._hot) <= _PEERS_MAX else PENDING
         self._hot.append(new)
         return self._call(ctx, mark, self._target(mark, new))
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final, NamedTuple, Protocol, TypeVar, overload
 
 from labrys.checkers._promises.promise import KEY, Kind, Method, PromiseError, place_of
-from labrys.workloads._promises.values import Values, checked, result_of
+from labrys.workloads._promises.values import Values, checked, other_key, result_of
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 _ATTRIBUTE: Final = "_labrys_mark"
@@ -107,10 +107,13 @@ def _marked(function: Any, kind: Kind, values: Mapping[str, Any]) -> Any:
             raise PromiseError("must return its result, and not yield it")
         parameters = _parameters(function, kind, values)
         drawn = {each: checked(each, its) for each, its in values.items()}
+        others = tuple(each for each, its in drawn.items() if isinstance(its, other_key))
+        if others and kind is not Kind.OPERATION:
+            raise PromiseError(f"{others[0]}: only an @operation can take other_key()")
     except PromiseError as error:
         raise PromiseError(f"{name}: {error}") from None
     sources = tuple(each._method for each in drawn.values() if isinstance(each, result_of))
-    method = Method(name, kind, place_of(original), KEY in parameters, (*drawn,), sources)
+    method = Method(name, kind, place_of(original), KEY in parameters, (*drawn,), sources, others)
     vars(function)[_ATTRIBUTE] = Mark(method, original, drawn)
     return function
 

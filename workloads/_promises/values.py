@@ -50,14 +50,20 @@ class result_of:
             return None
 
 
+class other_key:
+    """Supplies the `key` of another existing object, such as the target of a transfer."""
+
+
 Drawn = Sequence[Any] | unique | Callable[[random.Random], Any]
-Values = Drawn | result_of
+Values = Drawn | result_of | other_key
 
 
 def checked(name: str, values: Any) -> Values:
     """Return the values of a parameter. Raises PromiseError if they cannot be drawn or stored."""
-    if isinstance(values, unique | result_of):
+    if isinstance(values, unique | result_of | other_key):
         return values
+    if values is other_key:
+        return other_key()
     if hasattr(values, "example") and not callable(values):
         raise PromiseError(
             f"{name}: Hypothesis strategies are not supported; give a list or a function"
@@ -68,7 +74,7 @@ def checked(name: str, values: Any) -> Values:
     if not is_list and (inspect.isclass(values) or not callable(values)):
         raise PromiseError(
             f"{name}={shown(values)}: give a list or a range that is not empty, unique(), "
-            "result_of(), or a function that takes a random.Random"
+            "result_of(), other_key(), or a function that takes a random.Random"
         )
     try:
         samples = [draw(values, random.Random(0), 1) for _ in range(2)]

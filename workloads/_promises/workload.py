@@ -139,6 +139,17 @@ def workload_of(
     check_client(client, marks, has_model=model is not None)
     methods = {each: mark.method for each, mark in marks.items()}
     promise = Promise(methods, model, DefiniteError, frozenset(transient))
+    for method in (method for method in methods.values() if method.others):
+        if model is not None:
+            raise PromiseError(
+                f"{method.name} takes other_key(), but a model describes only one object; check "
+                "it with an @invariant instead, or let one key name a group of objects",
+                method.where,
+            )
+        if not any(each.has_key or each.kind is Kind.CREATES for each in methods.values()):
+            raise PromiseError(
+                f"{method.name} takes other_key(), but no method takes `key`", method.where
+            )
     if model is not None:
         check_model(model, marks)
         check_all_are_marked(client, model, marks)

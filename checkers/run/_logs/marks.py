@@ -25,6 +25,7 @@ OF_CLIENTS: Final = ", in the clients"
 """Ends one of these two lines of the simulation if it is not about the node."""
 TOO_EARLY: Final = "labrys: nearly always"
 """Begins a line of the simulation about what a node sent before its flushes."""
+NO_CONTACT: Final = "labrys: no client contacted a node during the main phase"
 ASSERTIONS: Final = "properties-"
 """How the names of those files begin."""
 

@@ -54,6 +54,11 @@ class ContainerSupervisor(Supervisor):
         self.signal(node, SIGTERM)
         return None if was_dead else int(self._programs[node].container.attrs["State"]["ExitCode"])
 
+    def _exit_code(self, node: str) -> int | None:
+        container = self._programs[node].container
+        container.reload()
+        return int(container.attrs["State"]["ExitCode"])
+
     def state(self, node: str) -> State:
         return self._env.state(node)
 

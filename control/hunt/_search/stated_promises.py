@@ -1,12 +1,13 @@
 """What a hunt leaves out because the system's file does not promise it. Explicit flags win."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import ALL, packages_for, possible
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
+from labrys.control.systems._roles.stack import Stack
 from labrys.control.systems.file_names import is_file
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads.registry import WORKLOADS
@@ -48,6 +49,7 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
     if chooses_faults and promises_power and is_file(spec.system):
         _, obstacles = possible(["power"], spec.env, spec.system, system)
         found += [f"power failures are not tested: {why}" for why in obstacles.values()]
+    found += _spared_lines(system)
     if system.survives_faults is None or not chooses_faults:
         return found
     kinds = [kind for kind in ALL if packages[kind].refusal(system, {}) is None]
@@ -64,6 +66,19 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
             f"left out the faults {others}, because {name}.survives_faults does not list them"
         )
     return found
+
+
+def _spared_lines(system: type[ProcessSystem]) -> Iterator[str]:
+    """Yield a line for each role that gets only some kinds of faults."""
+    if not issubclass(system, Stack):
+        return
+    for name, role in system.roles.items():
+        own = None if name == system.serving else system.classes[name].survives_faults
+        if role.faults is not None or own is not None:
+            kinds = ", ".join((own or ()) if role.faults is None else role.faults)
+            source = f"{system.classes[name].__name__}.survives_faults"
+            source = source if role.faults is None else "Role(faults=...)"
+            yield f"{name} gets {f'only {kinds}' if kinds else 'no faults'}, because of {source}"
 
 
 def _can_be_eventual(workload: Workload[Any]) -> bool:

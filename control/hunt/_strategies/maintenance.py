@@ -38,7 +38,8 @@ def kinds(subject: Subject) -> list[str]:
     if UNDER_LOAD in subject.flags:
         return [*subject.spec.fault_kinds]
     allowed, given = subject.kinds(), subject.fault_options
-    return [kind for kind in _KINDS if kind in allowed and "at" not in given.get(kind, {})]
+    free = [kind for kind in _KINDS if kind in allowed and "at" not in given.get(kind, {})]
+    return [kind for kind in free if not subject.spared(kind).issuperset(subject.roles_with_data)]
 
 
 def workloads(turn: int) -> Mapping[str, int]:
@@ -67,7 +68,8 @@ def draw(seed: Draw) -> Fields:
 
 def _options(subject: Subject, kind: str, cycle: int) -> dict[str, Any]:
     """Return the options of a fault. It targets all nodes with data, since any may come first."""
-    targets = subject.roles_with_data if subject.spec.roles else "all"
+    roles = [role for role in subject.roles_with_data if role not in subject.spared(kind)]
+    targets = roles if subject.spec.roles else "all"
     options: dict[str, Any] = {"targets": [targets], "at": [events.MAINTENANCE], "optional": True}
     options["within_writes"] = _WRITES[cycle % len(_WRITES)]
     given = subject.fault_options.get(kind, {})

@@ -11,7 +11,7 @@ from typing import Any, Final
 from labrys.checkers._promises.promise import Kind
 from labrys.control.disks import fuse
 from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Draw, Fields
-from labrys.control.hunt._strategies.subject import AGE, RESTART, ROUTINE, Has, Subject
+from labrys.control.hunt._strategies.subject import AGE, ROUTINE, Has, Subject
 from labrys.control.nemesis._timing.application import OVERLOAD_CLIENTS
 from labrys.control.nemesis._timing.events import TIME
 from labrys.control.nemesis.nemesis import _KINDS
@@ -118,9 +118,7 @@ def routine(seed: Draw) -> Fields:
     faults = {
         kind: _ROUTINE_OPTIONS.get(kind, {}) for kind in seed.deal("faults", [kinds, *zip(kinds)])
     }
-    # The Python guest delivers no signals, so the run would begin again at the first restart.
-    own = {"native": True} if RESTART in faults and seed.subject.has_threads else {}
-    return _test(seed, faults, own, _large_values(seed.subject))
+    return _test(seed, faults, {}, _large_values(seed.subject))
 
 
 def routine_workloads(turn: int) -> Mapping[str, int]:
@@ -164,9 +162,10 @@ def overload_workloads(turn: int) -> Mapping[str, int]:
 def overload(seed: Draw) -> Fields:
     """Return a test in which a dependency stalls once under many clients, and restarts often."""
     allowed = overload_kinds(seed.subject)
-    target = seed.deal("dependency", _dependencies(seed.subject))
+    target = seed.deal("dependency", _dependencies(seed.subject, allowed))
     hold_s = seed.deal("stall", _STALLS_S)
     faults: dict[str, Any] = {}
+    allowed = [kind for kind in allowed if target not in seed.subject.spared(kind)]
     if stalling := _among(_STALLING, allowed):
         kind = seed.deal("stalling", [stalling[0], *stalling])
         faults[kind] = {"hold_s": hold_s} | ({} if kind == "partition" else {"targets": [target]})
@@ -182,12 +181,12 @@ def overload(seed: Draw) -> Fields:
 
 def can_have_outage(subject: Subject) -> bool:
     """Whether a role that others connect to can be taken down."""
-    return bool(subject.called_roles) and "kill" in overload_kinds(subject)
+    return bool(_killable(subject)) and "kill" in overload_kinds(subject)
 
 
 def outage(seed: Draw) -> Fields:
     """Return a test in which a dependency is down for so long that retries may run out."""
-    target = seed.deal("dependency", seed.subject.called_roles)
+    target = seed.deal("dependency", _killable(seed.subject))
     own = {"fault_rounds": 1, "time_limit": 3 * _OUTAGE_S, "rate": _RATES[0]}
     return _test(seed, {"kill": {"targets": [target], "at": [TIME], "hold_s": _OUTAGE_S}}, own)
 
@@ -196,11 +195,19 @@ def _among(kinds: Sequence[str], allowed: Collection[str]) -> list[str]:
     return [kind for kind in kinds if kind in allowed]
 
 
-def _dependencies(subject: Subject) -> list[str]:
+def _killable(subject: Subject) -> list[str]:
+    return [role for role in subject.called_roles if role not in subject.spared("kill")]
+
+
+def _dependencies(subject: Subject, kinds: Collection[str]) -> list[str]:
     """Return the roles that other roles connect to, or else targets among the serving nodes."""
     system = subject.scenario.system
     if issubclass(system, Stack):
-        return subject.called_roles or [system.serving]
+        spared = frozenset.intersection(*map(subject.spared, kinds))
+        others = [role for role in subject.spec.roles if role not in spared]
+        return [role for role in subject.called_roles if role in others] or (
+            [system.serving] if system.serving in others else others
+        )
     return ["one", "majority"] if subject.nodes > 1 else ["all"]
 
 

@@ -14,11 +14,11 @@ from labrys.control.sim._native import requirements
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import APPLICATION, CLUSTER, is_under_load
 from labrys.control.spec.spec import Spec, _native_fields
+from labrys.control.systems._hosting.system import host_of
 from labrys.control.systems._programs.start_command import starts_python
 from labrys.control.systems._roles.stack import Stack, classes_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import is_file
-from labrys.control.systems.role import _without_port
 
 NODES: Final = 3
 """The size of a cluster in most seeds."""
@@ -65,7 +65,7 @@ class Subject:
         self.asked_for = frozenset(asked_for).union(f for f in _TIMINGS if getattr(spec, f))
         self.fixed_nodes = self.scenario.system.only_nodes
         """The number of nodes, unless each seed may choose it."""
-        if "nodes" in asked_for or spec.roles or spec.services:
+        if "nodes" in asked_for or spec.roles or spec.services or host_of(self.scenario.system):
             self.fixed_nodes = spec.nodes
         self.nodes = self.fixed_nodes or NODES
         given = spec.faults if isinstance(spec.faults, dict) else {}
@@ -114,8 +114,12 @@ class Subject:
         system = self.scenario.system
         if not issubclass(system, Stack):
             return []
-        others = {system.serving, *_without_port(system.roles)}
-        return [role for role in system.roles if role not in others]
+        others = {system.serving, *system.without_port}
+        return [name for name, role in system.roles.items() if not (role.once or name in others)]
+
+    def spared(self, kind: str) -> frozenset[str]:
+        """Return the roles that a kind of fault has to leave alone."""
+        return packages_for(self.spec.system)[kind]._spared(self.scenario.system)
 
     @cached_property
     def roles_with_data(self) -> list[str]:

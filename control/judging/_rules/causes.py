@@ -1,16 +1,20 @@
 """Corrects what one checker says by what the others know of the run."""
 
+from collections import Counter
+from collections.abc import Collection
+
 import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers._responses.checker import Responses
 from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
+from labrys.checkers.history import History
 from labrys.checkers.run import evidence as _evidence
 from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.assertions import Assertions
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.damage import damage_hint
-from labrys.checkers.run.errors import UnhandledErrors
+from labrys.checkers.run.errors import UnhandledErrors, _example, error_code
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.power import power_hint
 from labrys.checkers.run.stats import Stats
@@ -83,12 +87,13 @@ def hint_at_failed_operations(results: Results, facts: Facts) -> Results:
     stats = results.get(Stats.name)
     if stats is None or not (always_failed := stats.data.get("always_failed")):
         return results
-    hint = HINTS[NOTHING_SUCCEEDED]
+    hint = _most_frequent_error(facts.history, always_failed) or HINTS[NOTHING_SUCCEEDED]
     logs = results.get(LogPatterns.name)
     if logs is not None and (survived := logs.data.get("survived")):
         most = survived[0]
         where = f" at {most['place']}" if most["place"] else ""
-        hint = f"the database logged {most['error']}{where}, {counted(most['count'], 'time')}"
+        logged = f"the database logged {most['error']}{where}, {counted(most['count'], 'time')}"
+        hint = logged if hint == HINTS[NOTHING_SUCCEEDED] else f"{logged}; {hint}"
     hint = f"every {' and every '.join(always_failed)} failed: {hint}"
     return {
         name: msgspec.structs.replace(result, hint=hint)
@@ -96,6 +101,17 @@ def hint_at_failed_operations(results: Results, facts: Facts) -> Results:
         else result
         for name, result in results.items()
     }
+
+
+def _most_frequent_error(history: History, functions: Collection[str]) -> str | None:
+    """Return that error of these operations, with the words of its first occurrence."""
+    ends = [one.completion for one in history.operations if one.f in functions]
+    errors = [end for end in ends if end is not None and end.error is not None]
+    for code, count in Counter(map(error_code, errors)).most_common(1):
+        first = next(end for end in errors if error_code(end) == code)
+        words = " ".join(_example(first).split())
+        return f"the most frequent error, {counted(count, 'time')}, was {code}{words}"
+    return None
 
 
 def hint_at_broken_invariant(results: Results, facts: Facts) -> Results:

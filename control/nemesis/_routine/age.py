@@ -8,6 +8,7 @@ from labrys.checkers.op import Op
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.package import FaultPackage, Options, Outcome, Planned
+from labrys.control.systems._roles.stack import classes_of
 
 _HOURS_MAX: Final = 24 * 400
 
@@ -61,9 +62,12 @@ class Age(FaultPackage):
     @classmethod
     def _is_survived_by(cls, system: type) -> bool:
         """To a program, skipped time looks like a pause of all nodes."""
-        survived = getattr(system, "survives_faults", None)
-        is_stated = getattr(system, "keeps_data_s", None) is not None
-        return survived is None or is_stated or not {cls.kind, "pause"}.isdisjoint(survived)
+        for each in classes_of(system).values() or (system,):
+            survived = getattr(each, "survives_faults", None)
+            is_stated = getattr(system, "keeps_data_s", None) is not None
+            if not (survived is None or is_stated or {cls.kind, "pause"} & {*survived}):
+                return False
+        return True
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return how much time passes."""

@@ -52,8 +52,8 @@ class Restart(Kill):
     @classmethod
     def _is_survived_by(cls, system: type) -> bool:
         """A program that may be killed at any moment may also be asked to stop."""
-        lists = (getattr(its, "survives_faults", None) for its in _classes(system))
-        return all(kinds is None or cls.kind in kinds or Kill.kind in kinds for kinds in lists)
+        kinds = getattr(system, "survives_faults", None)
+        return kinds is None or cls.kind in kinds or Kill.kind in kinds
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the targets, the event and the mode."""
@@ -115,10 +115,6 @@ class Restart(Kill):
             return facts | {"problem": KEPT_DOWN}
         within_s = max(_HEALTHY_WITHIN_S, self.system.healthy_within_s)
         return facts | {"problem": poll_health(self.system, node, within_s)}
-
-
-def _classes(system: type) -> Sequence[type]:
-    return [*classes_of(system).values()] or [system]
 
 
 def _in_words(facts: Mapping[str, Any]) -> str:

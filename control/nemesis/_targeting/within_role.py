@@ -17,8 +17,9 @@ def role_for(package: type[FaultPackage], system: type) -> str | None:
     classes = classes_of(system)
     if not classes or package.kind not in _KINDS:
         return None
-    supporting = (role for role, its in classes.items() if _supports(its, package))
-    return next(supporting, next(iter(classes)))
+    supporting = [role for role, its in classes.items() if _supports(its, package)]
+    spared = package._spared(system)
+    return next(iter([role for role in supporting if role not in spared] or supporting or classes))
 
 
 def _supports(system: type[ProcessSystem], package: type[FaultPackage]) -> bool:

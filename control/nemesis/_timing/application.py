@@ -23,7 +23,6 @@ from labrys.control.nemesis.process.crash import CrashFault
 from labrys.control.nemesis.schedule import Timetable
 from labrys.control.node_names import role_of
 from labrys.control.systems._roles.stack import Stack
-from labrys.control.systems.role import _without_port
 
 _HOLDS_S: Final = ((0.25, 0.6), (0.6, 1.5), (1.1, 2.0), (2.1, 4.0), (3.1, 7.0))
 """How long faults last. The ranges take turns, since the application's timeouts are unknown."""
@@ -219,7 +218,7 @@ class ApplicationRounds(TakingTurns):
         """Return the nodes without a port, if labrys can see the requests that they send."""
         for package in self._packages.values():
             if isinstance(package, EventFault) and isinstance(system := package.system, Stack):
-                roles = _without_port(system.roles) if events.CALL in package._watches else ()
+                roles = system.without_port if events.CALL in package._watches else ()
                 return [node for node in package.env.nodes if role_of(node) in roles]
         return []
 

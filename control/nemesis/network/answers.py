@@ -22,7 +22,6 @@ from labrys.control.nemesis.targets import TARGETS
 from labrys.control.node_names import role_of
 from labrys.control.systems._roles.stack import Stack
 from labrys.control.systems.base import HasEndpoint, System
-from labrys.control.systems.role import _without_port
 
 
 class _AnswersOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -69,7 +68,7 @@ class Answers(EventFault, AimedRuleFault):
 
     @classmethod
     def _out_of_reach(cls, system: type) -> Mapping[str, str]:
-        silent = _without_port(system.roles) if issubclass(system, Stack) else ()
+        silent = system.without_port if issubclass(system, Stack) else ()
         return dict.fromkeys(silent, "has no client port; set one with Role(port=...)")
 
     def __init__(self, env: Environment, system: System, options: AimedOptions) -> None:

@@ -99,6 +99,13 @@ class Partition(RuleFault):
         super().__init__(env, system, options)
         groups = _groups_of(options.shapes, env.nodes, _leading_roles(type(system)))
         words = {word for group in groups for word in group}
+        spared = self._spared(type(system))
+        words = {
+            word
+            for word in words
+            if (word in options.shapes and word not in SHAPES)
+            or spared.isdisjoint(map(target_words.role_in, word.split(BETWEEN)))
+        } or words
         of_leader = {word for word in words if self._names_leader({"shapes": [word]})}
         self._groups = only(groups, words if self.knows_leaders else words - of_leader)
         self.backends: dict[str, str] = {}

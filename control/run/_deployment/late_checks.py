@@ -25,7 +25,6 @@ from labrys.control.run._deployment.unrecorded import (
 )
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.systems._roles.stack import Stack
-from labrys.control.systems.role import _without_port
 from labrys.workloads import generator
 from labrys.workloads._promises.workload import PromiseWorkload
 
@@ -59,7 +58,7 @@ class LateChecks:
 
     def _has_background(self) -> bool:
         system = self._scenario.system
-        has_workers = issubclass(system, Stack) and _without_port(system.roles)
+        has_workers = issubclass(system, Stack) and system.without_port
         return bool(has_workers or self._promise.of_kind(Kind.EVENTUALLY))
 
     def _changed(self, before: Mapping[Call, Operation]) -> list[Operation]:

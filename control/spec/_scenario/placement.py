@@ -15,12 +15,14 @@ from labrys.control.environments._backends.table import (
     COMPOSE,
     DOCKER,
     LOCAL,
+    NETNS,
     SIM,
     backend_of,
 )
 from labrys.control.errors import UsageError
 from labrys.control.spec._project import compose_model
 from labrys.control.spec._scenario import roles
+from labrys.control.systems._hosting.system import host_of
 from labrys.control.systems._roles.stack import Stack
 from labrys.control.systems.file_names import short_name
 from labrys.control.systems.process_system import ProcessSystem
@@ -44,6 +46,9 @@ def with_nodes(spec: Spec, system: type[ProcessSystem], fields: Mapping[str, Any
 
 def with_only_nodes(spec: Spec, system: type[ProcessSystem], fields: Mapping[str, Any]) -> Spec:
     """Return the spec with the fixed number of nodes of its system. Raises UsageError."""
+    is_chosen = "nodes" in fields or spec.roles or spec.services or system.only_nodes
+    if host_of(system) and not is_chosen:  # Nodes share no files, so a library gets only one.
+        return msgspec.structs.replace(spec, nodes=1)
     if system.only_nodes is None or spec.nodes == system.only_nodes:
         return spec
     if "nodes" in fields or spec.hosts:
@@ -64,6 +69,8 @@ def _with_roles(spec: Spec, system: type[ProcessSystem], fields: Mapping[str, An
     if spec.compose and not services:
         given, services = roles.in_compose(system, given, spec.compose)
     counts = roles.counts_of(system, given)
+    if spec.compose or spec.attach:  # There the user's file runs the roles that run once.
+        counts = {name: count for name, count in counts.items() if not system.roles[name].once}
     total = sum(counts.values())
     if "nodes" in fields and spec.nodes != total:
         raise UsageError(
@@ -155,6 +162,13 @@ def with_only_env(spec: Spec, system: type[ProcessSystem]) -> Spec:
             f"--env {spec.env}: has no network, so it only works with --system {_MAELSTROM}; use "
             "--env netns, docker or sim"
         )
+    if host_of(system) and not backend.is_simulated:
+        if spec.env not in (AUTO, NETNS.env):
+            raise UsageError(
+                f"--env {spec.env}: the client of {short_name(spec.system)} runs inside the nodes, "
+                f"which need this machine's Python and packages; use --env {NETNS.env} or sim"
+            )
+        return msgspec.structs.replace(spec, env=NETNS.env)
     only = system.only_env if system.image is None else DOCKER.env
     is_simulated_too = system.image is not None or (
         backend_of(only).uses_namespaces and system._is_simulated_too

@@ -64,6 +64,8 @@ def in_compose(
     containers, file = containers_by_service(named), each_of(named)[0]
     counts, found = dict(given), []
     for name, role in stack.roles.items():
+        if role.once:
+            continue
         services = [role.service] if isinstance(role.service, str) else [*(role.service or ())]
         for service in services:
             where = f"{file}: role {name}"

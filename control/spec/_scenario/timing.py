@@ -204,9 +204,16 @@ class Moves(FixedTimes):
         able = [
             role for role in roles if len(roles[role]) >= pivots.NODES_MIN or not needs_minority
         ]
-        bare = without_data(find_system(spec.system))
+        bare, spared = without_data(find_system(spec.system)), self._spared
+        able = [role for role in able if role not in spared]
         among = [role for role in able if role not in bare] or able or [self._largest_role]
         return Random(f"{spec.seed}/role").choice(among)
+
+    @property
+    def _spared(self) -> set[str]:
+        """The roles that one of the test's faults has to leave alone."""
+        system, packages = find_system(self.spec.system), packages_for(self.spec.system)
+        return {role for kind in self.spec.fault_kinds for role in packages[kind]._spared(system)}
 
     @property
     def moves(self) -> list[moves.Move]:
@@ -247,6 +254,11 @@ class Moves(FixedTimes):
         listed = spec.moves if isinstance(spec.moves, list) else ()
         for role in (named := sorted({move.role for move in listed if move.role})):
             check_choice("role", role, spec.roles, where="moves")
+        if not named and self._role in self._spared:
+            raise UsageError(
+                f"--moves: would act on the role {self._role}, which is spared some of these "
+                "faults; list fewer faults in --faults"
+            )
         if len(named) > 1:
             raise UsageError(f"moves: all moves must act on one role, not on {' and '.join(named)}")
         moves.check(spec.moves or 0, [*faults], has_minority=self._has_minority)

@@ -1,6 +1,6 @@
 """Reads an answer of HTTP/1.1 (RFC 9112)."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from http import HTTPStatus
 from io import BufferedIOBase
 from typing import Any, Final, NamedTuple
@@ -41,6 +41,8 @@ class Answer(NamedTuple):
     """False if the content ends with the connection, so that it may have been cut short."""
     fields: Mapping[bytes, bytes] = {}
     """Its headers, by their names in lower case."""
+    cookies: Sequence[bytes] = ()
+    """The values of all its `Set-Cookie` headers."""
 
     def refusal(self, code: str) -> DefiniteError:
         """Return the error for a status that certainly had no effect."""
@@ -81,25 +83,29 @@ def _answer(stream: BufferedIOBase) -> Answer:
     version, code = first[:8], first[9:12]
     if version not in (b"HTTP/1.1", b"HTTP/1.0") or not code.isdigit():
         raise ValueError(f"not an HTTP response: {first[:100]!r}")
-    status, fields = int(code), _fields(stream)
+    status, listed = int(code), _fields(stream)
+    fields = dict(listed)
     is_last = version == b"HTTP/1.0" or b"close" in fields.get(b"connection", b"").lower()
     if status < HTTPStatus.OK:
         return _answer(stream)
+    has_length = True
     if status in _WITHOUT_CONTENT:
-        return Answer(status, b"", is_last, fields=fields)
-    if b"chunked" in fields.get(b"transfer-encoding", b"").lower():
-        return Answer(status, _chunks(stream), is_last, fields=fields)
-    if b"content-length" in fields:
+        content = b""
+    elif b"chunked" in fields.get(b"transfer-encoding", b"").lower():
+        content = _chunks(stream)
+    elif b"content-length" in fields:
         content = _exactly(stream, int(fields[b"content-length"]))
-        return Answer(status, content, is_last, fields=fields)
-    return Answer(status, stream.read(), is_last=True, has_length=False, fields=fields)
+    else:
+        content, is_last, has_length = stream.read(), True, False
+    cookies = [value for name, value in listed if name == b"set-cookie"]
+    return Answer(status, content, is_last, has_length, fields, cookies)
 
 
-def _fields(stream: BufferedIOBase) -> dict[bytes, bytes]:
-    fields = {}
+def _fields(stream: BufferedIOBase) -> list[tuple[bytes, bytes]]:
+    fields = []
     while line := _line(stream):
         name, _, value = line.partition(b":")
-        fields[name.lower()] = value
+        fields.append((name.lower(), value))
     return fields
 
 

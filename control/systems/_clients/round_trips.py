@@ -8,6 +8,8 @@ from typing import Any, Final
 
 _SENDING: Final = frozenset({"send", "sendall", "sendmsg", "write"})
 _RECEIVING: Final = frozenset({"recv", "recv_into", "read"})
+_WITH_METHOD: Final = ("putrequest", "_exchange")
+"""The functions of `http.client` and of `JsonClient` that are given the method of a request."""
 _HARMLESS_METHODS: Final = ("GET", "HEAD")
 
 
@@ -33,7 +35,7 @@ class _Counter:
     def see(self, frame: FrameType, event: str, function: Any) -> None:
         if event == "c_call":
             self._see_call(function.__name__, getattr(function, "__self__", None))
-        elif event == "call" and (name := frame.f_code.co_name) == "putrequest":  # of http.client
+        elif event == "call" and (name := frame.f_code.co_name) in _WITH_METHOD:
             self._is_harmless = frame.f_locals.get("method") in _HARMLESS_METHODS
         elif event == "call" and (name in _SENDING or name in _RECEIVING):
             self._see_call(name, frame.f_locals.get("self"))

@@ -5,9 +5,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final
 
 from labrys.control.node_names import NOT_FOR_ROLES
+from labrys.control.systems._roles.serving import roles_without_port, serving_role
 from labrys.control.systems.own_results import is_words
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.control.systems.role import _LISTENING, Role, _marks, _roles_of, _serving, _without_port
+from labrys.control.systems.role import _LISTENING, Role, _marks, _roles_of
 
 COUNT_MAX: Final = 253
 _NAME: Final = re.compile(r"[a-z]([a-z0-9_]{0,28}[a-z])?")
@@ -30,16 +31,19 @@ def mistakes(system: type[ProcessSystem]) -> Iterator[tuple[str, str]]:
     for name, role in roles.items():
         for problem in (*_of_name(name, role), *_of_arguments(role)):
             yield name, f"role {name}: {problem}"
-        if role.serves and name != _serving(roles):
+    if roles and all(role.once for role in roles.values()):
+        yield [*roles][-1], "every role has once=True, but one has to serve the clients"
+        return
+    for name, role in roles.items():
+        if role.serves and name != (serving := serving_role(system)):
             yield (
                 name,
-                f"role {name}: only one role can serve the clients, and {_serving(roles)} already "
-                "does",
+                f"role {name}: only one role can serve the clients, and {serving} already does",
             )
     for method, name, moment in _marks(system):
-        if not hasattr(system, name):
+        if name not in roles:
             yield method, f"{method} would never run: its Role is not an attribute of this class"
-        elif moment == _LISTENING and name in _without_port(roles):
+        elif moment == _LISTENING and (roles[name].once or name in roles_without_port(system)):
             yield (
                 method,
                 f"{method} waits until {name} listens, but that role has no port; set one with "
@@ -81,11 +85,16 @@ def _of_arguments(role: Role) -> Iterator[str]:
         "port": (_is_up_to(65535), "a whole number from 1 to 65535"),
         "health_path": (lambda value: str(value).startswith("/"), "a string such as '/ok'"),
         "options": (lambda value: isinstance(value, Mapping), "a mapping"),
+        "once": (lambda value: isinstance(value, bool), "True or False"),
+        "faults": (is_words, "a list of fault kinds, e.g. ['answers'], or [] for none"),
     }
     for name, (fits, told) in wanted.items():
         value = getattr(role, name)
         if value is not None and not fits(value):
             yield f"{name} must be {told}, not {value!r:.100}"
+    for name in ("serves", "port", "health_path", "faults") if role.once else ():
+        if getattr(role, name):
+            yield f"a role with once=True has ended before the test begins, so remove `{name}`"
 
 
 def _is_system(value: object) -> bool:

@@ -7,8 +7,10 @@ from labrys.control.choices import check_choice
 from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
 from labrys.control.node_names import by_role, role_of
+from labrys.control.systems._roles.once import Once
+from labrys.control.systems._roles.serving import roles_without_port, serving_role
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.control.systems.role import Role, _roles_of, _serving, _without_port
+from labrys.control.systems.role import Role, _roles_of
 
 OF_NODE: Final = (
     *("client", "docker_options", "endpoint", "health", "install", "running_version"),
@@ -40,7 +42,7 @@ def own_class(
 ) -> type[ProcessSystem]:
     """Return the class that a role would have if it were alone."""
     roles = _roles_of(owner)
-    role, serving = roles[name], _serving(roles)
+    role, serving = roles[name], serving_role(owner)
     system = find(role.system) if isinstance(role.system, str) else role.system or ProcessSystem
     bases = (system,)
     if name == serving:
@@ -52,12 +54,15 @@ def own_class(
         facts |= dict.fromkeys(("command", "first_start"), _command(role, serving, name))
     if role.health_path is not None:
         facts["health"] = ProcessSystem.health
-    elif name in _without_port(roles):
+    elif name in roles_without_port(owner) and bases[0].health is ProcessSystem.health:
         facts["health"] = _runs
     if not isinstance(role.system, str):
         facts |= {each: other for each, other in roles.items() if not hasattr(bases[0], each)}
     shown = name if bases[0] is ProcessSystem else bases[0].__name__
-    return type(shown, bases, {**facts, "__module__": bases[0].__module__})
+    facts["__module__"] = bases[0].__module__
+    if role.once:
+        facts["healthy_within_s"] = max(owner.healthy_within_s, system.healthy_within_s)
+    return type(shown, (Once, *bases) if role.once else bases, facts)
 
 
 def among_others(own: type[ProcessSystem], process_name: str) -> type[ProcessSystem]:

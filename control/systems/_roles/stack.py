@@ -18,12 +18,13 @@ from labrys.control.choices import check_choice
 from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
 from labrys.control.errors import UsageError
-from labrys.control.node_names import role_of
+from labrys.control.node_names import by_role, role_of
 from labrys.control.systems._clients.asking import asks_nodes
 from labrys.control.systems._roles import part as _part
+from labrys.control.systems._roles.serving import roles_without_port, serving_role
 from labrys.control.systems.base import KeepsData, KnowsLeaders
 from labrys.control.systems.process_system import Option, ProcessSystem
-from labrys.control.systems.role import _HEALTHY, _LISTENING, Role, _hooks_of, _roles_of, _serving
+from labrys.control.systems.role import _HEALTHY, _LISTENING, Role, _hooks_of, _roles_of
 from labrys.workloads.client import UnavailableError
 
 _T = TypeVar("_T")
@@ -36,7 +37,7 @@ _OF_SERVING: Final = (
     *("offers", "port", "health_path", "pypi_package", "progress_within_s", "keeps_data_mib"),
     *("redirects_clients", "data_outlives_runs", "image", "releases", "bugs", "probes", "aims"),
     *("transaction_level", "swarm_options", "followers_refuse", "_has_client_command"),
-    "allows_stale_reads",
+    *("allows_stale_reads", "survives_faults"),
 )
 """What the role that serves the clients says for the whole."""
 
@@ -49,6 +50,8 @@ class Stack(ProcessSystem):
     """The role that clients go to; its system is of the user's class."""
     classes: ClassVar[Mapping[str, type[ProcessSystem]]]
     """By role, in the order of their start."""
+    without_port: ClassVar[Sequence[str]]
+    """The roles that are healthy as long as their processes run, such as workers."""
 
     def __init__(
         self,
@@ -62,6 +65,8 @@ class Stack(ProcessSystem):
         self.parts: dict[str, ProcessSystem] = {}
         super().__init__(env, seed=seed, bug=bug, options=options)
         for role, its in self._by_role(options or {}).items():
+            if role not in by_role(env.nodes) and self.roles[role].once:
+                continue  # Compose runs it.
             within: Any = _part.Within(env, role, self.parts)
             part = self.parts[role] = _part.among_others(self.classes[role], self.process_name)(
                 within, seed=seed, bug=bug if role == self.serving else None, options=its
@@ -283,7 +288,7 @@ def stacked(owner: type, find: Callable[[str], type[ProcessSystem]]) -> type[Pro
     roles = _roles_of(owner)
     if not roles:
         return owner
-    serving = _serving(roles)
+    serving = serving_role(owner)
     classes = {name: _part.own_class(owner, name, find) for name in roles}
     if (
         classes[serving].client is ProcessSystem.client
@@ -291,14 +296,12 @@ def stacked(owner: type, find: Callable[[str], type[ProcessSystem]]) -> type[Pro
     ):
         raise UsageError(f"{owner.__name__}: has no method client(self, node, access)")
     facts: dict[str, Any] = {"roles": roles, "serving": serving, "classes": classes}
+    facts["without_port"] = roles_without_port(owner)
     facts |= {name: getattr(classes[serving], name) for name in _OF_SERVING}
     facts |= {name: _of_node(name) for name in _part.OF_NODE}
     facts |= {**_where(owner, classes), **_capabilities(classes)}
     facts["healthy_within_s"] = max(each.healthy_within_s for each in classes.values())
     facts["_has_native_clients"] = any(each._has_native_clients for each in classes.values())
-    stated = [each.survives_faults for each in classes.values()]
-    if survived := [frozenset(kinds) for kinds in stated if kinds is not None]:
-        facts["survives_faults"] = frozenset.intersection(*survived)
     lifetimes_s = (each.keeps_data_s for each in classes.values())
     facts["keeps_data_s"] = min(filter(None, lifetimes_s), default=None)
     stack: type[Stack] = type(owner.__name__, (Stack,), facts)

@@ -49,6 +49,7 @@ _IN_PYTHON: Final = re.compile(r"/lib(?:64)?/(python3\.\d+t?/.+)")
 _READ_BYTES: Final = 1 << 16
 _CODES: Final = 256
 _SENDS: Final = ("send", "send_datagram")
+_CONTACTS: Final = frozenset({*_SENDS, "connect"})
 _MESSAGES: Final = frozenset({*_SENDS, "received", "messages"})
 """The requests and events that carry data."""
 _DONE_ALREADY: Final = ("change", "file_room", "sync", "digest")
@@ -123,6 +124,8 @@ class GuestProcess(ABC):
         self._methods: dict[str, Callable[..., object]] = {}
         """By the word of a request: what carries it out."""
         self._observer: Observer | None = None
+        self._contacts = 0
+        """How often it has connected or sent data."""
         self._operating = 0
         """The thread that has last reported an operation on its data."""
         self._stalled_flushes: list[Callable[[], None]] | None = None
@@ -344,6 +347,7 @@ class GuestProcess(ABC):
                     continue
             if word in _MESSAGES:
                 self._machine.log_budget.add_message(*args)
+            self._contacts += word in _CONTACTS
             if self._traced is not None and word in _SENDS:
                 self._traced.look()
             (self._methods.get(word) or self._method(word))(*args)

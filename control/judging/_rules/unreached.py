@@ -1,0 +1,69 @@
+"""Does not call a run valid if the tested code ran in the clients, where no fault reaches it."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from labrys.checkers._promises.promise import Kind
+from labrys.checkers.fault import FaultStage
+from labrys.checkers.run._logs.marks import NO_CONTACT
+from labrys.checkers.run.coverage import FaultCoverage
+from labrys.checkers.run.errors import was_answered
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
+from labrys.checkers.wording import ended
+from labrys.control.judging._rules.facts import Facts, Results
+
+_STOPPING: Final = frozenset({"kill", "pause", "power"})
+_OPERATIONS_MIN: Final = 3
+_HINT: Final = (
+    "to test a library, remove `command` and `health` from the system's class; labrys then runs "
+    "the marked class inside the nodes (see `labrys docs libraries`)"
+)
+
+
+def require_reach(results: Results, facts: Facts) -> Results:
+    """Make the coverage unknown if the clients evidently do not depend on the nodes.
+
+    Work in the background can depend on them without any request, for example through files.
+    """
+    coverage, promise = results.get(FaultCoverage.name), facts.promise
+    has_background = promise is not None and promise.of_kind(Kind.EVENTUALLY)
+    if coverage is None or not facts.spec.fault_kinds or has_background:
+        return results
+    operations = facts.history.operations
+    if not operations or not all(map(was_answered, operations)):
+        return results
+    if (reason := next(_reasons(facts), None)) is None:
+        return results
+    summary = f"no fault can reach the tested code: {reason}"
+    unknown = CheckResult(
+        Verdict.UNKNOWN, summary, _HINT, data=coverage.data, cause=Cause.UNSUITABLE
+    )
+    return results | {FaultCoverage.name: unknown}
+
+
+def _reasons(facts: Facts) -> Iterator[str]:
+    if any(NO_CONTACT in line for log in facts.evidence.logs.values() for line in log[-3:]):
+        yield "no client contacted a node"
+    for from_ns, until_ns in _times_without_nodes(facts):
+        done = [
+            one
+            for one in facts.history.operations
+            if one.is_ok and from_ns < one.invoke.time and ended(one).time < until_ns
+        ]
+        if len(done) >= _OPERATIONS_MIN:
+            yield f"{len(done)} operations succeeded while all nodes were down"
+
+
+def _times_without_nodes(facts: Facts) -> Iterator[tuple[int, int]]:
+    """Yield the first half of each fault that stopped all nodes. In the second they may start."""
+    nodes, began_ns = {*facts.spec.node_names}, dict[int, int]()
+    for event in facts.evidence.faults:
+        is_total = event.kind in _STOPPING and event.bit and nodes <= {*event.targets}
+        is_down = all(
+            isinstance(seen, dict) and seen.get("after") in ("dead", "stopped")
+            for seen in map(event.observed.get, nodes)
+        )
+        if event.stage is FaultStage.EVIDENCE and is_total and is_down:
+            began_ns.setdefault(event.id, event.time)
+        elif event.stage is FaultStage.UNDONE and event.id in began_ns:
+            yield began_ns[event.id], (began_ns[event.id] + event.time) // 2

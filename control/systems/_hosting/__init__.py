@@ -1,0 +1,1 @@
+"""Runs a marked client inside the nodes, so that faults reach the library that it uses."""
