@@ -60,6 +60,9 @@ _ROUTINE_OPTIONS: Final = {"fragment": {"to_clients": False}}
 _AGE_RATE: Final = 100.0
 _STALLS_S: Final = (35.0, 12.0, 65.0)
 """These outlast the usual timeouts of 5, 10, 30 and 60 s."""
+_STALLS_MAX: Final = 3
+_STALLED_S: Final = 110.0
+"""Several stalls fit into this time. Responses get mixed up only at the end of each."""
 _STALLING: Final = ("pause", "partition", "answers")
 _RESTARTING: Final = ("kill", "restart")
 _RESTARTS: Final = 7
@@ -160,7 +163,7 @@ def overload_workloads(turn: int) -> Mapping[str, int]:
 
 
 def overload(seed: Draw) -> Fields:
-    """Return a test in which a dependency stalls once under many clients, and restarts often."""
+    """Return a test in which a dependency stalls under many clients, and restarts often."""
     allowed = overload_kinds(seed.subject)
     target = seed.deal("dependency", _dependencies(seed.subject, allowed))
     hold_s = seed.deal("stall", _STALLS_S)
@@ -168,7 +171,8 @@ def overload(seed: Draw) -> Fields:
     allowed = [kind for kind in allowed if target not in seed.subject.spared(kind)]
     if stalling := _among(_STALLING, allowed):
         kind = seed.deal("stalling", [stalling[0], *stalling])
-        faults[kind] = {"hold_s": hold_s} | ({} if kind == "partition" else {"targets": [target]})
+        faults[kind] = {"hold_s": hold_s, "weight": min(_STALLS_MAX, int(_STALLED_S // hold_s))}
+        faults[kind] |= {} if kind == "partition" else {"targets": [target]}
     for kind in _among(_RESTARTING, allowed)[:1]:
         faults[kind] = {"targets": [target], "weight": _RESTARTS}
     own = {

@@ -124,7 +124,7 @@ class ApplicationRounds(TakingTurns):
         yield from pace.strike(package, plan)
         pace.burst, began_ns = 0, pace.now_ns
         pace.rate_max = _OPERATIONS_MAX * SECOND_NS / max(hold_ns, 1)
-        if pace.progress.clients >= OVERLOAD_CLIENTS and not pace.keeps_rate:
+        if self._is_overload and not pace.keeps_rate:
             yield from self._overload(hold_ns)
         yield from pace.sleep(began_ns + hold_ns - pace.now_ns)
         if not (package.hold_s or package.interval_s) and self._may_fail_over(package):
@@ -135,6 +135,11 @@ class ApplicationRounds(TakingTurns):
         yield from self._recover(workers, hold_ns)
         if self._timetable.rounds is None:
             yield from pace.sleep(_REST * min(pace.now_ns - began_ns, self._spare_ns()))
+
+    @property
+    def _is_overload(self) -> bool:
+        """Whether requests are meant to pile up during a fault, so that it has to stop them all."""
+        return self._pace.progress.clients >= OVERLOAD_CLIENTS
 
     def _overload(self, hold_ns: int) -> Steps:
         """Let all clients ask at once during a fault, several times if it is long.
@@ -269,7 +274,8 @@ class ApplicationRounds(TakingTurns):
             return event
         patience_s = min(_REQUESTS_AWAITED / self._pace.rate, self._spare_ns() / SECOND_NS)
         event["within_s"] = round(min(max(patience_s, _WITHIN_MIN_S), _WITHIN_MAX_S), 3)
-        if kind == "pause" and at in events.OF_ONE_THREAD and self._rng.random() < _ONE_THREAD:
+        can_be_one = kind == "pause" and at in events.OF_ONE_THREAD and not self._is_overload
+        if can_be_one and self._rng.random() < _ONE_THREAD:
             event["thread"] = True
         return event
 
