@@ -45,6 +45,7 @@ nav:
       - running.md
       - clients.md
       - roles.md
+      - recipes.md
       - extending.md
       - containers.md
       - simulated-containers.md

@@ -109,10 +109,11 @@ def image(name: str, *, may_pull: bool = True) -> Image:
     return remembered(("image", name), lambda: _exported(name, may_pull))
 
 
-def built(service: str, build: Any, folder: Path) -> str:
+def built(service: str, build: Any, folder: Path, secrets: Mapping[str, Any] = {}) -> str:
     """Build the image of a service under a name of labrys' own, and return that name.
 
-    The name stays, so that Docker keeps the layers for the next build. Raises UsageError.
+    The name stays, so that Docker keeps the layers for the next build. `secrets` are those that the
+    compose file defines. Raises UsageError.
     """
     if isinstance(build, Mapping):
         build = {key: value for key, value in build.items() if key != "tags"}
@@ -122,7 +123,10 @@ def built(service: str, build: Any, folder: Path) -> str:
     def call_compose() -> None:
         _say(f"building {service}")
         with temporary_folder("compose") as place:
-            model = {"services": {service: {"image": name, "build": build}}}
+            model: dict[str, Any] = {"services": {service: {"image": name, "build": build}}}
+            uses = build.get("secrets") or () if isinstance(build, Mapping) else ()
+            if used := {use["source"] if isinstance(use, Mapping) else use for use in uses}:
+                model["secrets"] = {key: secrets[key] for key in used & secrets.keys()}
             (file := place / "compose.json").write_text(json.dumps(model))
             compose.call(
                 "--project-directory", str(folder), "-p", "labrys", "-f", str(file), "build"
@@ -149,9 +153,14 @@ def _exported(name: str, may_pull: bool) -> Image:
         )
     created = datetime.fromisoformat(facts.get("Created") or "1970-01-01T00:00:00Z")
     built_s = max(int(created.timestamp()), _YEAR_2000_S)
-    tree = f"image-{facts['Id'].partition(':')[2][:24]}"
+    # Some engines give each build a new id, even if nothing has changed.
+    content = json.dumps([facts["RootFS"], facts.get("Config"), built_s], sort_keys=True)
+    checksum = hashlib.sha256(content.encode()).hexdigest()
+    tree = f"image-{checksum[:24]}"
     trees.store(tree, lambda: _entries_of(name, facts["Id"], built_s))
     digest = min(facts.get("RepoDigests") or [facts["Id"]]).rpartition("@")[2]
+    if name.startswith(_BUILT) and facts.get("RepoDigests"):
+        digest = f"sha256:{checksum}"
     return Image(name, tree, digest, built_s, facts.get("Config") or {})
 
 
@@ -203,15 +212,18 @@ def _say(line: str) -> None:
 # ---- files of this machine -----------------------------------------------------------------------
 
 
-def at_path(path: str) -> File | Folder:
+def at_path(path: str, hidden: frozenset[str] = frozenset()) -> File | Folder:
     """Return what a bind mount gets; as in Docker, an empty folder if nothing is there.
 
-    Raises UsageError, with words that continue "mounts PATH, ".
+    The folders at the relative paths `hidden` stay empty. Raises UsageError, with words that
+    continue "mounts PATH, ".
     """
-    return remembered(("path", path), lambda: _read(Path(os.path.realpath(path))))
+    return remembered(
+        ("path", path, *sorted(hidden)), lambda: _read(Path(os.path.realpath(path)), hidden)
+    )
 
 
-def _read(path: Path) -> File | Folder:
+def _read(path: Path, hidden: frozenset[str]) -> File | Folder:
     try:
         facts = path.stat() if path.exists() else None
         if facts is not None and stat.S_ISREG(facts.st_mode):
@@ -221,12 +233,12 @@ def _read(path: Path) -> File | Folder:
         is_special = facts is not None and not stat.S_ISDIR(facts.st_mode)
         if is_special or str(path) in ("/", *_OF_MACHINE) or path.parts[1] in ("proc", "sys"):
             raise UsageError("which is a socket, a device or a system folder of the host")
-        return _snapshot(path, [] if facts is None else _listed(path))
+        return _snapshot(path, [] if facts is None else _listed(path, hidden))
     except OSError as error:
         raise UsageError(f"but {error.filename} cannot be read: {error.strerror}") from error
 
 
-def _listed(top: Path) -> list[Path]:
+def _listed(top: Path, hidden: frozenset[str]) -> list[Path]:
     """Return a folder and all below it, in a fixed order."""
     found, waiting, size_bytes = [], [top], 0
     while waiting:
@@ -237,7 +249,7 @@ def _listed(top: Path) -> list[Path]:
             raise UsageError(
                 f"which has more than {FOLDER_GIB_MAX} GiB or {FOLDER_FILES_MAX} files"
             )
-        if stat.S_ISDIR(facts.st_mode):
+        if stat.S_ISDIR(facts.st_mode) and str(path.relative_to(top)) not in hidden:
             inner = (each for each in path.iterdir() if each.name not in _LEFT_OUT)
             waiting += sorted(each for each in inner if not _has_runs(each, top))
     return found

@@ -2,7 +2,8 @@
 
 import os
 import posixpath
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from pathlib import PurePosixPath
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -55,6 +56,15 @@ class Tmpfs(Mount, frozen=True, kw_only=True):
     options: Mapping[str, str] = {}
 
 
+class Folders(NamedTuple):
+    """What all services together do with the folders of this machine."""
+
+    changed: Collection[str] = ()
+    """Those that may become volumes."""
+    hidden: Mapping[str, frozenset[str]] = {}
+    """By folder: the paths within it that other mounts hide."""
+
+
 class _Given(NamedTuple):
     """An entry of `volumes`."""
 
@@ -77,19 +87,32 @@ def bound_paths(service: Model, *, only_writable: bool = False) -> Iterator[str]
             yield each.source
 
 
+def hidden_folders(services: Iterable[Model]) -> dict[str, frozenset[str]]:
+    """Return, for each mounted folder, the paths within it that no container can see."""
+    hidden: dict[str, frozenset[str]] = {}
+    for service in services:
+        mounts, tmpfs = [*map(_given, service.get("volumes") or ())], service.get("tmpfs") or ()
+        in_memory = map(_tmpfs, [tmpfs] if isinstance(tmpfs, str) else tmpfs)
+        targets = {PurePosixPath(each.target) for each in (*mounts, *in_memory)}
+        for bind in (each for each in mounts if each.kind == "bind"):
+            inner = (each for each in targets if PurePosixPath(bind.target) in each.parents)
+            own = frozenset(str(each.relative_to(bind.target)) for each in inner)
+            hidden[bind.source] = hidden.get(bind.source, own) & own
+    return hidden
+
+
 def mounts_of(
-    entry: str, service: Model, model: Model, of_image: Collection[str], changed: Collection[str]
+    entry: str, service: Model, model: Model, of_image: Collection[str], folders: Folders
 ) -> tuple[Mount, ...]:
     """Return the mounts of a container, the outer ones first. Raises UsageError.
 
-    `of_image` are the volumes that its image declares, and `changed` the folders of this machine
-    that may become volumes.
+    `of_image` are the volumes that its image declares.
     """
     shm = {"size": str(service.get("shm_size") or _USUAL_SHM_BYTES)}
     found: list[Mount] = [Tmpfs(target="/dev/shm", options=shm)]
     anonymous = [_given(target) for target in of_image]
-    found += (_mount(entry, each, changed) for each in anonymous)
-    found += (_mount(entry, _given(each), changed) for each in service.get("volumes") or ())
+    found += (_mount(entry, each, folders) for each in anonymous)
+    found += (_mount(entry, _given(each), folders) for each in service.get("volumes") or ())
     tmpfs = service.get("tmpfs") or ()
     found += map(_tmpfs, [tmpfs] if isinstance(tmpfs, str) else tmpfs)
     for kind, folder in (("secrets", "/run/secrets"), ("configs", "/")):
@@ -110,7 +133,7 @@ def _given(mount: Any) -> _Given:
     return _Given(kind, source, target, "ro" in modes.split(","), {"nocopy": "nocopy" in modes})
 
 
-def _mount(entry: str, given: _Given, changed: Collection[str]) -> Mount:
+def _mount(entry: str, given: _Given, folders: Folders) -> Mount:
     kind, source, target, is_read_only, more = given
     if kind == "tmpfs":
         options = {"size": str(more["size"])} if more.get("size") else {}
@@ -121,18 +144,18 @@ def _mount(entry: str, given: _Given, changed: Collection[str]) -> Mount:
     if kind == "volume":
         key, copies = source or f"{entry}:{target}", not more.get("nocopy")
         return Volume(target=target, is_read_only=is_read_only, key=key, copies_image=copies)
-    found = _at_path(source)
+    found = _at_path(source, folders.hidden.get(source, frozenset()))
     if isinstance(found, contents.File):
         return OneFile(target=target, is_read_only=is_read_only, file=found)
     is_small = found.files <= DISK_FILES_MAX and found.size_bytes <= DISK_MIB_MAX << 20
-    if source in changed and is_small:
+    if source in folders.changed and is_small:
         return Volume(target=target, is_read_only=is_read_only, key=source, tree=found.tree)
     return Overlay(target=target, is_read_only=is_read_only, tree=found.tree, source=source)
 
 
-def _at_path(path: str) -> contents.File | contents.Folder:
+def _at_path(path: str, hidden: frozenset[str]) -> contents.File | contents.Folder:
     try:
-        return contents.at_path(path)
+        return contents.at_path(path, hidden)
     except UsageError as error:
         raise UsageError(f"mounts {path}, {error}") from error
 
@@ -152,7 +175,7 @@ def _secret(use: Any, defined: Model, folder: str) -> Mount:
         path = unescaped(source["file"])
         if not contents.remembered(("exists", path), lambda: os.path.exists(path)):
             raise UsageError(f"needs the file {path} for {name}, which does not exist")
-        return _mount(name, _Given("bind", path, target, True, {}), ())
+        return _mount(name, _Given("bind", path, target, True, {}), Folders())
     if variable := source.get("environment"):
         text = contents.variable(variable)
         if text is None:

@@ -10,9 +10,16 @@ from typing import Final
 import msgspec
 
 from labrys.control._compose import contents
-from labrys.control._compose.mounts import Overlay, Volume, bound_paths, unescaped
+from labrys.control._compose.mounts import (
+    Folders,
+    Overlay,
+    Volume,
+    bound_paths,
+    hidden_folders,
+    unescaped,
+)
 from labrys.control._compose.service import Service, service_of
-from labrys.control._compose.supported import unsupported
+from labrys.control._compose.supported import ignored, unsupported
 from labrys.control.environments.docker._containers import project as real_project
 from labrys.control.environments.docker._containers.isolation import SETTING
 from labrys.control.environments.docker._containers.jobs import possible_jobs
@@ -55,6 +62,8 @@ class Project(msgspec.Struct, frozen=True):
     nodes: Sequence[str]
     gateway: str
     """The address of the clients."""
+    ignored: Sequence[str] = ()
+    """The settings that have no effect in the simulation."""
 
     def users_of(self, volume: Volume) -> list[str]:
         """Return the machines that mount a volume."""
@@ -70,7 +79,9 @@ class Project(msgspec.Struct, frozen=True):
         return [each for each in volumes if {*self.users_of(each)} & {*self.nodes} == {node}]
 
     def notes(self) -> Iterator[str]:
-        """Yield a line for each place of a node whose writes no fault can lose."""
+        """Yield a line for ignored settings, and for each place whose writes no fault can lose."""
+        if self.ignored:
+            yield f"the simulation ignores {', '.join(self.ignored)}"
         for node in self.nodes:
             for mount in self.members[node].service.mounts:
                 if isinstance(mount, Volume) and mount not in self.disks_of(node):
@@ -100,12 +111,13 @@ def project_of(model: Model, file: Path, nodes: Mapping[str, str]) -> Project:
     jobs = possible_jobs(model, [*map(_service_of, nodes)])
     paths = (path for each in given.values() for path in bound_paths(each, only_writable=True))
     changed = {path for path in paths if not file.is_relative_to(path)}
+    folders = Folders(changed, hidden_folders(given.values()))
     members = {}
     for key in sorted(given):
         entry, machine = entries[key], machines[key]
         image = _image(model, _service_of(entry), file.parent)
         try:
-            service = service_of(entry, machine, given[key], image, model, changed)
+            service = service_of(entry, machine, given[key], image, model, folders)
         except UsageError as error:
             raise UsageError(f"{file}: service {entry} {error}") from error
         own_names = [service.hostname] if owners[key] == key else []
@@ -124,7 +136,8 @@ def project_of(model: Model, file: Path, nodes: Mapping[str, str]) -> Project:
             ],
             _service_of(entry) in jobs,
         )
-    return Project(members, [*nodes.values()], gateway)
+    settings = {each for service in model["services"].values() for each in ignored(service)}
+    return Project(members, [*nodes.values()], gateway, sorted(settings))
 
 
 def _assert_supported(model: Model, file: Path, nodes: Collection[str]) -> None:
@@ -150,7 +163,8 @@ def _image(model: Model, name: str, folder: Path) -> contents.Image:
     ]
     for builder in alike:
         if "build" in services[builder]:
-            return contents.image(contents.built(builder, services[builder]["build"], folder))
+            build, secrets = services[builder]["build"], model.get("secrets") or {}
+            return contents.image(contents.built(builder, build, folder, secrets))
     return contents.image(unescaped(wanted), may_pull=services[name].get("pull_policy") != "never")
 
 

@@ -2,7 +2,7 @@
 
 import re
 import shlex
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from signal import SIGRTMAX, SIGRTMIN
 from typing import Any, Final
@@ -12,7 +12,7 @@ import msgspec
 from labrys.checkers.run._logs.marks import GRACE_S
 from labrys.control._compose import trees
 from labrys.control._compose.contents import Image
-from labrys.control._compose.mounts import Mount, mounts_of, unescaped
+from labrys.control._compose.mounts import Folders, Mount, mounts_of, unescaped
 from labrys.control._compose.supported import CAPABILITIES, capability
 from labrys.control.environments.docker._containers.signals import signal_number
 from labrys.control.environments.docker.compose import Model
@@ -74,12 +74,9 @@ class Service(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def service_of(
-    entry: str, machine: str, given: Model, image: Image, model: Model, changed: Collection[str]
+    entry: str, machine: str, given: Model, image: Image, model: Model, folders: Folders
 ) -> Service:
-    """Return the container of a service. Raises UsageError, with words that follow its name.
-
-    See `mounts_of` for `changed`.
-    """
+    """Return the container of a service. Raises UsageError, with words that follow its name."""
     config = image.config
     ids, home = _identity(image, given)
     hostname = unescaped(given.get("hostname") or machine)
@@ -99,7 +96,7 @@ def service_of(
         ids=ids,
         capabilities=_capabilities(given),
         hostname=hostname,
-        mounts=mounts_of(entry, given, model, config.get("Volumes") or (), changed),
+        mounts=mounts_of(entry, given, model, config.get("Volumes") or (), folders),
         check=_health_check(given.get("healthcheck") or {}, config),
         restart=_restart(given),
         extra_hosts=_extra_hosts(given.get("extra_hosts") or ()),

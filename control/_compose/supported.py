@@ -1,5 +1,6 @@
-"""Which settings of a service the simulation has. Anything else is refused by name."""
+"""Which settings of a service the simulation has, which it ignores, and which it refuses."""
 
+import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
@@ -27,7 +28,21 @@ _WITHOUT_EFFECT: Final = frozenset(
     }
 )
 """They concern the machine around the containers."""
-_OF_DEPLOY: Final = frozenset({"replicas", "mode", "restart_policy", "labels", "resources"})
+_IGNORED: Final = frozenset(
+    {
+        *("mem_limit", "mem_reservation", "memswap_limit", "mem_swappiness", "oom_kill_disable"),
+        *("oom_score_adj", "cpus", "cpu_count", "cpu_percent", "cpu_period", "cpu_quota"),
+        *("cpu_rt_period", "cpu_rt_runtime", "cpu_shares", "cpuset", "blkio_config", "pids_limit"),
+        *("ulimits", "storage_opt", "sysctls", "cgroup", "cgroup_parent", "dns_opt", "dns_search"),
+        *("mac_address", "userns_mode"),
+    }
+)
+"""They limit or tune a container, which works the same without them."""
+_IGNORED_CAPABILITIES: Final = ("SYS_NICE", "SYS_RESOURCE", "SYS_PTRACE")
+_IGNORED_SECURITY: Final = re.compile(r"(seccomp|apparmor|systempaths)[:=]unconfined|label[:=].*")
+_OF_SWARM: Final = frozenset({"placement", "update_config", "rollback_config", "endpoint_mode"})
+"""Compose ignores these too."""
+_OF_DEPLOY: Final = _OF_SWARM | {"replicas", "mode", "restart_policy", "labels", "resources"}
 _OF_MOUNT: Final = frozenset(
     {"type", "source", "target", "read_only", "consistency", "bind", "volume", "tmpfs"}
 )
@@ -36,19 +51,18 @@ _OF_MOUNT: Final = frozenset(
 def unsupported(service: Model, model: Model) -> Iterator[str]:
     """Yield what a service has and the simulation lacks, as the compose file names it."""
     given = {key for key, value in service.items() if value and not key.startswith("x-")}
-    yield from sorted(given - _SIMULATED - _WITHOUT_EFFECT)
+    yield from sorted(given - _SIMULATED - _WITHOUT_EFFECT - _IGNORED)
     deploy = service.get("deploy") or {}
     yield from (f"deploy.{key}" for key in sorted(deploy.keys() - _OF_DEPLOY) if deploy[key])
     resources = deploy.get("resources") or {}
-    if resources.get("limits"):
-        yield "deploy.resources.limits"
     if (resources.get("reservations") or {}).get("devices"):
         yield "deploy.resources.reservations.devices"
     for name in map(capability, service.get("cap_add") or ()):
-        if name not in (*CAPABILITIES, "IPC_LOCK"):  # memory can always be locked
+        if name not in (*CAPABILITIES, *_IGNORED_CAPABILITIES, "IPC_LOCK"):  # locking always works
             yield f"cap_add: {name}"
     for option in service.get("security_opt") or ():
-        if not option.startswith("no-new-privileges"):  # no program ever gains any
+        # No program ever gains privileges.
+        if not (option.startswith("no-new-privileges") or _IGNORED_SECURITY.fullmatch(option)):
             yield f"security_opt: {option}"
     if (mode := service.get("network_mode") or "none") != "none" and not mode.startswith(
         "service:"
@@ -56,6 +70,17 @@ def unsupported(service: Model, model: Model) -> Iterator[str]:
         yield f"network_mode: {mode}"
     yield from _of_networks(service, model)
     yield from _of_mounts(service, model)
+
+
+def ignored(service: Model) -> Iterator[str]:
+    """Yield the settings of a service that have no effect in the simulation."""
+    yield from (key for key in sorted(_IGNORED) if service.get(key))
+    if ((service.get("deploy") or {}).get("resources") or {}).get("limits"):
+        yield "deploy.resources.limits"
+    added = map(capability, service.get("cap_add") or ())
+    yield from (f"cap_add: {name}" for name in added if name in _IGNORED_CAPABILITIES)
+    options = service.get("security_opt") or ()
+    yield from (f"security_opt: {each}" for each in options if _IGNORED_SECURITY.fullmatch(each))
 
 
 def capability(name: str) -> str:

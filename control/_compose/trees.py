@@ -15,7 +15,7 @@ import struct
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
-from tarfile import DIRTYPE, SYMTYPE, TarFile, TarInfo
+from tarfile import DIRTYPE, LNKTYPE, SYMTYPE, TarFile, TarInfo
 from typing import IO, Final
 
 from labrys.control.errors import MachineError
@@ -153,8 +153,13 @@ def pack(name: str, into: IO[bytes]) -> None:
     """Write a tree as an archive, from which another machine can `store` it."""
     root = root_of(name)
     with TarFile.open(fileobj=into, mode="w:gz", compresslevel=1) as archive:
-        for entry in described(root, [root, *sorted(root.rglob("*"))]):
-            archive.addfile(*entry)
+        names: dict[int, str] = {}
+        """The first name of each file, by its inode."""
+        for info, content in described(root, [root, *sorted(root.rglob("*"))]):
+            first = names.setdefault((root / info.name).lstat().st_ino, info.name)
+            if content is not None and first != info.name:
+                info.type, info.linkname, info.size = LNKTYPE, first, 0
+            archive.addfile(info, content if info.isreg() else None)
 
 
 def write(entries: Iterable[Entry], root: Path) -> int:
@@ -171,10 +176,8 @@ def write(entries: Iterable[Entry], root: Path) -> int:
             )
         if info.issym():
             path.symlink_to(info.linkname)
-        elif info.islnk():  # as a file of its own, since a writable layer would part them anyway
-            path.touch(exist_ok=False)
-            shutil.copy2(other, path)
-            size_bytes += path.stat().st_size
+        elif info.islnk():
+            path.hardlink_to(other)
         elif info.isdir():
             if path != root:
                 path.mkdir()

@@ -1,23 +1,16 @@
-"""The roles that `labrys new` sees in a compose file: a service, and all that it depends on."""
+"""The roles that `labrys new` sees in a compose file: one for each server and each worker."""
 
 import json
 import keyword
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import takewhile
 from typing import Any, Final, NamedTuple
 
+from labrys.control.commands._new_application import Application
 from labrys.control.spec._scenario.roles import _named_like
 from labrys.control.systems._roles.checks import is_free
 
-USUAL_PORTS: Final = {
-    **{"postgres": 5432, "mysql": 3306, "mariadb": 3306, "mongo": 27017, "etcd": 2379},
-    **{"redis": 6379, "valkey": 6379, "rabbitmq": 5672, "nats": 4222, "kafka": 9092},
-}
-"""For services that name no port, and whose image is not on this machine."""
-_TOOL: Final = re.compile(
-    r"admin|\bui\b|exporter|grafana|prometheus|commander|insight|express|backup|bouncer|proxy"
-)
 _WORKER: Final = re.compile(r"worker|celery|sidekiq|consumer|scheduler|cron")
 
 
@@ -27,37 +20,62 @@ class Tier(NamedTuple):
     role: str
     services: Sequence[str]
     port: int | None
+    serves: bool = False
 
 
 def tiers_of(
-    services: Mapping[str, Any],
+    application: Application,
     groups: Sequence[Sequence[str]],
     likeliest: Sequence[str],
-    ports_of: Callable[[Mapping[str, Any]], Sequence[int]],
     is_app: bool,
 ) -> list[Tier]:
-    """Return the tiers in the order of their start; none if the file has no application.
+    """Return the tiers in the order of their start; none if the file has only one cluster.
 
-    `groups` are the services with the same image, without jobs. The application is the one that is
-    built from the user's sources and depends on most others; otherwise the `likeliest` nodes.
-    If the file is known to have one (`is_app`), it may also come from an image, and have workers.
+    `groups` are the services with the same image, without jobs, and `likeliest` are the nodes of a
+    database. Unless the file is known to have an application (`is_app`), those nodes stay alone,
+    except if they depend on other services, or a service that is built depends on them.
     """
-    built = [group for group in groups if "build" in services[group[0]]]
-    others = [group for group in groups if group != likeliest and not _is_tool(group[0], services)]
-    tops = (*built, *(others if is_app else ()), likeliest)
-    stack = max((_with_needed(top, groups, services) for top in tops), key=len)
-    workers = workers_among(stack[-1], services) if is_app else []
-    if workers:
-        stack[-1:] = [*([name] for name in workers), [n for n in stack[-1] if n not in workers]]
-    has_roles = len(stack) > 1 or (is_app and stack[0] != likeliest)
+    names = [name for group in groups for name in group if not application.left_out(name)]
+    front = application.serving(names if is_app else application.built_on_others(names))
+    is_cluster = application.is_cluster(likeliest)
+    if front is None or (front in likeliest and not is_app):
+        front, is_cluster = likeliest[0], True
+        names = [name for name in names if name in (*application.needed(front), *likeliest)]
+    by_program: dict[tuple[int, str], list[str]] = {}
+    for name in application.in_order([*dict.fromkeys([*names, front])], front):
+        number = next(number for number, group in enumerate(groups) if name in group)
+        stem = "" if is_cluster and name in likeliest else _stem(name)
+        by_program.setdefault((number, stem), []).append(name)
+    if len(by_program) == 1 and (front in likeliest or not is_app):
+        return []
     tiers: list[Tier] = []
-    for group in stack if has_roles else ():
-        service = services[group[0]]
-        said = json.dumps([service.get("image"), service.get("command")])
-        usual = [port for word, port in USUAL_PORTS.items() if word in said or word == group[0]]
-        port = None if group[0] in workers else next(iter(ports_of(service) or usual), None)
-        tiers.append(Tier(_role_for(group, [tier.role for tier in tiers]), group, port))
+    for services in by_program.values():
+        services.sort(key=[name for group in groups for name in group].index)
+        role = _role_for(services, [tier.role for tier in tiers])
+        tiers.append(Tier(role, services, application.port(services[0]), front in services))
     return tiers
+
+
+def serving(tiers: Sequence[Tier]) -> Tier:
+    """Return the tier that the clients use."""
+    return next(tier for tier in tiers if tier.serves)
+
+
+def choices(tiers: Sequence[Tier], application: Application, names: Iterable[str]) -> list[str]:
+    """Return the lines that tell the user what was made of the services."""
+    front = serving(tiers)
+    why = (
+        "publishes a port" if application.publishes(front.services[0]) else "looks like the server"
+    )
+    roles = (f"{tier.role} ({f'port {tier.port}' if tier.port else 'no port'})" for tier in tiers)
+    lines = [f"roles      {', '.join(roles)}", f"clients    go to {front.role}, which {why}"]
+    in_roles = {name for tier in tiers for name in tier.services}
+    others = [
+        f"{name} ({application.left_out(name) or 'is not needed'})"
+        for name in names
+        if name not in in_roles
+    ]
+    return lines + [f"no faults  for {', '.join(others)}"] * bool(others)
 
 
 def workers_among(group: Sequence[str], services: Mapping[str, Any]) -> list[str]:
@@ -67,37 +85,20 @@ def workers_among(group: Sequence[str], services: Mapping[str, Any]) -> list[str
     return workers if len(workers) < len(group) else []
 
 
-def declared(tier: Tier, services: Mapping[str, Any]) -> str:
-    """Return the line of a class that declares the role."""
-    words = [f"port={tier.port}"] if tier.port else []
+def declared(tier: Tier, services: Mapping[str, Any], *, is_last: bool) -> str:
+    """Return the line of a class that declares the role. The class has the port for clients."""
+    words = [f"port={tier.port}"] if tier.port and not tier.serves else []
     if _named_like(tier.role, services) != [*tier.services]:
         named = tier.services if len(tier.services) > 1 else tier.services[0]
         words.append(f"service={json.dumps(named)}")
-    return f"{tier.role} = Role({', '.join(words)})"
+    words += ["serves=True"] if tier.serves and not is_last else []
+    remark = "" if tier.port or tier.serves else "  # if it listens, add its port="
+    return f"{tier.role} = Role({', '.join(words)}){remark}"
 
 
-def _is_tool(name: str, services: Mapping[str, Any]) -> bool:
-    return bool(_TOOL.search(f"{name} {services[name].get('image')}"))
-
-
-def _with_needed(
-    top: Sequence[str], groups: Sequence[Sequence[str]], services: Mapping[str, Any]
-) -> list[Sequence[str]]:
-    """Return a group after those that it depends on, also by way of jobs."""
-    order: list[str] = []
-    seen = {*top}
-
-    def visit(name: str) -> None:
-        for needed in services[name].get("depends_on") or ():
-            if needed in services and needed not in seen:
-                seen.add(needed)
-                visit(needed)
-                order.append(needed)
-
-    for name in top:
-        visit(name)
-    below = {group[0]: group for name in order for group in groups if name in group}
-    return [*(group for group in below.values() if group[0] not in top), top]
+def _stem(name: str) -> str:
+    """Return a name without the number or letter that tells replicas apart."""
+    return re.sub(r"[-_]?\d+$|[-_][a-c]$", "", name)
 
 
 def _role_for(group: Sequence[str], taken: Sequence[str]) -> str:

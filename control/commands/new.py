@@ -121,12 +121,14 @@ def write_for_compose(
 
     _assert_usable(name)
     path, is_guessed = folder / f"{name}.py", is_app is None
+    files = [file] if isinstance(file, Path) else file
     if is_app is None:
-        is_app = new_compose._has_application([file] if isinstance(file, Path) else file)
+        is_app = new_compose._has_application(files)
     client = _client(name, is_app)
-    _write_one(
-        path, *new_compose.text(_class_name(name), path, file, client, is_app=is_app), is_app
-    )
+    text, command = new_compose.text(_class_name(name), path, file, client, is_app=is_app)
+    choices = new_compose._choices(files, is_app)
+    _write_one(path, text, command, is_app)
+    click.echo("\n".join(choices))
     if is_guessed:
         other, flag = ("a key-value database", "database") if is_app else ("an application", "app")
         click.echo(

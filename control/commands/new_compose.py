@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from labrys.control.commands import _new_roles
+from labrys.control.commands._new_application import STORE_PORTS, Application
 from labrys.control.environments.docker import from_image
 from labrys.control.environments.docker.compose import _entries
 from labrys.control.errors import UsageError
@@ -62,8 +63,9 @@ class {name}(ProcessSystem):
 
 
 '''
-_NO_PORT: Final = "  # if it listens, add its port=\n"
-_ROLES: Final = "    # Clients go to the last role; see `labrys docs roles`.\n"
+_ROLES: Final = (
+    "    # Clients go to the last role, unless another has serves=True; see `labrys docs roles`.\n"
+)
 _IMAGE: Final = '''\
 """Tests the image {image}.
 
@@ -92,7 +94,7 @@ class {name}(ProcessSystem):
 '''
 _IMAGE_NAME: Final = re.compile(r"[A-Za-z0-9][\w.:/@-]*", re.ASCII)
 _JOB_NAME: Final = re.compile(r"init|migrat|set-?up|seed|bootstrap|job|creat")
-_PRODUCTS: Final = frozenset({*SYSTEMS, *_new_roles.USUAL_PORTS})
+_PRODUCTS: Final = frozenset({*SYSTEMS, *STORE_PORTS})
 _DATABASES: Final = _PRODUCTS | {"db", "database", "kv"}
 _ETCD: Final = '''\
 from labrys.control.systems.builtin.etcd import Etcd
@@ -115,7 +117,8 @@ def text(
     services = _services_in(files)
     fields, tiers = _fields_for(services, is_app), _tiers_in(services, is_app)
     nodes = fields.get("services") or [name for tier in tiers for name in tier.services]
-    first = services[nodes[-1 if tiers else 0]]
+    first = services[_new_roles.serving(tiers).services[0] if tiers else nodes[0]]
+    port = (tiers and _new_roles.serving(tiers).port) or port_of(first)
     words = [f"--compose {shlex.quote(str(each))}" for each in files]
     words += [f"--{field} {','.join(map(str, values))}" for field, values in fields.items()]
     start = f"labrys test {' '.join(words)}"
@@ -124,7 +127,7 @@ def text(
         faults += ",answers"  # a lost response makes an application repeat its request
     more = f"--system {_typed(path)} --faults {faults}"
     is_etcd = not (tiers or is_app) and _image_name(first).startswith("etcd")
-    known = _parts(class_name, is_app) | {"port": port_of(first)}
+    known = _parts(class_name, is_app) | {"port": port}
     known["imports"] = ", Role" * bool(tiers) + known["imports"]
     kind = "an application" if tiers or is_app else "the nodes of one cluster"
     head = _HEAD.format(
@@ -137,12 +140,22 @@ def text(
     body = _ETCD.format(**known) if is_etcd else _SYSTEM.format(**known) + _with_todos(client)
     if tiers:
         roles = "".join(
-            f"    {_new_roles.declared(tier, services)}"
-            + ("\n" if tier.port or tier.role == tiers[-1].role else _NO_PORT)
-            for tier in (*tiers[:-1], tiers[-1]._replace(port=None))
+            f"    {_new_roles.declared(tier, services, is_last=tier is tiers[-1])}\n"
+            for tier in tiers
         )
         body = body.replace("    port = ", f"{_ROLES}{roles}\n    port = ", 1)
     return head + body, f"{start} {more}"
+
+
+def _choices(files: Sequence[Path], is_app: bool) -> list[str]:
+    """Return the lines that say what the system's file makes of each service."""
+    services = _services_in(files)
+    if tiers := _tiers_in(services, is_app):
+        return _new_roles.choices(tiers, Application(services, _ports_of), services)
+    nodes = nodes_among(services)
+    others = [name for name in services if name not in nodes]
+    lines = [f"nodes      {', '.join(nodes)}, with clients on port {port_of(services[nodes[0]])}"]
+    return lines + [f"no faults  for {', '.join(others)}"] * bool(others)
 
 
 def _parts(class_name: str, is_app: bool) -> dict[str, Any]:
@@ -164,15 +177,19 @@ def _with_todos(client: str) -> str:
 def _has_application(files: Sequence[Path]) -> bool:
     """Whether the file is most likely about an application, and not about a database."""
     services = _services_in(files)
+    application, whole = Application(services, _ports_of), _tiers_in(services, is_app=True)
+    if len(whole) > 1:
+        front = _new_roles.serving(whole).services[0]
+        if application.publishes(front) and not application.is_store(front):
+            return True
     tiers = _tiers_in(services, is_app=False)
-    names = tiers[-1].services if tiers else nodes_among(services)
+    names = _new_roles.serving(tiers).services if tiers else nodes_among(services)
     first = services[names[0]]
     if tiers and "build" in first:
         return True
     words = {*re.findall(r"[a-z]+", f"{names[0]} {_image_name(first)}".lower())}
     if words & (_PRODUCTS - {"etcd"}):  # for etcd, the file that is written works unchanged
-        around = _tiers_in(services, is_app=True)
-        return bool(around) and around[-1].services != names
+        return bool(whole) and _new_roles.serving(whole).services != names
     is_alone = len(names) - len(_new_roles.workers_among(names, services)) == 1
     return _DATABASES.isdisjoint(words) and (bool(tiers) or is_alone)
 
@@ -210,7 +227,7 @@ def _fields_for(services: Mapping[str, Any], is_app: bool) -> dict[str, list[Any
 
 def _tiers_in(services: Mapping[str, Any], is_app: bool) -> list[_new_roles.Tier]:
     groups, likeliest = _servers(services), nodes_among(services)
-    return _new_roles.tiers_of(services, groups, likeliest, _ports_of, is_app)
+    return _new_roles.tiers_of(Application(services, _ports_of), groups, likeliest, is_app)
 
 
 def _count(names: Sequence[str], services: Mapping[str, Any]) -> int:
@@ -240,7 +257,8 @@ def nodes_among(services: Mapping[str, Any]) -> Sequence[str]:
     They are the largest group with the same image, without one-shot jobs; of several, one that
     keeps data.
     """
-    groups = _servers(services)
+    application, groups = Application(services, _named_ports), _servers(services)
+    groups = [group for group in groups if not application.left_out(group[0])] or groups
     return max(groups, key=lambda g: (_count(g, services), bool(services[g[0]].get("volumes"))))
 
 

@@ -16,7 +16,7 @@ _STOPPING: Final = frozenset({"kill", "pause", "power"})
 _OPERATIONS_MIN: Final = 3
 _HINT: Final = (
     "to test a library, remove `command` and `health` from the system's class; labrys then runs "
-    "the marked class inside the nodes (see `labrys docs libraries`)"
+    "the marked class inside the nodes (see `labrys docs recipes`)"
 )
 
 

@@ -22,7 +22,7 @@ def serving_role(system: type[ProcessSystem]) -> str:
     *earlier, last = roles
     if stated := [name for name, role in roles.items() if role.serves]:
         return stated[0]
-    if _has_port(system, roles[last]) or can_host(system):
+    if _has_port(system, roles[last]):
         return last
     if roles[last].command and _defines(system, "command"):
         without_command = [name for name in earlier if not _can_start(roles[name])]
@@ -45,7 +45,7 @@ def roles_without_port(system: type[ProcessSystem]) -> list[str]:
         if role.port or role.health_path:
             return True
         if name == serving:
-            is_stated = _has_port(system, role) or can_host(system)
+            is_stated = _has_port(system, role)
             return bool(system.port) and (is_stated or not _is_avoided(system, name))
         return bool(role.system) and bool(getattr(role.system, "port", True))
 
@@ -66,6 +66,8 @@ def _defines(system: type, name: str) -> bool:
 
 def _has_port(system: type[ProcessSystem], role: Role) -> bool:
     """Whether anything says that a role listens, if the class describes that role."""
+    if not _can_start(role) and can_host(system):
+        return True
     own = (vars(base) for base in system.__mro__ if not issubclass(ProcessSystem, base))
     is_stated = any({"port", "health_path", "health", "endpoint"} & each.keys() for each in own)
     return bool(

@@ -64,15 +64,22 @@ def test_restart_policies(service):
     assert service(deploy={"restart_policy": policy}).restart == Restart(False, True, 3)
 
 
+def test_limits_and_tuning_are_ignored_with_one_note(project):
+    limited = {"mem_limit": "1g", "deploy": {"resources": {"limits": {"cpus": "1"}}}}
+    tuned = {"mem_limit": "2g", "sysctls": {"a": 1}, "security_opt": ["seccomp=unconfined"]}
+    assert [*project({"a": limited, "b": tuned}).notes()] == [
+        "the simulation ignores deploy.resources.limits, mem_limit, security_opt: "
+        "seccomp=unconfined, sysctls"
+    ]
+
+
 @pytest.mark.parametrize(
     ("given", "named"),
     [
-        ({"sysctls": {"a": 1}, "devices": ["/dev/kvm"]}, "devices, sysctls"),
-        ({"mem_limit": "1g"}, "mem_limit"),
+        ({"runtime": "nvidia", "devices": ["/dev/kvm"]}, "devices, runtime"),
         ({"volumes_from": ["a"]}, "volumes_from"),
-        ({"deploy": {"resources": {"limits": {"cpus": "1"}}}}, "deploy.resources.limits"),
         ({"cap_add": ["CAP_CHOWN", "NET_ADMIN"]}, "cap_add: NET_ADMIN"),
-        ({"security_opt": ["seccomp=unconfined"]}, "security_opt: seccomp=unconfined"),
+        ({"security_opt": ["seccomp=own.json"]}, "security_opt: seccomp=own.json"),
         ({"network_mode": "bridge"}, "network_mode: bridge"),
         ({"networks": {"six": None}}, "enable_ipv6 of the network six"),
         ({"volumes": ["real:/data"]}, "the external volume real"),

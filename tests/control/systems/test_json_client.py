@@ -205,3 +205,42 @@ def test_a_raw_response_has_its_headers_and_need_not_be_json(server, client):
     assert response.headers["location"] == "/orders/Ab1"
     with pytest.raises(IndefiniteError, match="http-500"):
         client.call("POST", "/orders", {}, raw=True)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "kind", "content"),
+    [
+        (
+            {"data": {"a": "x y", "b": [1, 2]}},
+            "application/x-www-form-urlencoded",
+            b"a=x+y&b=1&b=2",
+        ),
+        ({"data": b"\x00\xff"}, "application/octet-stream", b"\x00\xff"),
+        ({"data": "é", "headers": {"content-type": "text/csv"}}, "text/csv", "é".encode()),
+        ({"body": b"a=1", "headers": {"Content-Type": "text/plain"}}, "text/plain", b"a=1"),
+        ({"body": b"a=1"}, "application/json", b'"YT0x"'),
+    ],
+)
+def test_forms_and_raw_bodies_are_sent_as_they_are(server, client, arguments, kind, content):
+    served = server.serve(OK)
+    client.call("POST", "/", **arguments)
+    head, _, body = served.result()[0].partition(b"\r\n\r\n")
+    kinds = [line for line in head.decode().split("\r\n") if line.startswith("Content-Type")]
+    assert (kinds, body) == ([f"Content-Type: {kind}"], content)
+
+
+def test_cookies_and_headers_are_sent_only_after_keep_login(server, client):
+    def setting(*cookies):
+        lines = b"".join(b"Set-Cookie: %s\r\n" % each for each in cookies)
+        return b"HTTP/1.1 204 No Content\r\n" + lines + b"\r\n"
+
+    served = server.serve(setting(b"a=1; Path=/", b"b=2"), OK, setting(b"a=; Max-Age=0"), OK)
+    client.call("POST", "/login")
+    client.call("GET", "/")
+    assert client.keep_login({"Authorization": "Bearer t"}) == {"a": "1", "b": "2"}
+    client.call("GET", "/")
+    client.call("GET", "/")
+    _, before, after, last = served.result()
+    assert b"Cookie" not in before
+    assert b"Authorization: Bearer t\r\nCookie: a=1; b=2\r\n" in after
+    assert b"Cookie: b=2\r\n" in last
