@@ -70,7 +70,10 @@ class Application:
 
     def is_cluster(self, group: Sequence[str]) -> bool:
         """Whether services with the same image are peers, whatever their names."""
-        return self.serving(group) is None or all(map(self._has_port, group))
+        has_front_end = any(map(_FRONT_END.search, group))
+        return self.serving(group) is None or (
+            all(map(self._has_port, group)) and not has_front_end
+        )
 
     def publishes(self, name: str) -> bool:
         """Whether a service has a port on the host."""
@@ -113,8 +116,8 @@ class Application:
         service, words = self._services[name], self._words(name)
         is_proxy = _PROXY.search(words) is not None
         return (
-            self.publishes(name),
-            not is_proxy and not _FRONT_END.search(name),
+            self.publishes(name) and "fpm" not in words,  # PHP-FPM does not speak HTTP
+            not (is_proxy or _FRONT_END.search(name)),
             any(map(self.is_store, self.needed(name))),
             self._has_port(name),
             bool(self.needed(name)),

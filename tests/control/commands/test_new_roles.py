@@ -29,6 +29,56 @@ def written(tmp_path, monkeypatch, capsys):
     return write
 
 
+def published(port, **more):
+    return {"build": f"./{port}", "ports": [f"1{port}:{port}"], **more}
+
+
+POSTGRES, WORKER = {"image": "postgres:16"}, {"build": "w", "depends_on": ["db", "redis"]}
+
+
+@pytest.mark.parametrize(
+    ("services", "roles", "serving", "port"),
+    [
+        ({"db": POSTGRES, "api": published(8080)}, "db api", "api", 8080),
+        (
+            {"db": POSTGRES, "redis": {"image": "redis"}, "api": published(81), "worker": WORKER},
+            "db redis worker api",
+            "api",
+            81,
+        ),
+        (
+            {"frontend": published(3000, depends_on=["api"]), "api": published(81), "db": POSTGRES},
+            "db api frontend",
+            "api",
+            81,
+        ),
+        (
+            {"nginx": published(80, depends_on=["app"]), "app": {"build": "."}, "db": POSTGRES},
+            "db app nginx",
+            "nginx",
+            80,
+        ),
+        (
+            {
+                "adminer": {"image": "adminer", "ports": ["8080:8080"]},
+                "db-setup": {"image": "tool"},
+                "db": POSTGRES | {"ports": ["5432:5432"]},
+                "shop": {"image": "shop", "ports": ["9229:9229", "4000:4000"]},
+            },
+            "db shop",
+            "shop",
+            4000,
+        ),
+    ],
+)
+def test_every_server_and_worker_gets_a_role(written, tmp_path, services, roles, serving, port):
+    printed = " ".join(written(services))
+    system = find_system(str(tmp_path / "shop.py"))
+    assert (" ".join(system.roles), system.serving, system.port) == (roles, serving, port)
+    assert f"clients go to {serving}, which publishes a port" in printed
+    assert ("no faults for" in printed) == (len(services) > len(system.roles))
+
+
 @pytest.mark.parametrize(
     ("services", "nodes", "ports"),
     [

@@ -10,6 +10,7 @@ import pytest
 from tests.control.compose.conftest import entry
 
 from labrys.control._compose import contents, trees
+from labrys.control._compose.mounts import hidden_folders
 from labrys.control.errors import MachineError, UsageError
 
 
@@ -104,3 +105,25 @@ def test_what_cannot_be_copied_is_refused(tmp_path, monkeypatch):
     monkeypatch.setattr(contents, "FOLDER_FILES_MAX", 1)
     with pytest.raises(UsageError, match="more than 1 GiB or 1 files"):
         contents.at_path(str(tmp_path))
+
+
+def test_hard_links_take_no_room_here_or_on_a_worker(tmp_path):
+    link = entry("twin", type=tarfile.LNKTYPE, linkname="first")
+    trees.store("linked", lambda: [entry("first", b"x" * 100), (link[0], None)])
+    with (tmp_path / "packed").open("wb") as packed:
+        trees.pack("linked", packed)
+    with tarfile.open(tmp_path / "packed") as archive:
+        assert trees.write(trees.entries_in(archive), tmp_path / "copy") == 100
+    for root in (trees.root_of("linked"), tmp_path / "copy"):
+        assert (root / "twin").samefile(root / "first")
+
+
+def test_what_a_volume_hides_from_every_container_is_not_copied(tmp_path):
+    for name in (".venv", "cache", "code"):
+        (tmp_path / "app" / name).mkdir(parents=True)
+        (tmp_path / "app" / name / "file").touch()
+    mounts = [f"{tmp_path}/app:/app", "/app/.venv"]
+    hidden = hidden_folders([{"volumes": [*mounts, "/app/cache"]}, {"volumes": mounts}])
+    root = trees.root_of(contents.at_path(f"{tmp_path}/app", hidden[f"{tmp_path}/app"]).tree)
+    assert sorted(path.parent.name for path in root.glob("*/file")) == ["cache", "code"]
+    assert (root / ".venv").is_dir()
