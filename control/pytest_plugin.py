@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 MARK: Final = "labrys"
 _RUN, _CLUSTER = "labrys_run", "cluster"
 _MADE: Final = pytest.StashKey["Cluster"]()
+_APPEARED: Final = pytest.StashKey[dict[str, bool]]()
+"""For each known bug: whether a test has shown it."""
 _NAME_CHARS_MAX: Final = 80
 _HELP: Final = (
     "labrys(workload=..., faults=..., time_limit=..., env=..., nodes=..., ...): run a labrys test, "
@@ -160,14 +162,44 @@ def _warn_of_loss(item: pytest.Item, cluster: "Cluster") -> None:
 def _conclude(item: pytest.Item, judged: "Run | Judged") -> None:
     from labrys.checkers.verdict import Verdict
 
+    known = _known_bugs_of(item, judged)
     if judged.verdict is Verdict.VALID:
         return
+    if known and len(known) == len(judged._failures):
+        if judged._is_otherwise_valid:
+            pytest.xfail(f"known bug: {', '.join(known)}")
+        _fail(judged, "These bugs are known, but they kept the other checks from a verdict.")
     how = item.config.getoption("--labrys-unknown")
     if judged.verdict is Verdict.UNKNOWN and how == "xfail":
         pytest.xfail(judged.reason)
     if judged.verdict is Verdict.UNKNOWN and how == "skip":
         pytest.skip(f"unknown: {judged.reason}")
-    _fail(judged)
+    new = [name for name in judged._failures if name not in known]
+    _fail(judged, *(f"Named {name}" for name in new))
+
+
+def _known_bugs_of(item: pytest.Item, judged: "Run | Judged") -> list[str]:
+    """Return the failures of a test that the project has accepted, and note that they appeared."""
+    from labrys.control.errors import LabrysError
+    from labrys.control.judging._failures.known_bugs import accepted, known_bugs
+
+    try:
+        listed = known_bugs()
+    except LabrysError as error:
+        pytest.fail(f"labrys: error: {error}", pytrace=False)
+    appeared = item.config.stash.setdefault(_APPEARED, {})
+    for name in listed:
+        appeared[name] = appeared.get(name, False) or name in judged._failures
+    return accepted(judged._failures, listed)
+
+
+def pytest_terminal_summary(terminalreporter: "pytest.TerminalReporter") -> None:
+    """Name the known bugs that no test has shown."""
+    if appeared := terminalreporter.config.stash.get(_APPEARED, None):
+        from labrys.control.judging._failures.known_bugs import absent_lines
+
+        for line in absent_lines(appeared, [name for name in appeared if appeared[name]]):
+            terminalreporter.write_line(f"labrys: {line}")
 
 
 def _fail(judged: "Run | Judged", *more: str) -> NoReturn:

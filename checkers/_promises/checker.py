@@ -13,13 +13,13 @@ import msgspec
 
 from labrys.checkers._promises.choices import NewId
 from labrys.checkers._promises.likely_orders import has_likely_order
-from labrys.checkers._promises.model import PlainModel, Response
+from labrys.checkers._promises.model import PlainModel, Response, is_observation
 from labrys.checkers._promises.objects import Call, Outcome, place_in_model
-from labrys.checkers._promises.promise import Kind, PromiseError, shown
+from labrys.checkers._promises.promise import Kind, PromiseError, means_absent, shown
 from labrys.checkers._promises.results import ANY, is_field_name, scalars, type_of, unknown_fields
 from labrys.checkers.budget import Budget
 from labrys.checkers.checker import Evidence
-from labrys.checkers.history import FOREVER, RETURNED, History
+from labrys.checkers.history import FINAL, FOREVER, RETURNED, History, Operation
 from labrys.checkers.linearizability.checker import Judged, Linearizable, _undecided
 from labrys.checkers.linearizability.decide import GaveUp, decide
 from labrys.checkers.linearizability.explain import explained
@@ -33,6 +33,9 @@ _SUSPICIOUS_MIN: Final = 3
 """If there are at least this many objects and all fail, the model may be what is wrong."""
 _GONE: Final = "not-found"
 """A refusal that is about the object, whether or not the model knows it."""
+_SUSPECTS_MAX: Final = 4
+_SUSPECT_MOVES: Final = 20_000
+"""These limit the search for the call whose response is to blame."""
 
 
 class ModelChecker(Linearizable):
@@ -82,9 +85,41 @@ class ModelChecker(Linearizable):
             mistake = model.mistake
         if mistake is not None:
             return Judged(Verdict.ERROR, Finding(str(mistake), key=subject.key, kind=_MISTAKE))
-        finding = explained(subject, decided, budget)
-        finding.data["refusal"] = model.promise.refusal_in(subject.kept[decided.step].completion)
+        culprit = self._culprit(subject, decided, budget)
+        finding = explained(subject, decided, budget, _culprit=culprit)
+        finding.data["refusal"] = model.promise.refusal_in(subject.kept[culprit].completion)
         return Judged(Verdict.INVALID, finding)
+
+    def _culprit(self, subject: Subject, stuck: Stuck, budget: Budget) -> int:
+        """Return the step with the impossible response.
+
+        The search gets stuck at the first call that returns without a valid order. That may be a
+        correct read which has seen a write whose own response, a little later, is wrong.
+        """
+        in_flight = stuck.dead_ends[0].owed if stuck.dead_ends else ()
+        others = [
+            number
+            for number in in_flight[:_SUSPECTS_MAX]
+            if number != stuck.step and not is_observation(subject.steps.action(number))
+        ]
+        if not others or self._progress_without(subject, stuck.step, budget) == FOREVER:
+            return stuck.step
+        ret = subject.steps.ret
+        return next(
+            (each for each in others if self._progress_without(subject, each, budget) > ret[each]),
+            stuck.step,
+        )
+
+    def _progress_without(self, subject: Subject, number: int, budget: Budget) -> int:
+        """Return up to which event an order exists if the response of a step is ignored."""
+        ignored = subject.kept[number]
+        unanswered = Operation(ignored.invoke, None)
+        operations = [unanswered if each is ignored else each for each in subject.operations]
+        changed = Subject(subject._reading, operations, subject.key)
+        decided = self._decided(changed, budget.part(_SUSPECT_MOVES))
+        if isinstance(decided, Survived):
+            return FOREVER
+        return decided.event if isinstance(decided, Stuck) else 0
 
     def _decided(self, subject: Subject, budget: Budget) -> Survived | Stuck | GaveUp:
         model = self._plain
@@ -103,7 +138,8 @@ class ModelChecker(Linearizable):
     def _hint(self, result: CheckResult, evidence: Evidence) -> str | None:
         """Say what to look at if the findings suggest that the promise is stated wrongly."""
         code, *others = {each.data["refusal"] for each in result.findings if "refusal" in each.data}
-        if not others and code not in (None, _GONE, *self._plain.promise.model_codes):
+        is_new_code = code not in (None, *self._plain.promise.model_codes)
+        if not others and is_new_code and not self._may_show_loss(code):
             return (
                 f"if {code} only means that the caller should try again, pass transient={[code]} "
                 "to Workload.of"
@@ -119,6 +155,13 @@ class ModelChecker(Linearizable):
                     "first make sure that the model itself is correct"
                 )
         return None
+
+    def _may_show_loss(self, code: str) -> bool:
+        """Whether a refusal says that an object is gone, or is still given after the recovery."""
+        history, promise = self._history, self._plain.promise
+        final = (each for each in history.operations if history.phases.of(each.call) == FINAL)
+        last_answers = {one.key: promise.refusal_in(one.completion) for one in final}
+        return means_absent(code) or code in last_answers.values()
 
     def _is_undisturbed(self, finding: Finding, first_fault_ns: int) -> bool:
         """Whether the calls on its object came one after the other, before the first fault."""

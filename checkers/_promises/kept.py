@@ -21,6 +21,7 @@ from labrys.checkers._promises.promise import (
     Method,
     Promise,
     call_text,
+    means_absent,
     outcome_text,
     shown,
     with_object,
@@ -86,6 +87,8 @@ class _Kept:
         self._mistake: str | None = None
         self._findings: dict[tuple[str, str], Finding] = {}
         """The first of each kind for each method."""
+        self._may_be_lost = False
+        """Whether a refused check points to lost data, which no hint should help to hide."""
         self._answers = 0
         self._acknowledged: dict[str | None, Operation] = {}
         """By object: its first write that succeeded."""
@@ -187,6 +190,7 @@ class _Kept:
                 f"{had}{place(write)} ({method.where})."
             )
             self._convict(_REFUSED_CHECK, sentence, operation, write)
+            self._may_be_lost |= phase == FINAL or means_absent(str(error_code(end)))
 
     def _first_write(self, key: str | None) -> Operation | None:
         return self._acknowledged.get(key) or self._interrupted.get(key)
@@ -228,7 +232,9 @@ class _Kept:
         if findings := tuple(self._findings.values()):
             broken = ", ".join(dict.fromkeys(name for _, name in self._findings))
             summary = f"broken: {broken}" + f", for {counted(len(late), 'object')}" * bool(late)
-            return CheckResult(Verdict.INVALID, summary, _HINTS[findings[0].kind], findings)
+            kind = findings[0].kind
+            advice = None if kind == _REFUSED_CHECK and self._may_be_lost else _HINTS[kind]
+            return CheckResult(Verdict.INVALID, summary, advice, findings)
         if not self._acknowledged:
             return vacuous(NOTHING_SUCCEEDED)
         if lack := next(self._lacks(), None):

@@ -53,6 +53,7 @@ _MOVES_PER_CALL: Final = 25
 """A call of the model counts as this number of moves of the search."""
 _NAMINGS_MAX: Final = 50_000
 _STATES_SHOWN: Final = 3
+_OK: Final = "ok"
 _ILLEGAL: Final = Illegal("the model disagrees")
 """The search needs no reason; `objection` finds it afterwards."""
 
@@ -170,6 +171,16 @@ class PlainModel(Narrating):
             f"{self.shown(state)}."
         )
 
+    def mismatch(self, operation: Operation, action: Action, state: Hashable) -> str:
+        """See `Narrating`."""
+        response = cast(Response | None, action.result)
+        actual = _outcome_kind(None if response is None else response.refusal)
+        possible = {_outcome_kind(each.refusal) for each in self.expected(action, state)}
+        if actual in possible:
+            return f"{operation.f}:wrong-result"
+        expected = _OK if _OK in possible else min(possible, default=_outcome_kind(ANY))
+        return f"{operation.f}:expected-{expected}-got-{actual}"
+
     def objection(self, action: Action, state: Hashable) -> str:
         """See `Narrating`."""
         states, response = cast(tuple[State, ...], state), cast(Response | None, action.result)
@@ -246,6 +257,10 @@ def _agrees(outcome: Outcome, response: Response) -> bool:
     if response.refusal is None:
         return outcome.refusal is None and bool(outcome.result == response.result)
     return outcome.refusal is not None and bool(outcome.refusal == response.refusal)
+
+
+def _outcome_kind(refusal: Any) -> str:
+    return _OK if refusal is None else "refusal" if refusal is ANY else str(refusal)
 
 
 def _expectation(outcome: Outcome) -> str:

@@ -28,6 +28,10 @@ class Narrating(Model, ABC):
     def sentence(self, operation: Operation, action: Action, state: Hashable) -> str:
         """Return the headline for an operation that is illegal in a state."""
 
+    @abstractmethod
+    def mismatch(self, operation: Operation, action: Action, state: Hashable) -> str:
+        """Return its method and the expected and actual kind of outcome, without any values."""
+
 
 def as_call(action: Action) -> str:
     """Return an action as a function call: `spend(60) returned -20`, `write(4)`."""

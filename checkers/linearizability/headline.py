@@ -30,9 +30,15 @@ class Headline(NamedTuple):
     kind: str = kinds.NO_ORDER
     may_be_lost: bool = False
     """Of a stale read: no later operation shows that what it missed was still there."""
+    mismatch: str = ""
+    """See `Narrating.mismatch`."""
 
     def _data(self) -> dict[str, str | bool]:
-        return {"short": self.sentence, **({"may_be_lost": True} if self.may_be_lost else {})}
+        optional: dict[str, str | bool] = {
+            "may_be_lost": self.may_be_lost,
+            "mismatch": self.mismatch,
+        }
+        return {"short": self.sentence, **{name: it for name, it in optional.items() if it}}
 
 
 def headline(subject: Subject, number: int, core: Collection[int] = ()) -> Headline | None:
@@ -53,8 +59,10 @@ def no_order(subject: Subject, number: int, _states: Sequence[Hashable] = ()) ->
     """
     operation, model, action = subject.kept[number], subject.model, subject.steps.action(number)
     after = model.step(_states[-1], action) if _states else None
+    mismatch = ""
     if isinstance(after, Illegal) and isinstance(model, Narrating):
         sentence = model.sentence(operation, action, _states[-1])
+        mismatch = model.mismatch(operation, action, _states[-1])
     else:
         call = shortened(as_call(action)) + " succeeded" * (action.result is None)
         why = "no order of the operations explains that"
@@ -63,7 +71,7 @@ def no_order(subject: Subject, number: int, _states: Sequence[Hashable] = ()) ->
         key = operation.key
         title = "Impossible operation" if key is None else f"Key {wording.shown(key)}"
         sentence = f"{title}: {call}{wording.on_node(operation)}{ended_at(operation)}, but {why}."
-    return Headline(sentence, (operation.call,), wording.ended(operation).index)
+    return Headline(sentence, (operation.call,), wording.ended(operation).index, mismatch=mismatch)
 
 
 def of_violation(subject: Subject, violation: Violation) -> Headline:

@@ -48,6 +48,7 @@ _HINT: Final = (
 _TO_IGNORE: Final = f', or set harmless_errors = ["{FAILED_ASSERT}"] to ignore failed assertions'
 _OF_TRANSPORT: Final = re.compile(r"status_code|returncode|\.(status|ok)\b|connect")
 """Matches an assertion that may be about a request, and not about the service's data."""
+_VALUES: Final = re.compile(r"""\B'[^']*'\B|"[^"]*"|[\[{(].*[\]})]|\w*\d\w*""")
 
 
 def is_failed_assert(event: Op) -> bool:
@@ -108,8 +109,8 @@ class _Failures:
                 key=operation.key,
                 data={
                     "anomaly": FAILED_ASSERT,
-                    # Hunts and shrinking name the failure by this, since the words hold values.
                     "property": line.rpartition("/")[2],
+                    "text": _text_without_values(words) or operation.f,
                     "proof": [ended(operation, f"failed the assertion at {line}")],
                 },
                 moment=end.index,
@@ -184,6 +185,15 @@ class _FailedPromises(_Failures):
             lines.append(_OVERLAPPED)
         ops = tuple(sorted(each.call for each in (failed, *writes)))
         return msgspec.structs.replace(finding, message="\n".join(lines), ops=ops)
+
+
+def _text_without_values(words: str) -> str:
+    """Return the source of an assertion, or else the fixed part of its message."""
+    first, *rest = words.split("\n", 2)
+    for line in (first, *rest[:1]):
+        if line.startswith("assert "):
+            return line.removeprefix("assert ").partition(", where ")[0]
+    return _VALUES.sub("", first.partition(", where ")[0]).strip(" ,:=!<>")
 
 
 def _line_and_words(event: Op) -> tuple[str, str]:

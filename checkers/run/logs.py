@@ -375,11 +375,13 @@ def _finding(node: str, entry: Entry, how: str | None) -> Finding:
     shown = entry.text.strip()[:_LINE_CHARS_MAX]
     is_assertion = ASSERTION.search(entry.text) is not None
     place = entry.trace.place if entry.trace and how else None
+    frame = entry.trace.frame if entry.trace and how else None
+    where = {"place": place, "function": frame.function, "source": frame.source} if frame else {}
     more = f"\nThe process ended with {how}{f', at {place}' if place else ''}." if how else ""
     return Finding(
         f"{'Failed assertion in' if is_assertion else 'Crash of'} {node}: {shown} "
         f"(log line {entry.line}).{more}",
         data={"node": node, "line": entry.line, "text": shown}
-        | ({"place": place} if place else {}),
+        | {name: value for name, value in where.items() if value},
         kind=kinds.ASSERTION if is_assertion else kinds.CRASH,
     )

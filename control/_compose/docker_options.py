@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from labrys.control._compose import contents
-from labrys.control._compose.mounts import bound_paths
+from labrys.control._compose.mounts import Folders, bound_paths, hidden_folders
 from labrys.control._compose.project import INSTEAD
 from labrys.control._compose.service import Service, service_of
 from labrys.control._compose.supported import unsupported
@@ -50,9 +50,9 @@ def service_for(
     given["environment"] = dict(map(_variable, given.get("environment", ())))
     if lacking := ", ".join(unsupported(given, {})):
         raise _refusal(node, lacking)
-    changed = {*bound_paths(given, only_writable=True)}
+    folders = Folders({*bound_paths(given, only_writable=True)}, hidden_folders([given]))
     try:
-        return service_of(node, node, given, contents.image(argv[0]), {}, changed)
+        return service_of(node, node, given, contents.image(argv[0]), {}, folders)
     except UsageError as error:
         raise UsageError(f"{node}: its container {error}") from error
 

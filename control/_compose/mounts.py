@@ -93,7 +93,8 @@ def hidden_folders(services: Iterable[Model]) -> dict[str, frozenset[str]]:
     for service in services:
         mounts, tmpfs = [*map(_given, service.get("volumes") or ())], service.get("tmpfs") or ()
         in_memory = map(_tmpfs, [tmpfs] if isinstance(tmpfs, str) else tmpfs)
-        targets = {PurePosixPath(each.target) for each in (*mounts, *in_memory)}
+        targets = {PurePosixPath(each.target) for each in mounts}
+        targets |= {PurePosixPath(each.target) for each in in_memory}
         for bind in (each for each in mounts if each.kind == "bind"):
             inner = (each for each in targets if PurePosixPath(bind.target) in each.parents)
             own = frozenset(str(each.relative_to(bind.target)) for each in inner)

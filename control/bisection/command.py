@@ -1,6 +1,6 @@
 """`labrys bisect`: run a test on one revision after the other until the first bad one is clear."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
@@ -9,6 +9,8 @@ from typing import Any, Final
 import click
 import msgspec
 
+from labrys.checkers import kinds
+from labrys.checkers.run.errors import FAILED_ASSERT
 from labrys.checkers.verdict import Verdict
 from labrys.control.bisection.commits import commits
 from labrys.control.bisection.progress import SHOWS_WITHIN, Conclusion, Progress, Revision
@@ -25,6 +27,8 @@ from labrys.control.spec.spec import Spec, resolve
 from labrys.control.store.run_directory import RunDirectory
 
 _NAME_CHARS_MAX: Final = 80
+_BROAD_KINDS: Final = (kinds.NO_ORDER, kinds.CRASH, kinds.ASSERTION, FAILED_ASSERT)
+"""Unrelated bugs share these kinds of findings."""
 
 
 def bisect_and_print(
@@ -127,7 +131,7 @@ def _run(
     ended = run_forked(prepared, runs_dir, interruption)
     invalid = revision.invalid
     if not interruption.count:
-        progress.add(revision, ended.verdict, ended.why, ended.kinds)
+        progress.add(revision, ended.verdict, ended.why, _labels(ended, progress.kind))
     if ended.path is None:
         return ended
     run = RunDirectory(Path(ended.path))
@@ -139,6 +143,20 @@ def _run(
     with suppress(OSError):  # other runs of this revision are kept
         run.path.parent.rmdir()
     return msgspec.structs.replace(ended, path=None)
+
+
+def _labels(ended: Ended, followed: str | None) -> Sequence[str]:
+    """Return what each failure of a run counts as: its kind, or its name if the kind says little.
+
+    A failure that the user has chosen by its kind or by a name counts as that choice.
+    """
+    labels = [
+        followed
+        if followed and (each.kind == followed or each.is_among([followed]))
+        else (each.name if each.kind in _BROAD_KINDS else each.kind)
+        for each in ended._failures
+    ]
+    return [*dict.fromkeys(labels)] or ended.kinds
 
 
 def _show(revision: Revision, ended: Ended | None, spec: Spec, *, as_json: bool) -> None:

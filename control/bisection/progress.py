@@ -83,7 +83,7 @@ class Progress:
         self._confirm = confirm
 
     def add(self, revision: Revision, verdict: Verdict, why: str, kinds: Sequence[str]) -> None:
-        """Add the result of a run whose findings have these kinds."""
+        """Add the result of a run whose findings have these kinds, or these names of failures."""
         self.kind = self.kind or next(iter(kinds), None)
         others = [kind for kind in kinds if not are_alike(kind, self.kind)]
         for kind in others:

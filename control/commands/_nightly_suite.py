@@ -18,6 +18,7 @@ from labrys.workloads.registry import WORKLOADS
 _HEAD: Final = (
     "# The nightly tests. See `labrys docs suites` for the other settings of this file.\n"
 )
+_REGRESSION_TESTS: Final = "regressions/*.yaml"
 _TIME_LIMIT_S: Final = 30
 _FAULTS: Final = ("partition", "kill", "pause")
 _WORKLOADS: Final = ("register", "set", "list-append")
@@ -65,11 +66,16 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
     parts: dict[str, Any] = {"test": test, "matrix": matrix or {"workload": [fields["workload"]]}}
     # On real nodes a power failure needs FUSE, which a CI runner may lack.
     is_simulated = any(backend_of(env).is_simulated for env in matrix.get("env", [spec.env]))
+    parts["include"] = [{"spec": _REGRESSION_TESTS}]
     if is_simulated and "faults" not in given and _survives_power(scenario):
-        parts["include"] = [
+        parts["include"] += [
             {"env": "sim", "workload": name, "faults": "power"}
             for name in matrix.get("workload", [spec.workload])
         ]
+    if starts_containers:
+        parts["hunt"] = {**tested, "env": "docker"}
+    elif suits("env", "sim"):
+        parts["hunt"] = {**tested}
     return _HEAD + yaml.safe_dump(parts, sort_keys=False, default_flow_style=None, width=100)
 
 

@@ -39,7 +39,8 @@ from labrys.control.errors import UsageError
 )
 @click.option(
     "--kind",
-    help="Track findings of this kind, e.g. lost or crash.  [default: the first kind found in BAD]",
+    help="Track findings of this kind, e.g. lost or crash, or the failure with this name.  "
+    "[default: the first one found in BAD]",
 )
 @click.option(
     "--confirm",

@@ -123,7 +123,7 @@ _RUNNER_FOR_DOCKER: Final = """\
 # Clients connect to the containers, so Docker has to be on the machine of the job: choose a runner
 # with the shell executor, using `tags`. The docker:dind service does not work.
 """
-_EFFORT: Final = "--count 3 --time-budget 45m --shrink 10m"
+_EFFORT: Final = "--time-budget 45m --shrink 10m"
 _REQUIREMENTS: Final = Path("requirements.txt")
 _UNKNOWN: Final = Origin(
     "${LABRYS_SOURCE:?set it to the git URL or a wheel of labrys}",

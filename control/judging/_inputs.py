@@ -25,6 +25,15 @@ from labrys.control.judging.check_file import Checked, Reading, _refusing, check
 
 JEPSEN_FILES: Final = ("history.edn", "history.txt", "jepsen.log")
 """The files in which a folder of Jepsen's store has the history, in order of preference."""
+HISTORY_FILES: Final = (
+    *JEPSEN_FILES,
+    *(
+        f"{name}.{packed}"
+        for packed in ("gz", "zst", "xz", "bz2")
+        for name in (*JEPSEN_FILES, "history.jsonl", "history.json")
+    ),
+)
+"""Those files, and compressed histories. Reading says which of these have to be unpacked first."""
 
 
 def within_limits(path: str, reading: Reading, check: Callable[[], Checked]) -> Checked:
@@ -88,7 +97,7 @@ def jepsen_history(folder: Path) -> Path | None:
 
     Raises UsageError if there is only `test.jepsen`, Jepsen's own binary format.
     """
-    for name in JEPSEN_FILES:
+    for name in HISTORY_FILES:
         if (folder / name).is_file():
             return folder / name
     if (folder / "test.jepsen").is_file():

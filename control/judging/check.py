@@ -170,7 +170,7 @@ def _runs_below(folder: Path) -> str:
     found = sorted(
         Path(place)
         for place, _, files in os.walk(folder)
-        if not {SPEC, HISTORY, *_inputs.JEPSEN_FILES}.isdisjoint(files) or is_report(Path(place))
+        if not {SPEC, HISTORY, *_inputs.HISTORY_FILES}.isdisjoint(files) or is_report(Path(place))
     )
     if not found:
         return f"{folder}: contains no run and no history"

@@ -2,7 +2,8 @@
 
 A checker says what clients saw, of which node and when. What was done to the cluster meanwhile is
 in the ledger of the run. Damage often shows only later, so a fault that destroys state is named
-even if it was over by then, or if a harmless one was active.
+even if it was over by then, or if a harmless one was active. None of them is called the cause:
+only an experiment can show that.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -112,7 +113,7 @@ def with_faults(
     line_time: LineTime,
     _lost_files: Collection[int] = (),
 ) -> dict[str, CheckResult]:
-    """Add to the first sentence of each finding which faults may have caused it.
+    """Add to the first sentence of each finding which faults were near it.
 
     `_lost_files` has the ids of the power failures that took something.
     """
@@ -139,7 +140,8 @@ def with_faults(
             return finding
         head, newline, rest = finding.message.partition("\n")
         message = f"{head} {told}{newline}{rest}"
-        return msgspec.structs.replace(finding, message=message)
+        data = {**finding.data, "faults": told}  # an experiment may replace it with the cause
+        return msgspec.structs.replace(finding, message=message, data=data)
 
     return {
         name: msgspec.structs.replace(result, findings=tuple(map(added, result.findings)))
@@ -251,7 +253,7 @@ def _cause(
     worst = max(between, key=lambda fault: fault._harm, default=None)
     if worst is None or worst._harm <= max((one._harm for one in named), default=_Harm.NOTHING):
         return None
-    return f"Possible cause: {worst._dated(node)}."
+    return f"The most harmful fault in that time: {worst._dated(node)}."
 
 
 def _before_failing(
@@ -264,7 +266,7 @@ def _before_failing(
     served = (one.invoke.time for one in history.operations if one.is_ok and node_of(one) in nodes)
     served_ns = max(served, default=FOREVER)
     fault = next((one for one in stops if one.end_ns > served_ns), stops[-1])
-    return f"Possible cause: {fault._dated(None)}."
+    return f"The fault after which it stopped serving: {fault._dated(None)}."
 
 
 def _stops(faults: Sequence[Applied], nodes: Collection[str | None], by_ns: int) -> list[Applied]:

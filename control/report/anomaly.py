@@ -159,6 +159,8 @@ class Anomaly(msgspec.Struct, frozen=True):
     """When it matters most: the wrong answer, or the acknowledgement of what is lost."""
     witness: list[Exhibit] = []
     """What its picture shows, unless that is a cycle."""
+    witness_omits: int = 0
+    """The number of earlier operations on its key that the picture leaves out."""
 
     @property
     def steps(self) -> list[Step]:

@@ -1,6 +1,6 @@
 """Anomalies told in words for the terminal: the same facts as on the page, from the same data."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from itertools import groupby
 from typing import Any, Final
 
@@ -23,9 +23,14 @@ _ROWS: Final = ("core", "alone", "ops")
 """What names operations by their rows in the schema."""
 
 
-def stories(data: ReportData) -> list[str]:
-    """Return all anomalies as lines: the first of each kind at length, the others in one line."""
-    return _by_kind(data, lambda first: [first.title, headline(first), *story(data, first)])
+def stories(data: ReportData, _told_elsewhere: Collection[str] = ()) -> list[str]:
+    """Return all anomalies as lines: the first of each kind at length, the others in one line.
+
+    That line is left out if the message is among those that are `_told_elsewhere`.
+    """
+    return _by_kind(
+        data, lambda first: [first.title, headline(first), *story(data, first)], _told_elsewhere
+    )
 
 
 def _explanations(data: ReportData) -> list[str]:
@@ -42,10 +47,13 @@ def _explanation(data: ReportData, anomaly: Anomaly) -> list[str]:
     return [title, *details, headline(anomaly), *story(data, anomaly)]
 
 
-def _by_kind(data: ReportData, explain: Callable[[Anomaly], list[str]]) -> list[str]:
+def _by_kind(
+    data: ReportData, explain: Callable[[Anomaly], list[str]], skipped: Collection[str] = ()
+) -> list[str]:
     lines: list[str] = []
     for _, kind in groupby(data.anomalies, key=lambda one: (one.checker, one.kind)):
-        first, *others = kind
+        first, *rest = kind
+        others = [anomaly for anomaly in rest if anomaly.message not in skipped]
         lines += map(one_line, explain(first))
         lines += [f"also: {one_line(anomaly.title)}" for anomaly in others[:OTHERS_PRINTED_MAX]]
         if (more := len(others) - OTHERS_PRINTED_MAX) > 0:

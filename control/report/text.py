@@ -127,7 +127,17 @@ def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> st
     lines = [first_line({**results, **run.spec})]
     lines += [f"tested     {one_line(each)}" for each in run.what_was_tested]
     lines += [f"notice: {one_line(notice)}" for notice in data.notices]
-    lines += stories(data)
+    in_tree = [
+        finding
+        for check in results["checkers"].values()
+        for finding in check.get("findings", ())[:FINDINGS_PRINTED_MAX]
+    ]
+    told = stories(data, {finding["message"] for finding in in_tree})
+    for finding in in_tree:
+        head, newline, rest = finding["message"].partition("\n")
+        if one_line(head) in told:
+            finding["message"] = f"(see above){newline}{rest}"
+    lines += told
     if run.goes_on:
         seed = "?" if data.seed is None else data.seed
         return "\n".join([*lines, data.cause, f"labrys: seed {seed}  RUNNING"])

@@ -4,7 +4,7 @@ import os
 import signal
 import time
 import traceback
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final, Protocol
@@ -16,9 +16,12 @@ from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import LabrysError
 from labrys.control.forking import Died, _Child, _Pipe, _ready
 from labrys.control.interruption import Interrupted, Interruption, _unless_interrupted
-from labrys.control.judging._failures.names import kinds_of
+from labrys.control.judging._failures.known_bugs import accepted
+from labrys.control.judging._failures.names import Named, kinds_of, named_failures
+from labrys.control.judging._failures.suspects import is_harmless, is_otherwise_valid
 from labrys.control.report import text
 from labrys.control.report.labels import one_line
+from labrys.control.run._experiments.regression_search import searched_around
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import Spec, fetch_for
 from labrys.control.store.run_directory import RESULTS, RunDirectory
@@ -43,6 +46,16 @@ class Ended(msgspec.Struct, frozen=True):
     """The command that repeats it, if it came so far."""
     kinds: tuple[str, ...] = ()
     """The kinds of the findings that make it invalid; the name of a checker that gives none."""
+    _failures: tuple[Named, ...] = msgspec.field(default=(), name="failures")
+    _is_harmless: bool = msgspec.field(default=False, name="is_harmless")
+    """Whether it is unknown for a reason that says nothing about the system."""
+    _is_otherwise_valid: bool = msgspec.field(default=False, name="is_otherwise_valid")
+    """Whether all checks that have found no failure are valid."""
+
+    def _has_only(self, known: Collection[str]) -> bool:
+        """Whether it is invalid only because of known bugs."""
+        names = [each.name for each in self._failures]
+        return self.verdict is Verdict.INVALID and len(accepted(names, known)) == len(names) > 0
 
 
 class Attempt(Protocol):
@@ -66,12 +79,13 @@ class Forked:
         *,
         to_the_end: bool = True,
         _draw: bool = True,
+        _searches: bool = False,
     ) -> None:
-        """Start it."""
+        """Start it. With `_searches`, a regression test also plays variations of its steps."""
         self._spec = spec
         self._runs_dir = runs_dir
         self._began_s = time.monotonic()
-        run = partial(_child, spec, runs_dir, keep, to_the_end, _draw)
+        run = partial(_child, spec, runs_dir, keep, to_the_end, _draw, _searches)
         self._process = _Child(run, when_orphaned=signal.SIGTERM)
         self.reader = self._process.pipe
         self._interruptions = 0
@@ -130,6 +144,7 @@ def _child(
     keep: Callable[[Verdict], bool],
     to_the_end: bool,
     draw: bool,
+    searches: bool,
     pipe: _Pipe,
     interruption: Interruption,
 ) -> None:
@@ -142,7 +157,7 @@ def _child(
             from labrys.control.environments.netns import enter
 
             enter()  # from here on this is another process, inside
-        ended = _run(spec, runs_dir, keep, to_the_end, draw, interruption)
+        ended = _run(spec, runs_dir, keep, to_the_end, draw, searches, interruption)
     except Interrupted:
         why = "interrupted before the run began"
         ended = Ended(Verdict.UNKNOWN, why, why, interrupted=True)
@@ -161,6 +176,7 @@ def _run(
     keep: Callable[[Verdict], bool],
     to_the_end: bool,
     draw: bool,
+    searches: bool,
     interruption: Interruption,
 ) -> Ended:
     outcome = run_test(
@@ -172,8 +188,12 @@ def _run(
         draw=draw,
         to_the_end=to_the_end,
     )
+    if searches:
+        outcome = searched_around(outcome, spec, runs_dir, interruption, lambda line: None)
     results = outcome.results
     verdict = Verdict(results["verdict"])
+    if not keep(verdict) and outcome.run.path.exists():
+        outcome.run.remove()
     is_valid = verdict is Verdict.VALID
     return Ended(
         verdict,
@@ -183,6 +203,9 @@ def _run(
         interrupted=results["interrupted"],
         rerun=results["rerun"],
         kinds=kinds_of(results),
+        _failures=tuple(named_failures(results)),
+        _is_harmless=is_harmless(results),
+        _is_otherwise_valid=is_otherwise_valid(results),
     )
 
 

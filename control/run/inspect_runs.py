@@ -115,23 +115,22 @@ def print_ops(
     if not history.ops:
         click.echo(f"{path} contains no operations", err=True)
         return
+    numbers = history.readings.get("clients", {})
+    filters["process"] = str(numbers.get(filters["process"], "")) or filters["process"]
     ops = list(_filtered(history.ops, **filters))
     if not ops:
         click.echo(f"none of the {len(history.ops)} events in {path} matches", err=True)
-        process = filters["process"]
-        if process and not process.isdigit() and all(op.process != process for op in history.ops):
-            click.echo(
-                "hint: named processes are numbered when a file is read; use --process with a "
-                "number from the column `process`",
-                err=True,
-            )
         return
     if as_json:
         for op in ops:
             click.echo(encode_op(op))
         return
     named = _with_partner(history.ops, filters["around"])
-    header, *lines = text.op_lines(ops, digits=digits)
+    names = {number: name for name, number in numbers.items()}
+    as_written = [
+        msgspec.structs.replace(op, process=names.get(op.process, op.process)) for op in ops
+    ]
+    header, *lines = text.op_lines(as_written, digits=digits)
     click.echo(header)
     for op, line in zip(ops, lines, strict=True):
         click.echo(f">{line[1:]}" if op.index in named else line)

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from labrys.checkers.history import HEAL
 from labrys.checkers.run.errors import was_answered
 from labrys.control.nemesis._timing.moves import PARTITION, Move, kinds_of
+from labrys.control.run._experiments.needed_faults import Needs
 from labrys.control.shrinking import smaller
 from labrys.control.shrinking._short_lists import Lead, Lists
 from labrys.control.shrinking.ddmin import ddmin
@@ -60,11 +61,14 @@ class MoveSearch:
         failed: RunDirectory,
         *,
         tries_max: int,
+        needs: Needs | None = None,
     ) -> "MoveSearch | None":
         """Return the search from a first list that fails like the run. Raises Over."""
         whole = replace(run.spec(), moves=[each.move for each in moves_in(run)])
         # The whole list comes early, so that there is a result when the time is up.
         found = _first_shorter(trials, whole, Lead.of(run, sighting).likeliest())
+        if found is None and needs is not None:
+            found = trials.search(needs.applied_to(whole), 1)
         found = found or trials.search(whole, tries_max)
         return None if found is None else cls(found, trials, failed, tries_max=tries_max)
 

@@ -1,16 +1,13 @@
 """Defaults for the tests of a project: `labrys.yaml`, or `[tool.labrys]` in pyproject.toml."""
 
 import re
-import tomllib
-from pathlib import Path
-from typing import Any, Final, Protocol
+from typing import Any, Protocol
 
 from labrys.checkers.formats.text_file import read_utf8
-from labrys.control.errors import UsageError
+from labrys.control.spec._project.settings import KNOWN_BUGS, read_settings
+from labrys.control.spec._project.settings import TOML as TOML
+from labrys.control.spec._project.settings import YAML as YAML
 from labrys.control.spec.yaml_file import YamlFile
-
-YAML: Final = Path("labrys.yaml")
-TOML: Final = Path("pyproject.toml")
 
 
 class FieldsFile(Protocol):
@@ -33,32 +30,8 @@ def project_defaults() -> tuple[str, dict[str, Any]]:
 
     Raises UsageError for a file that cannot be read, and if both files have some.
     """
-    if not TOML.is_file():
-        return str(YAML), _in_yaml()
-    try:
-        content = tomllib.loads(read_utf8(TOML).decode())
-    except (OSError, ValueError) as error:
-        raise UsageError(f"{TOML}: cannot be read: {error}") from error
-    except RecursionError as error:
-        raise UsageError(f"{TOML}: nested too deeply") from error
-    fields = content.get("tool", {}).get("labrys")
-    if fields is None:
-        return str(YAML), _in_yaml()
-    if YAML.exists():
-        raise UsageError(f"{YAML}, {TOML}: both have defaults for labrys; use only one of them")
-    return f"[tool.labrys] in {TOML}", fields
-
-
-def _in_yaml() -> dict[str, Any]:
-    if not YAML.is_file():
-        return {}
-    file = YamlFile(YAML, "defaults")
-    fields = file.content
-    if not isinstance(fields, dict):
-        raise UsageError(
-            f"{YAML}: expected spec fields such as 'nodes: 3', not {fields!r}{file.hint()}"
-        )
-    return fields
+    where, settings = read_settings()
+    return where, {name: value for name, value in settings.items() if name != KNOWN_BUGS}
 
 
 class _TomlFile:

@@ -10,6 +10,7 @@ from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.judging._failures.causes import Cause, by_cause, lasting_symptom, symptom_of
+from labrys.control.judging._failures.names import is_among
 from labrys.control.suite.expectation import WORST_FIRST
 from labrys.control.suite.summary import Result, Summary, _EarlierNight, _Shrunk
 
@@ -95,10 +96,11 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
         """All that is said between the sentence and the command."""
         others = [name for name in self.names if name != self.name]
         also = f"Also seen as {_some(others)}" if others else None
+        named = f"Named {self.name}" if self.name and self.verdict is Verdict.INVALID else None
         notes = (f"{self.shown.id}: {note}" for note in self.shown.notes)
         why_not = None if self.shrunk else self.shown.not_shrunk.get(self.name)
         not_shrunk = why_not and f"Not shrunk: {why_not}"
-        return [*filter(None, (self.age, self.spread, also, not_shrunk)), *notes]
+        return [*filter(None, (self.age, self.spread, named, also, not_shrunk)), *notes]
 
     def facts(self) -> dict[str, Any]:
         """Return it as JSON values."""
@@ -171,7 +173,6 @@ def _best(cause: Cause, runs: Sequence[Result]) -> tuple[Result, str]:
 
 def _dated(bug: Bug, earlier: Sequence[_EarlierNight]) -> Bug:
     """Return the bug with what earlier nights know of it."""
-    symptoms = {*map(lasting_symptom, bug.names)}
     days = []
     for night in earlier:
         same = [
@@ -179,8 +180,7 @@ def _dated(bug: Bug, earlier: Sequence[_EarlierNight]) -> Bug:
             for old in night.bugs
             if (old.verdict, old.system) == (bug.verdict, bug.system)
             and (
-                lasting_symptom(old.name) in symptoms
-                or lasting_symptom(bug.name) in map(lasting_symptom, old.names)
+                _is_one_of(old.name, bug.names) or any(_is_one_of(n, [bug.name]) for n in old.names)
             )
         ]
         days += [min(same)] if same else []
@@ -190,6 +190,11 @@ def _dated(bug: Bug, earlier: Sequence[_EarlierNight]) -> Bug:
         nights=len(days),
         nights_kept=len(earlier) if bug.name else None,
     )
+
+
+def _is_one_of(old_name: str, names: Sequence[str]) -> bool:
+    """Whether an earlier night's failure is one of these. Older releases gave shorter names."""
+    return any(is_among(lasting_symptom(name), [lasting_symptom(old_name)]) for name in names)
 
 
 def _some(names: Sequence[str]) -> str:

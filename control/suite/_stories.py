@@ -1,30 +1,25 @@
-"""`labrys suite --shrink`: a run of each bug is made small, so that the summary can tell it."""
+"""Finds the cause of each bug of a suite, and shrinks it, so that the summary can explain it."""
 
 import os
-import re
-import signal
-import subprocess
-import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.forking import end_with_parent
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.causes import stored_causes
-from labrys.control.report.labels import one_line
-from labrys.control.store.run_directory import REPORT
+from labrys.control.run._experiments.needed_faults import prove_cause
+from labrys.control.store.run_directory import REPORT, RunDirectory
 from labrys.control.suite._bugs import Bug, bugs_of
-from labrys.control.suite.night import POLL_S
+from labrys.control.suite._command import run_labrys
 from labrys.control.suite.record import _replay_command
 from labrys.control.suite.summary import Summary, _Shrunk
 
+_CAUSES_MAX: Final = 3
 _NO_TIME: Final = "no time was left"
 
 
@@ -37,6 +32,24 @@ class _Answer(msgspec.Struct, frozen=True):
 
 Shrink = Callable[[Path, str, float], _Answer | str]
 """Shrinks a run with a failure for so many seconds; returns the result, or why there is none."""
+
+
+def with_causes(summary: Summary, folder: Path, interruption: Interruption) -> Summary:
+    """Return the summary with the causes that experiments find for its first bugs."""
+    runs = list(summary.runs)
+    for bug in [bug for bug in bugs_of(summary) if _can_be_shrunk(bug)][:_CAUSES_MAX]:
+        place = summary.runs.index(bug.shown)
+        run = runs[place]
+        directory = RunDirectory(folder.resolve() / str(run.path))
+        if (new := prove_cause(directory, bug.name, interruption.asked)) is not None:
+            old = run.causes[bug.name]
+            runs[place] = msgspec.structs.replace(
+                run,
+                causes={**run.causes, bug.name: new},
+                why=run.why.replace(old, new),
+                told=run.told.replace(old, new),
+            )
+    return msgspec.structs.replace(summary, runs=runs)
 
 
 def with_stories(
@@ -87,36 +100,10 @@ def shrinker(runs_dir: Path, jobs: int, interruption: Interruption) -> Shrink:
     def shrink(run: Path, failure: str, seconds: float) -> _Answer | str:
         if interruption.count:
             return "interrupted"
-        words = [sys.executable, "-P", "-m", "labrys", "shrink", str(run), "--json"]
-        words += [f"--failure={failure}", f"--time={seconds}", f"--jobs={jobs}"]
-        try:
-            out, err = _output([*words, f"--runs-dir={runs_dir}"], interruption)
-        except OSError as error:
-            return f"cannot start labrys shrink: {error.strerror}"
+        words = [str(run), f"--failure={failure}", f"--time={seconds}", f"--jobs={jobs}"]
+        printed = run_labrys("shrink", [*words, f"--runs-dir={runs_dir}"], interruption)
         with suppress(msgspec.DecodeError):
-            return msgspec.json.decode(out, type=_Answer)
-        said = re.findall(r"^labrys: (?!shrink )(.*)", err, re.MULTILINE)
-        return one_line(said[-1]) if said else "it ended without a result"
+            return msgspec.json.decode(printed.json, type=_Answer)
+        return printed.complaint
 
     return shrink
-
-
-def _output(words: list[str], interruption: Interruption) -> tuple[str, str]:
-    """Run a command to its end, and pass on requests to stop."""
-    with subprocess.Popen(
-        words,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        text=True,
-        errors="replace",
-        start_new_session=True,
-        preexec_fn=partial(end_with_parent, signal.SIGTERM),
-    ) as process:
-        passed_on = 0
-        while True:
-            with suppress(subprocess.TimeoutExpired):
-                return process.communicate(timeout=POLL_S)
-            if interruption.count > passed_on:
-                passed_on = interruption.count
-                process.send_signal(signal.SIGINT)

@@ -27,6 +27,7 @@ class Past(msgspec.Struct, frozen=True):
     path: str | None = None
     interrupted: bool = False
     expect: Verdict | None = None
+    is_accepted: bool = False
 
 
 class _Stored(msgspec.Struct, frozen=True):
@@ -51,7 +52,8 @@ _stored = msgspec.json.Decoder(_Stored)
 def with_changes(summary: Summary, folder: Path) -> Summary:
     """Return the summary of the suite in `folder` with what changed since earlier ones."""
     now = [
-        Past(run.cell, run.verdict, run.path, run.interrupted, run.expected) for run in summary.runs
+        Past(run.cell, run._counts_as, run.path, run.interrupted, run.expected)
+        for run in summary.runs
     ]
     earlier = dict(islice(_earlier(summary, folder), EARLIER_MAX))
     runs = ((home.name, [_placed(run, home) for run in old.runs]) for home, old in earlier.items())
@@ -95,10 +97,14 @@ def _by_test(runs: Sequence[Past]) -> dict[str, tuple[Verdict, Past]]:
             cells.setdefault(run.cell, []).append(run)
     found = {}
     for cell, ended in cells.items():
-        verdict = outcome(ended[0].expect, [run.verdict for run in ended])
+        verdict = outcome(ended[0].expect, [_counts_as(run) for run in ended])
         shown = next((run for run in ended if run.verdict is verdict), ended[0])
         found[cell] = verdict, shown
     return found
+
+
+def _counts_as(run: Past) -> Verdict:
+    return Verdict.VALID if run.is_accepted else run.verdict
 
 
 def _compare(before: str | None, now: str | None) -> str | None:

@@ -57,11 +57,12 @@ class Teller:
         if self._as_json:
             self._print(msgspec.json.encode(result).decode())
             return
+        word = "known" if result.is_accepted else result.verdict.shown
         facts = f"seed {result.seed}  {result.seconds:.1f} s"
-        self.say(f"{result.verdict.shown:<8} {result.id}  {facts}  {result.why}".rstrip())
+        self.say(f"{word:<8} {result.id}  {facts}  {result.why}".rstrip())
         for note in result.notes:
             self.say(f"  {note}")
-        if result.verdict is Verdict.VALID:
+        if result.verdict is Verdict.VALID or result.is_accepted:
             return
         self.say(f"  re-run     {result.rerun}")
         if result.report:
@@ -79,6 +80,8 @@ class Teller:
         if (more := len(summary.changes) - CHANGES_TOLD_MAX) > 0:
             self.say(f"changed    {more} more, see {INDEX}")
         self._bugs(summary)
+        for line in summary._absent_bugs:
+            self.say(line)
         if names := [each.id for each in summary.skipped[:_SKIPPED_TOLD_MAX]]:
             more = len(summary.skipped) - len(names)
             self.say(f"skipped    {', '.join(names)}{f' and {more} more' if more else ''}")

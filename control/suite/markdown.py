@@ -81,6 +81,8 @@ def _head(summary: Summary) -> Iterator[str]:
         yield "The suite is still running, or was killed."
     if summary.stopped:
         yield f"Some runs were not started: {_plain(summary.stopped)}."
+    for line in summary._absent_bugs:
+        yield f"Note: {_plain(line)}."
     for failure in summary.failures:
         yield f"The suite itself failed: {_plain(failure)}."
 

@@ -348,7 +348,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     for name, _ in inspect.getmembers(ProcessSystem, inspect.ismethod):
         if not (inspect.ismethod(getattr(system, name)) or _is_static(system, name)):
             raise wrong(name, f"{name} must be a class method; write @classmethod above it")
-    if system.port is None:  # type: ignore[comparison-overlap]
+    if system.port is None:
         system.port = _NO_PORT
     is_lifetime = system.keeps_data_s is None or system.keeps_data_s > 0
     if not is_lifetime and own_names.is_used(system, "keeps_data_s"):

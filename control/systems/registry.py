@@ -75,7 +75,8 @@ def find_system(name: str) -> type[ProcessSystem]:
     if is_file(name):
         path, inside = split(name)
         own: type = own_file.load(path).system(inside)
-        return stacked(with_hosting(own, name), _built_in)
+        hosted: type = with_hosting(own, name)
+        return stacked(hosted, _built_in)
     if name in stand_ins:
         return stand_ins[name]
     if "/" in name:

@@ -59,7 +59,12 @@ def groups_of(failed: Iterable[Hunted], set_aside: Sequence[str]) -> list[Group]
         for name in hunted.failures:
             by_name.setdefault(name, []).append(hunted)
     groups = [
-        Group(name, frozenset(each.seed for each in seeds), is_among(name, set_aside), seeds[0])
+        Group(
+            name,
+            frozenset(each.seed for each in seeds),
+            is_among(name, set_aside) or all(name in each._accepted_as for each in seeds),
+            next((each for each in seeds if name not in each._accepted_as), seeds[0]),
+        )
         for name, seeds in by_name.items()
     ]
     return sorted(groups, key=lambda group: (group.is_set_aside, -len(group.seeds), group.name))
@@ -78,8 +83,9 @@ def group_lines(
             yield from by_name[first].lines(just_said)
             if others:
                 yield f"    always with {', '.join(others)}"
+    matched = {group.smallest._accepted_as.get(group.name) for group in groups}
     for name in set_aside:
-        if not any(is_among(group.name, [name]) for group in groups):
+        if name not in matched and not any(is_among(group.name, [name]) for group in groups):
             yield f"set aside, but in no seed: {name}"
     if new := [group.name for group in groups if not group.is_set_aside]:
         flags = [word for name in (*set_aside, *new) for word in ("--set-aside", name)]

@@ -37,8 +37,9 @@ def assert_can_match(names: Iterable[str], specs: Iterable[Spec]) -> None:
         checker, *parts = name.split(":")
         check_choice("checker", checker, sorted(checkers), where=where)
         if parts and checker in _KINDS:
-            check_choice("kind", ":".join(parts), _KINDS[checker], where=where)
-        is_line = bool(parts) and checker in ("logs", ERROR)
+            kind = parts[0] if parts[0] == kinds.NO_ORDER else ":".join(parts)
+            check_choice("kind", kind, _KINDS[checker], where=where)
+        is_line = bool(parts) and checker in ("logs", ERROR) and not parts[0].startswith("assert-")
         if (
             "" in parts
             or len(name.split()) > 1

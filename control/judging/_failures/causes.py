@@ -73,7 +73,7 @@ def symptom_of(name: str) -> str:
 
 
 def lasting_symptom(name: str) -> str:
-    """Return the symptom without the line of a crash, which every edit above it moves."""
+    """Return the symptom without the line number that earlier releases put into some names."""
     return re.sub(r"(:\d+)+$", "", symptom_of(name))
 
 
@@ -129,8 +129,12 @@ def by_cause(runs: Sequence[Failed], *, has_one_bug: bool) -> list[Cause]:
     return causes
 
 
+def _explainers(cause: Cause) -> tuple[str, ...]:
+    return _EXPLAINED_BY.get(cause.symptom.partition(":")[0], ())
+
+
 def _most_telling_first(cause: Cause) -> tuple[bool, bool, int]:
-    return cause.symptom in _EXPLAINED_BY, cause.symptom not in _UNSEEN, -len(cause.names)
+    return bool(_explainers(cause)), cause.symptom not in _UNSEEN, -len(cause.names)
 
 
 def _comes_with(new: Cause, known: Cause) -> bool:
@@ -149,7 +153,7 @@ def _comes_with(new: Cause, known: Cause) -> bool:
 
 def _explanations(new: Cause, causes: Sequence[Cause], runs: Sequence[Failed]) -> dict[int, Cause]:
     """Return the likeliest explanation in each run with a symptom; none unless each has one."""
-    possible = [c for c in causes if c.symptom.startswith(_EXPLAINED_BY.get(new.symptom, ()))]
+    possible = [c for c in causes if c.symptom.startswith(_explainers(new))]
     seen_under = {cause: {_fault_kinds(runs[p]) for p in cause.names} for cause in possible}
 
     def fitting(place: int) -> Iterator[Cause]:

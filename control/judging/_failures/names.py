@@ -1,12 +1,16 @@
-"""Names the failures of a run. Hunts, suites, shrinking and bisection all use these names."""
+"""Names the failures of a run. Hunts, suites, shrinking and bisection all use these names.
+
+Users store the names, so they contain no values and no line numbers.
+"""
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any, Final
 
 import msgspec
 
 from labrys.checkers import kinds
+from labrys.checkers.run.errors import FAILED_ASSERT
 from labrys.checkers.verdict import Finding, Verdict
 from labrys.control.report.labels import one_line
 
@@ -29,6 +33,11 @@ _WORD: Final = re.compile(r"\w+")
 _BY_CHANCE: Final = re.compile(r"\d|^[a-f]{6,}$")
 """Marks a word that differs from run to run: a number, an address, a node, a key."""
 _WORDS_MAX: Final = 12
+_ASSERTION_WORDS_MAX: Final = 20
+_OPERATORS: Final = {"==": "eq", "!=": "ne", "<=": "le", ">=": "ge", "<": "lt", ">": "gt"}
+_WORD_OR_OPERATOR: Final = re.compile("|".join([r"\w+", *_OPERATORS]))
+_LINE_NUMBER: Final = re.compile(r"(:\d+)+$")
+_GENERATED: Final = re.compile(r"(func)?\d+|h[0-9a-f]{16}|closure")
 _RUST_PANIC: Final = re.compile(r"\bpanicked at (\S+):\d+: \.\.\. panic: ([^{]*)")
 """Its place and its message, without the thread before them and the values in braces."""
 
@@ -54,6 +63,34 @@ class Failure(msgspec.Struct, frozen=True):
         """Whether a run that fails in the other way fails in this one."""
         is_same_kind = (self.checker, self.kind) == (other.checker, other.kind)
         return is_same_kind and self.cause in (other.cause, *_VAGUE)
+
+
+class Named(msgspec.Struct, frozen=True):
+    """A failure of a run, in the form in which it is passed between processes."""
+
+    name: str
+    former_name: str
+    """The name that earlier releases printed for it. It may be the same."""
+    kind: str
+    """The kind of its finding, or the name of a checker that gives none."""
+    sentence: str
+
+    def is_among(self, names: Collection[str]) -> bool:
+        """Whether one of the names is one of its own, or a prefix of it."""
+        return is_among(self.name, names) or is_among(self.former_name, names)
+
+
+def named_failures(results: Mapping[str, Any]) -> list[Named]:
+    """Return the failures of a run, in the order of `failures_of`."""
+    return [
+        Named(
+            failure.name,
+            _failure(failure.checker, finding, is_former=True).name,
+            finding.kind or failure.checker,
+            one_line(finding.message.partition("\n")[0]),
+        )
+        for failure, finding in failures_of(results).items()
+    ]
 
 
 def failures_of(results: Mapping[str, Any]) -> dict[Failure, Finding]:
@@ -87,10 +124,7 @@ def findings_of(results: Mapping[str, Any]) -> Iterator[tuple[Failure, Finding]]
 
 def sentences_of(results: Mapping[str, Any]) -> dict[str, str]:
     """Return the headline of each failure of a run, by the name of the failure."""
-    return {
-        failure.name: one_line(finding.message.partition("\n")[0])
-        for failure, finding in failures_of(results).items()
-    }
+    return {each.name: each.sentence for each in named_failures(results)}
 
 
 def named_reason(verdict: Verdict, why: str) -> dict[str, str]:
@@ -118,13 +152,18 @@ def in_plain_words(line: str) -> str:
     return "-".join([word for word in words if not _BY_CHANCE.search(word)][:_WORDS_MAX])
 
 
-def _failure(checker: str, finding: Finding) -> Failure:
+def _failure(checker: str, finding: Finding, *, is_former: bool = False) -> Failure:
+    """Return the failure of a finding; with `is_former`, as earlier releases named it."""
     data = finding.data
     anomaly = str(data.get("anomaly", ""))
     if anomaly == kinds.VIOLATION:
         return Failure(checker, str(data["promise"]))
+    if anomaly == FAILED_ASSERT and "text" in data and not is_former:
+        return Failure(checker, anomaly, _assertion_words(data["text"]))
     if anomaly:
         return Failure(checker, anomaly, str(data.get("property", "")))
+    if "mismatch" in data and not is_former:
+        return Failure(checker, "", f"{finding.kind}:{data['mismatch']}")
     if finding.kind not in (kinds.CRASH, kinds.ASSERTION):
         return Failure(checker, "", finding.kind)
     line = data.get("last_words") or data.get("text", "")
@@ -132,4 +171,22 @@ def _failure(checker: str, finding: Finding) -> Failure:
     if panic := _RUST_PANIC.search(line):
         line, place = panic[2], place or panic[1]
     words, place = in_plain_words(line) or finding.kind, _FOLDERS.sub("", place)
-    return Failure(checker, "", f"{words}:{place}" if place else words)
+    parts = [words, place]
+    if not is_former:
+        source = str(data.get("source", ""))
+        if source.startswith("assert "):
+            words = _assertion_words(source)
+        parts = [words, _LINE_NUMBER.sub("", place), _function_name(data.get("function", ""))]
+    return Failure(checker, "", ":".join(filter(None, parts)))
+
+
+def _assertion_words(text: str) -> str:
+    """Return the source or the message of an assertion as one word."""
+    found = _WORD_OR_OPERATOR.findall(text.lower())
+    return "-".join(_OPERATORS.get(word, word) for word in found[:_ASSERTION_WORDS_MAX])
+
+
+def _function_name(function: str) -> str:
+    """Return the name of a function without its package, and without what a compiler has added."""
+    names = [word for word in _WORD.findall(function) if not _GENERATED.fullmatch(word)]
+    return names[-1] if names else ""

@@ -7,7 +7,7 @@ from labrys.checkers.run.availability import Availability
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.control.judging._rules.facts import Facts, Results
 from labrys.control.nemesis._timing import moves
 from labrys.control.spec.spec import Spec
@@ -20,6 +20,30 @@ def accept_regression(results: Results, facts: Facts) -> Results:
         return results
     played = sum(moves.number_of(op) is not None for op in facts.history.ops)
     return as_regression(results, facts.spec, played)
+
+
+def require_places(results: Results, facts: Facts) -> Results:
+    """Do not let a regression test pass if a fault has missed the place at which it once hit."""
+    spec, coverage = facts.spec, results.get(FaultCoverage.name)
+    if not spec.regression or coverage is None or coverage.verdict is not Verdict.VALID:
+        return results
+    waits = [event for event in facts.evidence.faults if event.at]
+    missed = [event.kind for event in waits if "place" not in event.at and spec.moves is None]
+    if isinstance(spec.moves, list):
+        crashes = [move for move in spec.moves if move.until_file]
+        missed = ["crash"] * (len(crashes) > sum("role" in event.at for event in waits))
+    if not missed:
+        return results
+    unknown = CheckResult(
+        Verdict.UNKNOWN,
+        f"inconclusive: the {missed[0]} never met its place",
+        hint="the program has changed since this test was shrunk; run it with labrys test --env "
+        "sim, which searches around its steps, or hunt and shrink the bug again",
+        data=coverage.data,
+        saw_too_little=True,
+        cause=Cause.FAULT_WITHOUT_EFFECT,
+    )
+    return results | {FaultCoverage.name: unknown}
 
 
 def as_regression(results: Results, spec: Spec, moves_played: int = 0) -> Results:

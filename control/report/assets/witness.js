@@ -10,7 +10,7 @@ function anomalyPicture(anomaly) {
   if (!anomaly.witness.length) return null;
   const exhibits = anomaly.witness.map((one) => exhibit(anomaly, one));
   const from = Math.min(...exhibits.map((one) => one.start)), to = Math.max(...exhibits.map((one) => one.end));
-  const faults = witnessFaults(anomaly, from, to);
+  const faults = witnessFaults(anomaly, from, to, exhibits);
   const items = [...faults, ...exhibits];
   const edges = items.flatMap((item) => [{ item, side: "left", at: item.start, rank: item.rank[0] }, { item, side: "right", at: item.end, rank: item.rank[1] }]);
   edges.sort((a, b) => a.at - b.at || a.rank - b.rank);
@@ -18,16 +18,29 @@ function anomalyPicture(anomaly) {
   const grid = el("div", { class: "witness", role: "group", "aria-label": "the operations of the finding, in time order" });
   const isFilled = (list, i) => list.some((item) => item.left <= i && i < item.right);
   const isBare = (i) => faults.some((fault) => fault.left === i && !exhibits.some((one) => one.left < fault.right && fault.left < one.right));
-  const widths = edges.slice(1).map((_, i) => (isFilled(exhibits, i) || isBare(i) ? "minmax(0, 1fr)" : "22px"));
+  // Labels wrap instead of being cut off, and an item with a single column needs more room.
+  const isWide = (i) => isFilled(exhibits, i) || isBare(i);
+  const isWhole = (i) => exhibits.some((one) => one.left === i && one.right === i + 1);
+  const widths = edges.slice(1).map((_, i) => (isWhole(i) ? "minmax(0, 3fr)" : isWide(i) ? "minmax(0, 1fr)" : "22px"));
   grid.style.gridTemplateColumns = ["max-content", ...widths].join(" ");
   const put = (node, row, columns) => { node.style.gridArea = `${row} / ${columns[0]} / auto / ${columns[1]}`; grid.append(node); };
-  const rows = [...packed(faults), ...packed(exhibits)];
+  const rows = [...faults.flatMap((fault) => packed([fault])), ...packed(exhibits)];
   rows.forEach((row, i) => {
     put(el("div", { class: "lane" }), i + 1, [1, -1]);
     if (rows[i - 1]?.lane !== row.lane) put(el("b", { class: "lane-name mono" }, row.lane), i + 1, [1, 2]);
-    for (const item of row.items) put(item.node, i + 1, [item.left + 2, item.right + 2]);
+    for (const item of row.items) {
+      put(item.node, i + 1, [item.left + 2, item.right + 2]);
+      if (!item.label) continue;
+      // A short fault has no room for its label, which therefore extends to the side with more space.
+      const isLate = item.left + item.right > edges.length;
+      item.label.classList.toggle("late", isLate);
+      put(item.label, i + 1, isLate ? [2, item.right + 2] : [item.left + 2, -1]);
+    }
   });
-  put(el("p", { class: "soft note" }, `time →, not to scale${anomaly.key === null ? "" : ` · key ${anomaly.key}`}`), rows.length + 1, [2, -1]);
+  const omitted = [[anomaly.witness_omits, "earlier operation", " on this key"], [faultsBetween(from, to).length - faults.length, "fault", " in this time"]]
+    .filter(([count]) => count > 0).map(([count, noun, where]) => `${count} ${noun}${count === 1 ? "" : "s"}${where}`);
+  const note = ["time →, not to scale", anomaly.key === null ? null : `key ${anomaly.key}`, omitted.length ? `not shown: ${omitted.join(" and ")}` : null];
+  put(el("p", { class: "soft note" }, note.filter(Boolean).join(" · ")), rows.length + 1, [2, -1]);
   return el("div", { class: "picture" }, grid);
 }
 
@@ -60,9 +73,10 @@ function exhibit(anomaly, { op: row, fact: place, is_wrong: isWrong }) {
   const when = isOpen ? `from ${seconds(ops.call[row])}, outcome unknown` : spanText(ops.call[row], ops.ret[row]);
   return {
     lane: opNode(row) ?? `process ${ops.process[row]}`,
+    timedOut: isOpen ? [ops.call[row], ops.ret[row] ?? ops.call[row]] : null,
     start: ops.call[row], end: isOpen ? Math.max(ops.call[row], anomaly.end) : ops.ret[row],
     rank: [ops.index[row], isOpen ? Number.MAX_SAFE_INTEGER : ops.ret_index[row]],
-    node: button(look, shortened(ops.label[row], 36), `op ${ops.index[row]}, ${when}`, () => { goTo(row); toTimeline(); }),
+    node: button(look, shortened(ops.label[row], 80), `op ${ops.index[row]}, ${when}`, () => { goTo(row); toTimeline(); }),
   };
 }
 
@@ -75,16 +89,22 @@ function spanText(start, end) {
   return seconds(start) === seconds(end) ? seconds(start) : `${seconds(start).slice(0, -2)}–${seconds(end)}`;
 }
 
-/** The faults between two moments, those nearest to the anomaly; without any, the last one before. */
-function witnessFaults(anomaly, from, to) {
+function faultsBetween(from, to) {
+  return app.data.faults.filter((fault) => fault.applied !== null && fault.applied <= to && faultSpan(fault)[1] >= from);
+}
+
+/** The faults between two moments, those nearest to the anomaly or to a timed-out call; without any, the last one before. */
+function witnessFaults(anomaly, from, to, exhibits) {
   const applied = app.data.faults.filter((fault) => fault.applied !== null && fault.applied <= to);
-  const distance = (fault) => Math.max(0, fault.applied - anomaly.moment, anomaly.moment - faultSpan(fault)[1]);
-  const during = applied.filter((fault) => faultSpan(fault)[1] >= from);
+  const spans = [[anomaly.moment, anomaly.moment], ...exhibits.map((one) => one.timedOut).filter(Boolean)];
+  const distance = (fault) => Math.min(...spans.map(([start, end]) => Math.max(0, fault.applied - end, start - faultSpan(fault)[1])));
+  const during = faultsBetween(from, to);
   const chosen = (during.length ? during : applied).toSorted((a, b) => distance(a) - distance(b)).slice(0, during.length ? WITNESS_FAULTS_MAX : 1);
-  return chosen.map((fault) => {
+  return chosen.toSorted((a, b) => a.applied - b.applied).map((fault) => {
     const [start, end] = faultSpan(fault);
     const words = `${spanText(start, end)}  ${faultWords(fault)}`;
-    const node = el("div", { class: `fault mono f-${faultShade(fault.kind)}`, title: words }, words);
-    return { lane: fault.kind, start, end, rank: [-1, Number.MAX_SAFE_INTEGER], node };
+    const node = el("div", { class: `fault-bar f-${faultShade(fault.kind)}` });
+    const label = el("div", { class: "fault mono" }, words);
+    return { lane: fault.kind, start, end, rank: [-1, Number.MAX_SAFE_INTEGER], node, label };
   });
 }

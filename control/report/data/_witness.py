@@ -1,16 +1,19 @@
 """The few operations and log lines that the picture of a finding shows, and which are wrong."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from labrys.checkers import kinds
+from labrys.checkers.run.assertions import is_failed_assert
 from labrys.checkers.verdict import Finding
 from labrys.control.report.anomaly import Exhibit, Fact, Way
 from labrys.control.report.data.linearizations import integers
-from labrys.control.report.data.operations import Timeline
+from labrys.control.report.data.operations import Operation, Timeline
+from labrys.control.report.schema import INFO, OPEN
 
 EXHIBITS_MAX: Final = 7
 """So many fit side by side."""
+_OPEN_CALLS_MAX: Final = 3
 
 
 def of_order(finding: Finding, ways: Sequence[Way], timeline: Timeline) -> list[Exhibit]:
@@ -50,6 +53,37 @@ def of_facts(finding: Finding, facts: Sequence[Fact], timeline: Timeline) -> lis
     wrong = next((place for place in places if is_named(facts[place])), places[-1])
     shown = [*dict.fromkeys([wrong, places[0], *reversed(places)])][:EXHIBITS_MAX]
     return [Exhibit(facts[p].op, fact=p, is_wrong=p == wrong) for p in sorted(shown)]
+
+
+def with_open_calls(
+    exhibits: list[Exhibit],
+    finding: Finding,
+    drawn: Sequence[Operation],
+    rows_by_key: Mapping[str | None, Sequence[int]],
+) -> tuple[list[Exhibit], int]:
+    """Add the timed-out calls of marked methods on the finding's key, which may have changed it.
+
+    Also returns how many earlier operations on that key are still left out.
+    """
+    shown = [each.op for each in exhibits if each.op is not None]
+    if not shown or finding.key is None:
+        return exhibits, 0
+    end_us = max(drawn[row].ret_us or drawn[row].call_us for row in shown)
+    earlier = [row for row in rows_by_key.get(finding.key, ()) if drawn[row].call_us <= end_us]
+    timed_out = [row for row in earlier if _is_open_call(drawn[row]) and row not in shown]
+    # Those that have arguments are more likely to be writes.
+    timed_out.sort(key=lambda row: (bool(drawn[row].invoke.value), row))
+    added = [Exhibit(op=row) for row in timed_out[-_OPEN_CALLS_MAX:]]
+    others = [each for each in exhibits if not each.is_wrong]
+    dropped = others[: max(0, len(exhibits) + len(added) - EXHIBITS_MAX)]
+    exhibits = [*(each for each in exhibits if each not in dropped), *added]
+    return exhibits, len({*earlier} - {each.op for each in exhibits})
+
+
+def _is_open_call(operation: Operation) -> bool:
+    end = operation.completion
+    is_unknown = operation.outcome in (INFO, OPEN) and not (end and is_failed_assert(end))
+    return operation.is_call and is_unknown
 
 
 def _wrong_answer(finding: Finding, timeline: Timeline) -> list[int]:

@@ -130,7 +130,12 @@ def _order(
 
 
 def _weakness(finding: Finding) -> int:
-    """Return how little a finding says against the system: what is lost weighs most."""
+    """Return how little a finding says against the system: what is lost weighs most.
+
+    A finding whose cause was proved comes before all others.
+    """
+    if "needs" in finding.data:
+        return -1
     return next((rank for rank, alike in enumerate(_STRONGEST) if finding.kind in alike), 2)
 
 
@@ -178,6 +183,7 @@ def _anomaly(
         witness = _witness.of_order(finding, found, timeline)
     else:
         witness = [] if of_txns else _witness.of_facts(finding, told, timeline)
+    witness, omitted = _witness.with_open_calls(witness, finding, drawn, rows_of)
     kind = str(data.get("anomaly") or (f"not {checker}" if found else checker))
     return Anomaly(
         checker=checker,
@@ -201,6 +207,7 @@ def _anomaly(
         ops=ops[-WINDOW_OPS_MAX:],
         ops_cut=max(0, len(ops) - WINDOW_OPS_MAX),
         witness=witness,
+        witness_omits=omitted,
     )
 
 

@@ -44,7 +44,7 @@ def existing(
         suspects = _differing(workload, suspects, unrecorded) if suspects else []
     for name in sorted({one.f for one in suspects}):
         if _requests(workload.counted_creations(options, name), unrecorded) != 1:
-            key = next(one.key for one in suspects if one.f == name)
+            key = next(str(one.key) for one in suspects if one.f == name)
             suspects = [one for one in suspects if one.f != name]
             say(
                 f"{key_name(key)} exists although {name}() was interrupted; it is not checked, "

@@ -34,10 +34,12 @@ def words_of(error: BaseException, frame: FrameType, line: int) -> str:
         return message or linecache.getline(frame.f_code.co_filename, line).strip() or "no message"
     first, newline, rest = (message or f"assert {ast.unparse(node.test)}").partition("\n")
     values = dict(_values(node, frame))
-    if not values or (message and any(text in first for text in values.values())):
-        return f"{first}{newline}{rest}"
-    facts = " and ".join(f"{source} is {value}" for source, value in values.items())
-    return f"{first}, where {facts}{newline}{rest}"
+    if values and not (message and any(text in first for text in values.values())):
+        first += ", where " + " and ".join(f"{source} is {it}" for source, it in values.items())
+    if message and not isinstance(node.msg, ast.Constant):
+        # The message varies with the values, so the failure is named after this line.
+        first += f"\nassert {ast.unparse(node.test)}"
+    return f"{first}{newline}{rest}"
 
 
 def message_of(error: BaseException) -> str:

@@ -7,8 +7,8 @@ from tests.control.hunt import sick_store
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.commands.cli import main
-from labrys.control.hunt._search.suspects import suspect_checks
 from labrys.control.interruption import Interruption
+from labrys.control.judging._failures.suspects import suspect_checks
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.sim.kernel._programs import log_budget

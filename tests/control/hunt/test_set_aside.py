@@ -37,24 +37,25 @@ def crash(*lines: str, code: int = 1) -> list[str]:
     return names("logs", LogPatterns().check(History(()), Evidence(logs=logs)))
 
 
-def traceback(line: int, error: str) -> list[str]:
+def traceback(line: int, error: str, source: str = "do()") -> list[str]:
     frame = f'  File "/tmp/abc{line}x/n1/node.py", line {line}, in apply'
-    return ["Traceback (most recent call last):", frame, "    do()", error]
+    return ["Traceback (most recent call last):", frame, f"    {source}", error]
 
 
 def test_a_crash_is_named_by_its_words_and_its_place() -> None:
     one = crash(*traceback(12, "ValueError: no entry 17 from n2 at 10.0.0.2:80 in /tmp/qx/log"))
-    other = crash(*traceback(12, "ValueError: no entry 9 from n3 at 10.0.0.3:81 in /tmp/zy/log"))
-    assert one == other == ["logs:valueerror-no-entry-from-at-in-log:node.py:12"]
-    assert crash(*traceback(12, "AssertionError")) != crash(*traceback(13, "AssertionError"))
+    other = crash(*traceback(13, "ValueError: no entry 9 from n3 at 10.0.0.3:81 in /tmp/zy/log"))
+    assert one == other == ["logs:valueerror-no-entry-from-at-in-log:node.py:apply"]
+    failed = crash(*traceback(12, "AssertionError", "assert term >= 1"))
+    assert failed == ["logs:assert-term-ge-1:node.py:apply"]
     assert crash("2026/01/02 bad record 0xc0ffee", code=3) == ["logs:bad-record"]
-    assert_can_match(one, [resolve(SMALL)])
+    assert_can_match([*one, *failed], [resolve(SMALL)])
 
 
 def test_a_panic_of_rust_is_named_by_its_message_in_any_thread() -> None:
     one = crash("thread 'main' panicked at src/raft.rs:48:17:", "not a leader: Vote { n: 1 }")
     other = crash("thread 'io' (104) panicked at src/raft.rs:48:17:", "not a leader: Vote { ok }")
-    assert one == other == ["logs:not-a-leader-vote:raft.rs:48"]
+    assert one == other == ["logs:not-a-leader-vote:raft.rs"]
 
 
 def test_many_crashes_of_one_kind_do_not_hide_another() -> None:

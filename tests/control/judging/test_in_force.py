@@ -63,7 +63,8 @@ CUT = {"grudge": {"n1": ["n2"], "n2": ["n1"]}}
         (fault(5, 20, bit=False), "Active faults: kill n1,n2 (no effect seen)."),
         (
             fault(5, 40, kind="clock") + fault(13, 14) + fault(15, 16, kind="power"),
-            "Possible cause: power failure on n1,n2 at 15.000 s. Active faults: clock n1,n2.",
+            "The most harmful fault in that time: power failure on n1,n2 at 15.000 s. "
+            "Active faults: clock n1,n2.",
         ),
         (fault(5, 40, kind="clock") + fault(35, 36, kind="power"), "Active faults: clock n1,n2."),
         (fault(5, 20) + fault(22, 23, kind="clock") + fault(25, 26), "Active faults: kill n1,n2."),
@@ -119,4 +120,6 @@ def test_a_crash_names_the_last_fault_that_stopped_its_node() -> None:
 def test_a_node_that_did_not_recover_names_the_fault_after_which_it_never_served() -> None:
     finding = Finding("No recovery.", data={"nodes": ["n1"]}, kind=kinds.NOT_RECOVERED)
     events = fault(2, 3) + fault(12, 13, kind="clock") + fault(14, 15) + fault(16, 17)
-    assert first_line(finding, events) == "No recovery. Possible cause: kill n1,n2 at 14.000 s."
+    assert first_line(finding, events) == (
+        "No recovery. The fault after which it stopped serving: kill n1,n2 at 14.000 s."
+    )

@@ -89,9 +89,10 @@ def test_a_section_begins_with_the_cause_and_has_one_command() -> None:
         result("good", system="mydb"),
     )
     lines = [line for line in markdown(made).splitlines() if line]
-    assert lines[2:8] == [
+    assert lines[2:9] == [
         f"### 🔴 INVALID mydb: about {STALE} in simulated",
         "- In 3 of 4 runs: counter, real, simulated",
+        f"- Named {STALE}",
         f"- Also seen as {LOW}",
         "```sh",
         "labrys replay runs/simulated/1",

@@ -106,7 +106,7 @@ def test_long_names_stay_folders_and_stay_apart(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "told"),
     [
-        ("matrx: {}", "1: matrx: unknown key 'matrx'; did you mean 'matrix'? known: exclude, inc"),
+        ("matrx: {}", "1: matrx: unknown key 'matrx'; did you mean 'matrix'? known: exclude, hun"),
         (
             "name: x\nmatrix:\n  fualts: [kill]",
             "3: matrix.fualts: unknown key 'fualts'; did you mean 'faults'? known: attach, ",

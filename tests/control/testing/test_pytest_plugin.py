@@ -511,3 +511,21 @@ def test_a_model_in_the_mark_of_a_marked_client_is_refused_with_its_line(session
         "6: * Workload.of(CLIENT,",
     ):
         outcome.stdout.fnmatch_lines([f"labrys: error: test_*.py:{line}*"])
+
+
+def test_a_known_bug_is_an_expected_failure_and_a_spec_file_can_be_run(
+    session: Session, pytester: pytest.Pytester
+) -> None:
+    known = [f"linearizable:{kind}" for kind in ("stale", "missing", "reads-disagree")]
+    pytester.makefile(".yaml", labrys=f"known_bugs: {[*known, 'logs:gone']}")
+    pytester.makefile(".yaml", stale="{rate: 300, workload_options: {consistency: stale}}")
+    small = "env='sim', nodes=3, time_limit=2, seed=1"
+    result = session(f"""
+        import pytest
+        @pytest.mark.labrys(spec="stale.yaml", {small})
+        def test_known(): pass
+        @pytest.mark.labrys(bug="early-ack", {small})
+        def test_new(): pass
+    """)
+    result.assert_outcomes(xfailed=1, failed=1)
+    result.stdout.fnmatch_lines(["*the known bug logs:gone did not appear*"])

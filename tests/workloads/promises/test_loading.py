@@ -185,7 +185,7 @@ def test_method_of_the_model_that_lost_its_mark_is_refused(tmp_path):
             "assert self.balance(key) > 0, 'overdrawn'",
             ": overdrawn, where self.balance(key) is -20",
         ),
-        ("left = -20; assert left > 0, f'only {left}'", ": only -20"),
+        ("left = -20; assert left > 0, f'only {left}'", ": only -20\nassert left > 0"),
     ],
 )
 def test_failed_assertion_shows_its_values(tmp_path, check, words):

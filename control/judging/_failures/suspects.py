@@ -1,4 +1,4 @@
-"""Which unknown runs of a hunt point at the database.
+"""Which unknown runs of a hunt or a suite point at the database.
 
 Among many seeds some are always inconclusive: too few operations succeeded, a fault had no effect,
 or a search reached its limit. That says nothing about the other seeds. Any other cause may be a
@@ -46,6 +46,18 @@ def suspect_checks(results: Mapping[str, Any]) -> dict[str, CheckResult]:
         if check.cause not in _HARMLESS
         and not (name in of_history and check.cause in _HARMLESS_IN_HISTORY)
     }
+
+
+def is_harmless(results: Mapping[str, Any]) -> bool:
+    """Whether a run is unknown for a reason that says nothing about the system."""
+    is_unknown = results["verdict"] == Verdict.UNKNOWN and not results["interrupted"]
+    return is_unknown and not suspect_checks(results)
+
+
+def is_otherwise_valid(results: Mapping[str, Any]) -> bool:
+    """Whether all checks of a run that have not found a failure are valid."""
+    others = {Verdict(each["verdict"]) for each in results["checkers"].values()} - {Verdict.INVALID}
+    return others <= {Verdict.VALID} and not results["errors"]
 
 
 def is_excused_outage(unknown: Mapping[str, CheckResult]) -> bool:

@@ -1,0 +1,296 @@
+"""Finds out which faults a simulated failure needs, by running it again without some of them.
+
+A run that still fails proves that the removed faults were not needed. A run that passes proves
+less, since any change gives the rest of a simulation other random choices. So faults are blamed
+only if the failure has survived some other change, and has not come back without them in runs with
+several seeds. Otherwise the finding keeps its list of faults.
+"""
+
+import threading
+import time
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import closing, suppress
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+from msgspec.structs import replace
+
+from labrys.checkers.fault import _event_text
+from labrys.checkers.history import MAIN
+from labrys.checkers.verdict import Finding
+from labrys.checkers.wording import ended
+from labrys.control._secrets.masking import masked
+from labrys.control.environments._backends.table import backend_of
+from labrys.control.errors import LabrysError
+from labrys.control.forking import _Pool
+from labrys.control.interruption import Interruption
+from labrys.control.judging._failures.causes import are_alike
+from labrys.control.judging._failures.names import Failure, failures_of, findings_of, sentences_of
+from labrys.control.judging.in_force import applied
+from labrys.control.nemesis._timing import moves
+from labrys.control.nemesis._timing.moves import Move
+from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.node_names import NO_ROLE, role_of
+from labrys.control.report.page import write_report
+from labrys.control.run._experiments.listed import with_listed_steps
+from labrys.control.run.lifecycle import run_test
+from labrys.control.spec.spec import Spec, resolve
+from labrys.control.store.plans import moves_in
+from labrys.control.store.run_directory import RunDirectory
+from labrys.control.temporary import temporary_folder
+
+BUDGET_S: Final = 6.0
+"""No experiment begins after this time, or after `_RUNS_MIN` times the duration of the first."""
+_RUNS_MIN: Final = 4
+_LIMIT_S: Final = 60.0
+"""After this time, an experiment that is still running is given up too."""
+_SEEDS: Final = 2
+"""The number of seeds that must pass before the removed faults count as needed."""
+_SINGLE_FAULTS_MAX: Final = 2
+_NOUNS: Final = {
+    "kill": "a kill",
+    "power": "a power failure",
+    "pause": "a pause",
+    "restart": "a graceful restart",
+    "disk": "a disk fault",
+    "clock": "a clock fault",
+    "reset": "a connection reset",
+    "answers": "a lost or late response",
+    "partition": "a partition",
+    "age": "the passing of time",
+}
+_WITHOUT_TARGET: Final = ("partition", "age")
+
+
+class Needs(msgspec.Struct, frozen=True):
+    """A variant of a run that has fewer faults and fails in the same way."""
+
+    kinds: tuple[str, ...]
+    seed: int
+    fault: int | None = None
+    """The position of the only fault that is left, if that is enough."""
+
+    def applied_to(self, spec: Spec) -> Spec:
+        """Return the variant of a test that lists its faults or its moves."""
+        spec = replace(spec, seed=self.seed)
+        if not isinstance(spec.moves, list):
+            faults = spec.fault_plan if self.fault is None else [spec.fault_plan[self.fault]]
+            return replace(spec, fault_plan=[each for each in faults if each.kind in self.kinds])
+        given = spec.faults if isinstance(spec.faults, dict) else {}
+        left = [_with_only(self.kinds, move) for move in spec.moves]
+        options = {kind: given.get(kind) or {} for kind in moves.kinds_of(left)}
+        return replace(spec, moves=left, faults=options)
+
+
+def needs_of(results: Mapping[str, Any], failure: Failure) -> Needs | None:
+    """Return what experiments have found out about a failure of a run, if anything."""
+    stored = failures_of(results)[failure].data.get("needs")
+    return None if stored is None else msgspec.convert(stored, Needs)
+
+
+def prove_cause(run: RunDirectory, name: str, stop: threading.Event) -> str | None:
+    """Put the cause of a run's failure into its headline, and return that; None without a cause."""
+    results = run.read_results()
+    if results is None or not backend_of(results["environment"]).is_simulated:
+        return None
+    named = [each for each in failures_of(results).items() if each[0].name == name]
+    if not named or not applied(read_ledger(run.ledger)):
+        return None
+    failure, finding = named[0]
+    if "needs" in finding.data:
+        return sentences_of(results)[name]
+    with temporary_folder("cause") as folder, suppress(_OutOfTime, LabrysError):
+        to_the_end = not results.get("ended_at_violation")
+        with closing(_Experiments(run, failure, folder, stop, to_the_end=to_the_end)) as trying:
+            if (needs := trying.find_needs(finding)) is not None:
+                _amend(run, results, failure, needs, trying.sentence(needs))
+                return sentences_of(results)[name]
+    return None
+
+
+class _OutOfTime(Exception):
+    """The budget is used up, or the user has asked to stop."""
+
+
+class _Experiments:
+    """Runs variants of one failed run in a worker process."""
+
+    def __init__(
+        self,
+        run: RunDirectory,
+        failure: Failure,
+        folder: Path,
+        stop: threading.Event,
+        *,
+        to_the_end: bool,
+    ) -> None:
+        self._run = run
+        spec = run.spec()
+        if spec.moves is None:
+            self._spec = with_listed_steps(run)
+            self._kinds = self._spec.fault_kinds
+        else:
+            played = moves_in(run)
+            self._spec = replace(spec, moves=[each.move for each in played])
+            self._kinds = tuple(moves.kinds_of([each.effective for each in played]))
+        self._seed = spec.seed or 0
+        self._stop = stop
+        self._pool = _Pool(partial(_try, failure, folder, to_the_end=to_the_end), 1)
+        self._began_s = time.monotonic()
+        self._budget_s: float | None = None
+        self._moment = ""
+        """When the first fault hit in the last variant that failed, in words."""
+
+    def close(self) -> None:
+        self._pool.close()
+
+    def find_needs(self, finding: Finding) -> Needs | None:
+        """Return the variant with the faults that are needed, or None if that is not clear."""
+        if found := self._failing((), seeds=1):
+            return found
+        found = next(filter(self._fails, self._single_faults(finding)), None)
+        if found is None:
+            kinds = self._kinds
+            for kind in kinds if len(kinds) > 1 else ():
+                others = tuple(each for each in kinds if each != kind)
+                if others and (fewer := self._failing(others, seeds=_SEEDS)):
+                    found, kinds = fewer, others
+            found = found or self._failing(kinds, seeds=_SEEDS, first=1)
+        return found and (self._failing((), seeds=_SEEDS - 1, first=1) or found)
+
+    def sentence(self, needs: Needs) -> str:
+        """Return what the failure needs, in words."""
+        if not needs.kinds:
+            return "This also fails without any fault."
+        plans = needs.applied_to(self._spec).fault_plan
+        told = []
+        for kind in needs.kinds:
+            hit = [
+                n for one in plans if one.kind == kind for n in (one.plan or {}).get("nodes", ())
+            ]
+            roles = {role_of(node) for node in hit}
+            names = roles if roles != {NO_ROLE} else {*hit} if needs.fault is not None else set()
+            target = "" if kind in _WITHOUT_TARGET else " and ".join(sorted(names))
+            noun = _NOUNS.get(kind, f"the fault {kind}")
+            told.append(f"{noun} of {target}" if target else noun)
+        moment = self._moment if needs.fault is not None else ""
+        return f"This needs {', and '.join(told)}{moment}."
+
+    def _single_faults(self, finding: Finding) -> Iterator[Needs]:
+        """Yield variants with one fault that is near the operations of the finding."""
+        faults, history = self._spec.fault_plan, self._run.read_history()
+        main_ns = history.phases.began_ns.get(MAIN, 0)
+        own = [each for each in history.operations if each.call in finding.ops]
+        of_key = history.operations_by_key().get(finding.key, []) if finding.key else []
+        seen_ns = max((ended(each).time for each in own), default=history.ops[-1].time)
+        begun = [n for n, each in enumerate(faults) if main_ns + each.at_s * 1e9 <= seen_ns]
+
+        def has_interrupted(number: int) -> bool:
+            start_ns, end_ns = (
+                main_ns + s * 1e9 for s in (faults[number].at_s, faults[number].until_s)
+            )
+            return any(
+                one.is_info and one.invoke.time <= end_ns and start_ns <= ended(one).time
+                for one in of_key
+            )
+
+        likeliest = sorted(begun, key=lambda n: (has_interrupted(n), n), reverse=True)
+        for number in likeliest[:_SINGLE_FAULTS_MAX]:
+            # The run itself is no experiment, so its only fault gets another seed.
+            yield Needs((faults[number].kind,), self._seed + (len(faults) == 1), number)
+
+    def _failing(self, kinds: Sequence[str], *, seeds: int, first: int = 0) -> Needs | None:
+        variants = (Needs(tuple(kinds), self._seed + n) for n in range(first, first + seeds))
+        return next(filter(self._fails, variants), None)
+
+    def _fails(self, needs: Needs) -> bool:
+        """Run a variant. Raises _OutOfTime."""
+        if self._budget_s is not None and time.monotonic() > self._began_s + self._budget_s:
+            raise _OutOfTime
+        spec = resolve(msgspec.to_builtins(needs.applied_to(self._spec)))
+        deadline = _Deadline(self._stop, self._began_s + _LIMIT_S)
+        moment = next(iter([*self._pool.map([spec], stop=deadline)]), _OutOfTime)
+        if not (moment is None or isinstance(moment, str)):
+            raise _OutOfTime  # or the worker has died, which proves nothing either
+        if self._budget_s is None:
+            self._budget_s = max(BUDGET_S, _RUNS_MIN * (time.monotonic() - self._began_s))
+        self._moment = self._moment if moment is None else moment
+        return moment is not None
+
+
+class _Deadline(threading.Event):
+    """An event that counts as set after a time, or when another one is."""
+
+    def __init__(self, other: threading.Event, until_s: float) -> None:
+        super().__init__()
+        self._other = other
+        self._until_s = until_s
+
+    def is_set(self) -> bool:
+        return self._other.is_set() or time.monotonic() > self._until_s
+
+
+def _try(failure: Failure, folder: Path, spec: Spec, *, to_the_end: bool) -> str | None:
+    """Run a test. If it shows the failure, return when its first fault hit, in words."""
+    outcome = run_test(
+        spec,
+        folder,
+        interruption=Interruption(),
+        say=lambda line: None,
+        keep=lambda verdict: True,
+        draw=False,
+        to_the_end=to_the_end,
+    )
+    if outcome.results["errors"]:
+        raise LabrysError("an experiment has ended with an error")
+    for other, finding in findings_of(outcome.results):
+        is_alike = other.checker == failure.checker and are_alike(other.cause, failure.cause)
+        if failure.is_shown_by(other) or (is_alike and other.kind == failure.kind):
+            return _moment_of_fault(outcome.run, finding.key)
+    return None
+
+
+def _moment_of_fault(run: RunDirectory, key: str | None) -> str:
+    """Return the calls on a key during which the first fault began, and the event that it met."""
+    for fault in applied(read_ledger(run.ledger))[:1]:
+        during = [
+            one
+            for one in run.read_history().operations
+            if one.key == key and one.invoke.time <= fault.start_ns <= ended(one).time
+        ]
+        names = sorted({one.f for one in [each for each in during if each.is_info] or during})
+        is_telling = fault.event is not None and fault.event["event"] != "request"
+        event = f" ({_event_text(fault.event or {}, is_brief=True)})" if is_telling else ""
+        return (f" during {' or '.join(names)}" if names else "") + event
+    return ""
+
+
+def _with_only(kinds: Collection[str], move: Move) -> Move:
+    """Return a move without the faults of other kinds."""
+    away = tuple(kind for kind in move.away if kind in kinds)
+    move = replace(move, away=away, burst=move.burst if away else 0)
+    if move.also not in kinds:
+        move = replace(move, also=None)
+    if move.restart and moves.kind_of(move.restart) not in kinds:
+        move = replace(move, restart=None)
+    if moves.kind_of(move.crash or moves.KILL) not in kinds:
+        move = replace(move, until_file=None, file_of=None, crash=None)
+    return move
+
+
+def _amend(
+    run: RunDirectory, results: dict[str, Any], failure: Failure, needs: Needs, sentence: str
+) -> None:
+    """Replace the list of faults in the headline of a failure, in the results and the report."""
+    finding = failures_of(results)[failure]
+    for stored in results["checkers"][failure.checker].get("findings", ()):
+        if stored["message"] == finding.message:
+            head, newline, rest = finding.message.partition("\n")
+            head = head.removesuffix(finding.data.get("faults", "")).rstrip()
+            stored["message"] = f"{head} {masked(sentence)}{newline}{rest}"
+            stored["data"] = {**finding.data, "needs": msgspec.to_builtins(needs)}
+    run.write_results(results)
+    with suppress(Exception):  # an error in the report never changes a verdict
+        write_report(run.path)

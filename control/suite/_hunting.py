@@ -1,0 +1,195 @@
+"""The key `hunt` of a suite: last night's failures run first, and a hunt gets the spare time."""
+
+import os
+import shlex
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from itertools import count
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+import yaml
+
+from labrys.checkers.text import counted
+from labrys.checkers.verdict import Verdict
+from labrys.control.hunt._strategies.table import LAP
+from labrys.control.hunt.trial import Hunted
+from labrys.control.interruption import Interruption
+from labrys.control.judging._failures.causes import stored_causes
+from labrys.control.judging._failures.names import named_reason
+from labrys.control.spec.spec import Spec, stream
+from labrys.control.store.run_directory import REPORT, RunDirectory, write_atomically
+from labrys.control.suite._command import run_labrys
+from labrys.control.suite.cells import Cell, value_text
+from labrys.control.suite.plan import SEED_BELOW, Run
+from labrys.control.suite.record import _replay_command
+from labrys.control.suite.summary import Result
+from labrys.control.suite.writing import SUMMARY
+from labrys.control.systems.file_names import short_name
+
+HUNT: Final = "hunt"
+"""The name of the hunt among the tests of a suite."""
+_REPEATED_MAX: Final = 3
+"""The number of failed seeds of each test that the next night repeats."""
+_FINDINGS_MAX: Final = 5
+_SEEDS_MIN: Final = 5
+"""A hunt that had time for fewer seeds does not fail just because all were inconclusive."""
+_AGAIN: Final = "-again"
+
+
+class _Group(msgspec.Struct):
+    name: str
+    is_set_aside: bool
+
+
+class _End(msgspec.Struct):
+    """The last line of `labrys hunt --json`."""
+
+    hunt: Verdict
+    done: int
+    suspect: int
+    groups: list[_Group]
+
+
+class PastRun(msgspec.Struct):
+    """What a later night needs of a run in `summary.json`, in order to repeat it."""
+
+    cell: str
+    seed: int
+    verdict: Verdict
+    expect: Verdict | None = None
+    is_accepted: bool = False
+
+
+class _PastNight(msgspec.Struct):
+    seed: int
+    runs: list[PastRun]
+
+
+def last_failures(folder: Path, seed: int) -> list[PastRun]:
+    """Return the runs that found bugs in the last night before the suite with this `seed`."""
+    for file in sorted(folder.parent.glob(f"*Z-*/{SUMMARY}"), reverse=True):
+        with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+            night = msgspec.json.decode(file.read_bytes(), type=_PastNight)
+            if night.runs and night.seed != seed:
+                invalid = (run for run in night.runs if run.verdict is Verdict.INVALID)
+                return [
+                    run for run in invalid if not run.is_accepted and run.expect is not run.verdict
+                ]
+    return []
+
+
+def repeated_runs(cells: Sequence[Cell], failed: Sequence[PastRun]) -> list[Run]:
+    """Return the runs that repeat failures of tests which draw their seeds."""
+    return [
+        Run(msgspec.structs.replace(cell, name=cell.name + _AGAIN), number, seed)
+        for cell in cells
+        if cell.spec.seed is None
+        for number, seed in enumerate(_seeds_of(cell.name, failed), start=1)
+    ]
+
+
+def _seeds_of(test: str, failed: Sequence[PastRun]) -> list[int]:
+    seeds = (run.seed for run in failed if run.cell in (test, test + _AGAIN))
+    return [*dict.fromkeys(seeds)][:_REPEATED_MAX]
+
+
+class Hunting:
+    """Runs `labrys hunt` for a suite, and turns what it prints into results."""
+
+    def __init__(
+        self,
+        fields: Mapping[str, Any],
+        folder: Path,
+        runs_dir: Path,
+        jobs: int,
+        interruption: Interruption,
+    ) -> None:
+        """`folder` is the folder of the suite. Raises MachineError."""
+        self._fields = fields
+        self._folder = folder
+        self._interruption = interruption
+        self._numbers = count(1)
+        file = folder / "hunt.yaml"
+        write_atomically(file, yaml.safe_dump({"name": HUNT, **fields}).encode())
+        self._words = [os.path.relpath(file), "--swarm", f"--runs-dir={runs_dir}"]
+        if fields.get("env", "sim") == "sim":
+            self._words.append(f"--jobs={jobs}")
+
+    def repeat(self, failed: Sequence[PastRun]) -> Iterator[Result]:
+        """Run the seeds again that failed in last night's hunt."""
+        for seed in _seeds_of(HUNT, failed):
+            yield from self._hunt(seed, "--seeds=1")
+
+    def search(self, suite_seed: int, shard: int, seconds: float) -> Iterator[Result]:
+        """Hunt new seeds for this long."""
+        lap = stream(suite_seed, f"{HUNT}/{shard}").randrange(SEED_BELOW)
+        return self._hunt(lap * LAP + 1, f"--time-budget={seconds:.0f}s")
+
+    def _hunt(self, seed: int, limit: str) -> Iterator[Result]:
+        if self._interruption.count:
+            return
+        words = [*self._words, f"--seed={seed}", limit, f"--findings={_FINDINGS_MAX}"]
+        began_s = time.monotonic()
+        printed = run_labrys(HUNT, words, self._interruption)
+        seeds, end = [], None
+        for line in printed.json.splitlines():
+            with suppress(msgspec.DecodeError):
+                seeds.append(msgspec.json.decode(line, type=Hunted))
+            with suppress(msgspec.DecodeError):
+                end = msgspec.json.decode(line, type=_End)
+        whole = Result(
+            cell=HUNT,
+            number=0,
+            env=self._fields.get("env", "sim"),
+            nodes=0,
+            workload=self._fields.get("workload", HUNT),
+            bug=self._fields.get("bug"),
+            faults=HUNT,
+            seed=seed,
+            verdict=Verdict.ERROR if end is None else end.hunt,
+            why=printed.complaint if end is None else counted(end.done, "seed"),
+            seconds=round(time.monotonic() - began_s, 3),
+            rerun=shlex.join(["labrys", HUNT, *words]),
+            system=short_name(self._fields.get("system", Spec().system)),
+            interrupted=self._interruption.count > 0,
+            known_bugs=[each.name for each in end.groups if each.is_set_aside] if end else [],
+        )
+        kept = [each for each in seeds if each.is_finding or (each.is_suspect and each.path)]
+        results = [self._of_seed(each, whole) for each in kept]
+        if not results and end is not None and end.hunt is Verdict.UNKNOWN:
+            why = f"none of {counted(end.done, 'seed')} was conclusive"
+            whole = msgspec.structs.replace(whole, why=why)
+            if end.done < _SEEDS_MIN:
+                return
+        for result in results or [whole]:
+            yield msgspec.structs.replace(result, number=next(self._numbers))
+
+    def _of_seed(self, hunted: Hunted, whole: Result) -> Result:
+        result = msgspec.structs.replace(
+            whole,
+            seed=hunted.seed,
+            verdict=hunted.verdict,
+            why=hunted.why,
+            seconds=0.0,
+            rerun=hunted.rerun or whole.rerun,
+            causes=named_reason(hunted.verdict, hunted.why),
+        )
+        if hunted.path is None:
+            return result
+        run = Path(hunted.path)
+        spec, path = RunDirectory(run).spec(), os.path.relpath(run, self._folder.resolve())
+        result = msgspec.structs.replace(
+            result,
+            nodes=spec.nodes,
+            workload=spec.workload,
+            faults=value_text("faults", [*spec.fault_kinds]),
+            path=path,
+            report=f"{path}/{REPORT}" if (run / REPORT).exists() else None,
+        )
+        if hunted.verdict is not Verdict.INVALID:
+            return result
+        causes = {n: it for n, it in stored_causes(run).items() if n not in hunted._accepted_as}
+        return msgspec.structs.replace(result, causes=causes, replay=_replay_command(run, spec.env))

@@ -1,0 +1,51 @@
+"""Experiments find out which faults a failure needs."""
+
+import json
+import threading
+
+import pytest
+from tests.promises.promise_runs import run_service
+from tests.promises.test_bugs import call, fault
+from tests.whole_runs import labrys
+
+from labrys.control.judging._failures.names import sentences_of
+from labrys.control.nemesis._timing.moves import Move
+from labrys.control.run._experiments.needed_faults import Needs, prove_cause
+from labrys.control.spec.spec import resolve
+from labrys.control.store.run_directory import RunDirectory
+
+CANCEL = [call(0.01, 0, "create"), call(0.05, 0, "cancel")]
+
+
+def test_moves_lose_only_the_faults_that_are_not_needed():
+    moves = [{"away": ["partition", "pause"], "restart": "kill", "also": "clock", "burst": 2}]
+    spec = resolve({"env": "sim", "nodes": 3, "moves": moves})
+    assert Needs(("pause",), 7).applied_to(spec).moves == [Move(away=("pause",), burst=2)]
+    assert Needs((), 7).applied_to(spec).moves == [Move()]
+
+
+@pytest.mark.integration
+def test_the_headline_blames_the_kill_and_not_the_pause_after_it(tmp_path):
+    faults = [fault(0.1, "kill"), fault(0.6, "pause")]
+    fields = {"operations": CANCEL, "fault_plan": faults, "time_limit": 1, "concurrency": 1}
+    run = RunDirectory(run_service(tmp_path, "orders", "cancel", **fields).path)
+    name, before = next(iter(sentences_of(run.read_results()).items()))
+    assert "pause" in before
+    headline = prove_cause(run, name, threading.Event())
+    assert headline.endswith("This needs a kill of n1.")
+    assert "pause" not in headline
+    assert sentences_of(run.read_results())[name] == headline
+
+
+@pytest.mark.integration
+def test_a_hunt_says_that_a_failure_needs_no_fault(tmp_path):
+    (tmp_path / "stale.yaml").write_text(
+        "{nodes: 3, time_limit: 3, rate: 300, workload_options: {consistency: stale},"
+        " fault_plan: [{at_s: 0, hold_s: 0.1, kind: pause}]}"
+    )
+    words = (str(tmp_path / "stale.yaml"), "--seed", "1", "--to-the-end", "--findings", "2")
+    done = labrys("hunt", *words, "--jobs", "1", "--json", "--runs-dir", str(tmp_path / "runs"))
+    groups = json.loads(done.stdout.splitlines()[-1])["groups"]
+    results = (tmp_path / "runs").glob("*/*Z-*/results.json")
+    assert groups
+    assert any("This also fails without any fault." in each.read_text() for each in results)
