@@ -47,6 +47,8 @@ class LockClient(KeyValueClient):
         """The last lock that was found held, and the token of its holder."""
         self._times = 0
         """How often in a row."""
+        self._unanswered: IndefiniteError | None = None
+        """The error of a release, whose response may still arrive on this connection."""
 
     def perform(self, op: Op) -> Any:
         """Add an element under the lock, or read all elements without it.
@@ -54,6 +56,10 @@ class LockClient(KeyValueClient):
         Raises DefiniteError `held` if another client holds the lock, `fenced` if another client has
         written meanwhile.
         """
+        if (error := self._unanswered) is not None:
+            # This makes the worker open a new connection.
+            self._unanswered = None
+            raise DefiniteError(error.code, f"during the last release: {error.message}") from error
         name = op.key if op.key is not None else "set"
         match op.f:
             case "read":
@@ -111,8 +117,10 @@ class LockClient(KeyValueClient):
     def _release(self, name: str, token: int) -> None:
         try:
             self.kv.cas(name, token, token + 1)
-        except (DefiniteError, IndefiniteError):
+        except DefiniteError:
             return  # another client took the lock, or will: the write itself succeeded
+        except IndefiniteError as error:
+            self._unanswered = error
 
     def _or_zero(self, key: str) -> Any:
         """Return the value of a key; creates it as 0 if it does not exist."""

@@ -139,6 +139,20 @@ def test_a_lock_that_cannot_be_released_does_not_undo_the_addition() -> None:
     assert store.values == {"k": 1, "k.contents": [1, [1]]}
 
 
+def test_a_connection_is_not_used_again_after_a_release_has_timed_out() -> None:
+    def fail() -> None:
+        raise IndefiniteError("timeout")
+
+    store = Stores("cas", 3, fail)
+    client = LockClient(store)
+    client.invoke(add(1))
+    calls = len(store.calls)
+    with pytest.raises(DefiniteError) as refused:
+        client.invoke(add(2))
+    assert isinstance(refused.value.__cause__, IndefiniteError), "the worker then reconnects"
+    assert len(store.calls) == calls
+
+
 def test_fencing_is_an_option_of_the_client() -> None:
     store = MemoryStore()
     LOCK.client_of(LockOptions(fencing=False), store).invoke(add(1))
