@@ -38,6 +38,9 @@ class Runner:
     Commands that would change this machine are only noted. So is `pip`, unless `installs`.
     """
 
+    effort = "--time-budget 15s --shrink 1s"
+    """This replaces the time that a job spends on its suite, most of it on a hunt."""
+
     def __init__(self, service: str, project: Path, *, installs: bool = False) -> None:
         self._service = service
         self._project = project
@@ -101,6 +104,7 @@ class Runner:
             night.reports[kind] = [file.read_text() for file in clone.glob(pattern)]
 
     def _shell(self, script: str, clone: Path, night: "Night", environ: dict[str, str]) -> None:
+        script = script.replace("--time-budget 45m --shrink 10m", self.effort)
         own = ("GITHUB_", "CI_", "PYTHONPATH")
         clean = {name: value for name, value in os.environ.items() if not name.startswith(own)}
         path = os.pathsep.join([*map(str, self._path), os.environ["PATH"]])

@@ -14,6 +14,7 @@ import yaml
 
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
+from labrys.control.environments._backends.table import SIM, backend_of
 from labrys.control.hunt._strategies.table import LAP
 from labrys.control.hunt.trial import Hunted
 from labrys.control.interruption import Interruption
@@ -115,7 +116,7 @@ class Hunting:
         file = folder / "hunt.yaml"
         write_atomically(file, yaml.safe_dump({"name": HUNT, **fields}).encode())
         self._words = [os.path.relpath(file), "--swarm", f"--runs-dir={runs_dir}"]
-        if fields.get("env", "sim") == "sim":
+        if backend_of(fields.get("env", SIM.env)).is_simulated:
             self._words.append(f"--jobs={jobs}")
 
     def repeat(self, failed: Sequence[PastRun]) -> Iterator[Result]:
@@ -143,7 +144,7 @@ class Hunting:
         whole = Result(
             cell=HUNT,
             number=0,
-            env=self._fields.get("env", "sim"),
+            env=self._fields.get("env", SIM.env),
             nodes=0,
             workload=self._fields.get("workload", HUNT),
             bug=self._fields.get("bug"),

@@ -5,7 +5,6 @@ time of the clients.
 """
 
 import re
-import select
 import socket
 from collections.abc import Collection, Mapping
 from http.client import HTTPConnection, HTTPSConnection
@@ -16,6 +15,7 @@ from urllib.parse import quote, urlencode, urlsplit
 import msgspec
 
 from labrys.control.systems._clients.http_answer import Answer, read_answer
+from labrys.control.systems._clients.idle_socket import has_news
 from labrys.control.systems._clients.operation import operation
 from labrys.workloads.client import IndefiniteError, UnavailableError
 from labrys.workloads.http_store import json_object
@@ -142,7 +142,7 @@ class JsonClient:
     def _connected(self) -> socket.socket:
         """Return the connection; a new one if the node has closed the last. Nothing is sent yet."""
         connection = self._connection
-        if connection.sock is not None and _has_news(connection.sock):
+        if connection.sock is not None and has_news(connection.sock):
             connection.close()
         connected: socket.socket = connection.sock or self._connect()
         return connected
@@ -193,9 +193,3 @@ def _header(name: str, value: object) -> tuple[str, str]:
     if not isinstance(value, str | int) or not str(value).isprintable():
         raise ValueError(f"headers: {name} must be a whole number or a string without line breaks")
     return name.title(), str(value)
-
-
-def _has_news(idle: socket.socket) -> bool:
-    waiting = select.poll()
-    waiting.register(idle, select.POLLIN)
-    return bool(waiting.poll(0))

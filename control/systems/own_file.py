@@ -30,7 +30,8 @@ from labrys.checkers.transactions.level_names import _level_named
 from labrys.checkers.transactions.levels import STRONGEST
 from labrys.control.choices import check_choice
 from labrys.control.errors import LabrysError, UsageError
-from labrys.control.systems import _promises, base
+from labrys.control.systems import base
+from labrys.control.systems._clients import promises as _promises
 from labrys.control.systems._clients.assertions import keeping_values, message_of
 from labrys.control.systems._programs import run_code
 from labrys.control.systems._programs.fault_needs import needs_undo

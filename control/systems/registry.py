@@ -9,9 +9,9 @@ from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import RAFTKV
 from labrys.control.errors import UsageError
 from labrys.control.systems import own_file
+from labrys.control.systems._clients.promises import clients_of
 from labrys.control.systems._hosting.system import faults_of_host, with_hosting
 from labrys.control.systems._programs.run_code import stand_ins
-from labrys.control.systems._promises import clients_of
 from labrys.control.systems._roles.stack import classes_of, stacked
 from labrys.control.systems.file_names import is_file, short_name, split
 from labrys.control.systems.own_fault import Fault

@@ -42,7 +42,7 @@ def assert_night_is_valid(service: str, project: Path, env: str) -> None:
     night = Runner(service, project).night()
     assert night.code == 0, night.log
     runs = json.loads(night.file("summary.json"))["runs"]
-    assert [(run["system"], run["env"]) for run in runs] == [("db", env)] * 3
+    assert [(run["system"], run["env"]) for run in runs if run["cell"] != "hunt"] == [("db", env)]
 
 
 def new(project: Path, *words: str) -> None:

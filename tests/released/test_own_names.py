@@ -253,8 +253,9 @@ def test_a_class_method_that_names_a_level_for_its_own_statements_is_accepted(tm
     assert (found(None).begin(), _unused_command(found)) == ("level 3", None)
 
 
-_SERVER = "import socket, time; s = socket.create_server(('', 8000)); time.sleep(600)"
+_SERVER = "import socket\ns = socket.create_server(('', 8000))\nwhile True: s.accept()[0].close()"
 _EARLIER = """\
+import socket
 from types import SimpleNamespace
 from labrys.system import ProcessSystem, Role
 
@@ -270,6 +271,7 @@ class Base(ProcessSystem):
 
     def client(self, node, access):
         self.command(node)
+        socket.create_connection(self.endpoint(node), 1).close()
         return SimpleNamespace(get=VALUES.get, put=VALUES.__setitem__, open=int, close=int)
 
 class WithRoles(Base):

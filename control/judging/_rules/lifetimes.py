@@ -15,7 +15,7 @@ from itertools import accumulate
 from typing import Final
 
 from labrys.checkers.fault import FaultEvent
-from labrys.checkers.history import History, Operation
+from labrys.checkers.history import FINAL, FOREVER, History, Operation
 from labrys.checkers.text import counted
 from labrys.checkers.wording import ended
 from labrys.control.nemesis._routine.age import Age
@@ -84,12 +84,15 @@ class Lifetimes:
         What is left of each object's history ends at a moment when none of its operations runs.
         """
         late: set[int] = set()
+        # The wait of the final phase is the same as in a run without an outage.
+        is_after_outage = self._has_long_outage and not self.is_stated
+        last_ns = history.phases.began_ns.get(FINAL, FOREVER) if is_after_outage else FOREVER
         for key, operations in history.operations_by_key().items():
             born_ns = 0 if key is None else operations[0].invoke.time
             suspects = (
                 one.call
                 for one in operations
-                if self.may_be_gone(born_ns, ended(one).time) or is_late(one)
+                if self.may_be_gone(born_ns, min(ended(one).time, last_ns)) or is_late(one)
             )
             if (cut := next(suspects, None)) is not None:
                 for one in reversed(operations):

@@ -4,8 +4,7 @@ import inspect
 import re
 from collections.abc import Callable
 
-from labrys.control.systems._promises import clients_of
-from labrys.control.systems.json_client import JsonClient
+from labrys.control.systems._clients.promises import clients_of
 from labrys.control.systems.process_system import ProcessSystem
 
 
@@ -17,6 +16,8 @@ def can_host(system: type[ProcessSystem]) -> bool:
     has_program = system.command is not ProcessSystem.command or system.image is not None
     if has_program or not inspect.isfunction(system.client):
         return False
+    from labrys.control.systems.json_client import JsonClient  # this imports `requests`, slowly
+
     clients = clients_of(system)
     is_remote = any(issubclass(each, JsonClient) for each in clients)
     has_port = system.port != ProcessSystem.port or system.health_path is not None

@@ -11,11 +11,12 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.control.systems._clients.idle_socket import has_news
 from labrys.control.systems._clients.relayed import RETURNED, relayed_error
-from labrys.control.systems.json_client import CONNECT_TIMEOUT_S, _has_news
 from labrys.workloads._promises.client import CONNECT, COUNT_REQUESTS, DISCONNECT
 from labrys.workloads.client import IndefiniteError, UnavailableError
 
+_CONNECT_TIMEOUT_S: Final = 1.0
 DOOM: Final = "labrys_doom"
 
 
@@ -48,7 +49,7 @@ class Proxy:
         return int(self._exchange(DOOM, [seed], {}))
 
     def _call(self, method: str, /, *arguments: Any, **named: Any) -> Any:
-        if self._socket is not None and _has_news(self._socket):  # The process has ended.
+        if self._socket is not None and has_news(self._socket):  # The process has ended.
             self._disconnect()
         if not self._is_open:
             try:
@@ -76,7 +77,7 @@ class Proxy:
 
     def _connect(self) -> socket.socket:
         try:
-            self._socket = socket.create_connection(self._place(), CONNECT_TIMEOUT_S)
+            self._socket = socket.create_connection(self._place(), _CONNECT_TIMEOUT_S)
         except OSError as error:
             raise UnavailableError("no-connection", str(error), reconnects=True) from error
         self._socket.settimeout(self._timeout_s)

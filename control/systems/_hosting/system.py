@@ -7,9 +7,9 @@ from typing import Any, ClassVar, Final
 
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import UsageError
+from labrys.control.systems._clients.promises import clients_of
 from labrys.control.systems._hosting.eligible import can_host
 from labrys.control.systems._hosting.proxy import Proxy
-from labrys.control.systems._promises import clients_of
 from labrys.control.systems._roles.serving import serving_role
 from labrys.control.systems._roles.stack import classes_of
 from labrys.control.systems.own_fault import Fault, name_of

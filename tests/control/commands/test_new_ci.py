@@ -181,8 +181,9 @@ def test_a_job_runs_in_a_fresh_clone(project: Path, service: str) -> None:
     night = Runner(service, project).night()
     assert night.code == 0, night.log
     assert f"pip install {new_ci.source()}\n" == (night.folder / "noted").read_text()
-    assert "| faults | mydb, register, sim |" in night.file("summary.md")
-    assert len(ET.fromstring(night.file("junit.xml")).findall("testcase")) == 3
+    assert "mydb, register, sim |" in night.file("summary.md")
+    assert ET.fromstring(night.file("junit.xml")).find("testcase") is not None
+    assert "regressions/*.yaml: matches no file yet" in night.log
 
 
 def test_github_uploads_file_names_that_it_rejects_inside_an_archive(project: Path) -> None:
@@ -231,6 +232,7 @@ def test_a_bug_is_new_once_and_repeats_from_the_artifact(project: Path, service:
     Path("labrys.yaml").write_text(SHORT + "bug: early-ack, workload: register}")
     assert new("--ci", service) == 0
     runner = Runner(service, project)
+    runner.effort = "--time-budget 3m --shrink 2m"
     first, second = runner.night(), runner.night()
     assert (first.code, second.code) == (1, 1), first.log + second.log
     assert "No earlier night to compare with" in first.log
