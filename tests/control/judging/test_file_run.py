@@ -1,5 +1,6 @@
 """History files can be inspected like runs."""
 
+import gzip
 import json
 import random
 import shlex
@@ -278,3 +279,20 @@ def test_dates_may_have_slashes_if_the_year_comes_first(tmp_path: Path) -> None:
 def test_empty_file_has_no_operations(tmp_path: Path) -> None:
     (file := tmp_path / "empty.jsonl").touch()
     assert output(history, file) == f"{file} contains no operations\n"
+
+
+def test_history_prints_and_selects_the_names_of_processes(tmp_path: Path) -> None:
+    (file := tmp_path / "named.jsonl").write_text(
+        "".join(
+            f'{{"process": "{name}", "type": "{kind}", "f": "write", "value": 1}}\n'
+            for name in ("alice", "bob")
+            for kind in ("invoke", "ok")
+        )
+    )
+    listed = output(history, file, "--process", "bob")
+    assert (listed.count("bob"), listed.count("alice")) == (2, 0)
+
+
+def test_a_folder_with_a_compressed_history_is_read(tmp_path: Path) -> None:
+    (tmp_path / "history.edn.gz").write_bytes(gzip.compress(UNTIMED.encode()))
+    assert "INVALID" in output(show, tmp_path, "--model", "cas-register")
