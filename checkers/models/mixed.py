@@ -91,16 +91,16 @@ class Mixed(Model):
     def blurred(
         self, certain: Iterable[Action], crashed: Iterable[Action]
     ) -> Callable[[Hashable], Hashable]:
-        # A list matters while it can become one that somebody saw or expects; so does a number, as
-        # far as all additions together reach.
+        # A list matters while it can become one that somebody saw or expects; so does a number
+        # that additions can move towards one. Each action here may stand for many operations.
         observed: set[str] = set()
-        reach = 0
+        deltas = {0}
         for action in (*certain, *crashed):
             assert isinstance(action.arg, str), f"no call: {action.arg}"
             if action.f in ("cas", self._refused("cas")):
                 observed.add(_parts(action.arg)[1])
             elif action.f == "add":
-                reach += abs(int(_parts(action.arg)[1]))
+                deltas.add(int(_parts(action.arg)[1]))
             if isinstance(action.result, str):
                 observed |= _values_in(action.result)
         numbers = [int(text) for text in observed if _is_number(text)]
@@ -110,8 +110,9 @@ class Mixed(Model):
             if held in observed:
                 return held
             if _is_number(held):
-                near = any(abs(int(held) - number) <= reach for number in numbers)
-                return held if near else _UNSEEN_NUMBER
+                can_rise = max(deltas) > 0 and any(int(held) < number for number in numbers)
+                can_fall = min(deltas) < 0 and any(int(held) > number for number in numbers)
+                return held if can_rise or can_fall else _UNSEEN_NUMBER
             if held.startswith("["):
                 begun = held[:-1] if held == "[]" else f"{held[:-1]},"
                 return held if any(text.startswith(begun) for text in observed) else _UNSEEN_LIST
