@@ -141,10 +141,10 @@ def test_what_the_simulation_lacks_is_refused_before_the_start(write_compose):
     refused = labrys(*TEST, "--faults", "power")
     assert (refused.returncode, Path("runs").exists()) == (2, False)
     assert "no node has a volume of its own" in refused.stderr
-    write_compose(ulimits={"nofile": 100})
+    write_compose(devices=["/dev/null"])
     refused = labrys("hunt", *OF_COMPOSE)
     assert (refused.returncode, Path("runs").exists()) == (2, False)
-    assert "does not support ulimits; remove that, or use --env docker" in refused.stderr
+    assert "does not support devices; remove that, or use --env docker" in refused.stderr
 
 
 def test_a_node_that_docker_would_restart_is_restarted_and_has_still_crashed(write_compose):

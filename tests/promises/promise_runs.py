@@ -1,6 +1,8 @@
 """Runs labrys on the services in `services/`, as a user does."""
 
 import json
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -8,6 +10,13 @@ from benchmarks.services import FOLDER
 from tests import needs
 from tests.control.systems.needs import needs_package_of
 from tests.whole_runs import labrys
+
+_WITHOUT_SEARCH = """
+from labrys.control.commands.cli import main
+from labrys.control.run._experiments import regression_search
+regression_search.searched_around = lambda exact, *more: exact
+main()
+"""
 
 
 class Run(NamedTuple):
@@ -25,15 +34,24 @@ def needs_simulation_of(service: str) -> None:
         needs_package_of("redis")
 
 
-def run_service(folder: Path, service: str, bug: str, **fields: Any) -> Run:
-    """Run `labrys test` with these fields of a spec, by default in the simulation."""
+def run_service(
+    folder: Path, service: str, bug: str, *, searches: bool = False, **fields: Any
+) -> Run:
+    """Run `labrys test` with these fields of a spec, by default in the simulation.
+
+    A regression test plays only its exact steps, unless it `searches`.
+    """
     system = {"system": str(FOLDER / f"{service}.py"), "system_options": {"bug": bug}}
     spec = {"env": "sim", "seed": 1, **system, **fields}
     if spec["env"] == "sim":
         needs_simulation_of(service)
     (folder / "spec.yaml").write_text(json.dumps(spec))
     words = (str(folder / "spec.yaml"), "--runs-dir", str(folder / "runs"))
-    done = labrys("test", *words, timeout_s=280)
+    if spec.get("regression") and not searches:
+        command = [sys.executable, "-c", _WITHOUT_SEARCH, "test", *words]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=280)
+    else:
+        done = labrys("test", *words, timeout_s=280)
     path, output = (folder / "runs" / "latest").resolve(), done.stdout + done.stderr
     assert (path / "results.json").exists(), output
     return Run(path, json.loads((path / "results.json").read_text())["verdict"], output)

@@ -10,6 +10,7 @@ from labrys.checkers.text import counted
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.control.judging._rules.facts import Facts, Results
 from labrys.control.nemesis._timing import moves
+from labrys.control.nemesis._timing.events import FILE
 from labrys.control.spec.spec import Spec
 
 
@@ -30,8 +31,9 @@ def require_places(results: Results, facts: Facts) -> Results:
     waits = [event for event in facts.evidence.faults if event.at]
     missed = [event.kind for event in waits if "place" not in event.at and spec.moves is None]
     if isinstance(spec.moves, list):
-        crashes = [move for move in spec.moves if move.until_file]
-        missed = ["crash"] * (len(crashes) > sum("role" in event.at for event in waits))
+        crashes = [move for move in spec.moves if move.until_file not in (None, moves.UNFLUSHED)]
+        hits = [event for event in waits if "role" in event.at and event.at["event"] == FILE]
+        missed = ["crash"] * (len(crashes) > len(hits))
     if not missed:
         return results
     unknown = CheckResult(

@@ -8,6 +8,7 @@ from tests.whole_runs import labrys
 
 from labrys.control.errors import UsageError
 from labrys.control.hunt._search.stated_promises import lines
+from labrys.control.hunt._strategies.subject import Subject
 from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.usefixtures("assumed_kernel")
@@ -47,9 +48,12 @@ def test_only_faults_that_it_survives_are_drawn(nodes, tmp_path):
 
 
 @pytest.mark.integration
-def test_each_role_has_to_survive_a_fault(tmp_path):
+def test_a_role_is_spared_its_own_faults_without_changing_those_of_the_others(tmp_path):
     members = "survives_faults = ['kill', 'pause']; cache = Role(system=_Cache); app = Role()"
-    assert kinds_of(system=system_with(tmp_path, members)) == {"pause", "age", "fragment"}
+    system = system_with(tmp_path, members)
+    assert kinds_of(system=system) == {"kill", "pause", "restart", "age", "fragment"}
+    subject = Subject(resolve({"env": "sim", "system": system}), ())
+    assert (subject.spared("kill"), subject.spared("pause")) == ({"cache"}, set())
 
 
 def test_stale_reads_leave_the_workloads_that_can_be_eventual(tmp_path):

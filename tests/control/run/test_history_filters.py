@@ -7,7 +7,7 @@ from tests.whole_runs import labrys
 
 
 @pytest.mark.integration
-def test_a_process_name_from_the_file_leads_to_its_number(tmp_path):
+def test_a_named_process_is_selected_by_its_name_or_its_number(tmp_path):
     events = [
         {"process": "reader", "type": type_, "f": "read", "value": None}
         for type_ in ("invoke", "ok")
@@ -15,7 +15,6 @@ def test_a_process_name_from_the_file_leads_to_its_number(tmp_path):
     path = tmp_path / "history.jsonl"
     path.write_text("".join(json.dumps(event) + "\n" for event in events))
     by_name = labrys("history", str(path), "--process", "reader")
-    assert "none of the 2 events" in by_name.stderr
-    assert "use --process with a number" in by_name.stderr
+    assert by_name.stdout.count("reader") == 2
     assert "read" in labrys("history", str(path), "--process", "0").stdout
-    assert "hint" not in labrys("history", str(path), "--process", "7").stderr
+    assert "none of the 2 events" in labrys("history", str(path), "--process", "7").stderr

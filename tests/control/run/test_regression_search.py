@@ -45,7 +45,7 @@ def test_a_wide_variation_keeps_the_targets_and_a_long_outage():
 def _run(folder, bug, **more):
     steps = [call(0.01, 0, "create"), call(0.02, 0, "status")]
     fields = {"operations": steps, "regression": True, "time_limit": 0.5, "concurrency": 1}
-    return run_service(folder, "orders", bug, **fields | more)
+    return run_service(folder, "orders", bug, searches=True, **fields | more)
 
 
 @pytest.mark.integration

@@ -58,8 +58,11 @@ def test_one_seed_is_one_run_to_the_byte(
 def test_damaged_files_are_those_of_the_seed_and_a_node_that_refuses_them_stays_down(
     tmp_path: Path,
 ) -> None:
-    text = DB
-    for before, after in (*ON_DISK, (repr(sys.executable), "self.python(node)")):
+    text = f"import socket\n{DB}"
+    # A run is not valid unless a client contacts a node.
+    contact = "socket.create_connection(self.endpoint('n1')).close(); return Client()"
+    changes = (*ON_DISK, (repr(sys.executable), "self.python(node)"), ("return Client()", contact))
+    for before, after in changes:
         text = text.replace(before, after)
     (tmp_path / "db.py").write_text(text)
     runs = [
