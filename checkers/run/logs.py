@@ -374,8 +374,8 @@ def _finding(node: str, entry: Entry, how: str | None) -> Finding:
     """Return the finding of a line; `how` the process ended after it, if it did."""
     shown = entry.text.strip()[:_LINE_CHARS_MAX]
     is_assertion = ASSERTION.search(entry.text) is not None
-    place = entry.trace.place if entry.trace and how else None
     frame = entry.trace.frame if entry.trace and how else None
+    place = frame.place if frame else None
     where = {"place": place, "function": frame.function, "source": frame.source} if frame else {}
     more = f"\nThe process ended with {how}{f', at {place}' if place else ''}." if how else ""
     return Finding(

@@ -50,7 +50,6 @@ class _End(msgspec.Struct):
 
     hunt: Verdict
     done: int
-    suspect: int
     groups: list[_Group]
 
 

@@ -12,14 +12,13 @@ import msgspec
 from labrys.checkers.verdict import Verdict
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.causes import stored_causes
-from labrys.control.run._experiments.needed_faults import prove_cause
+from labrys.control.run._experiments.needed_faults import FINDINGS_MAX, prove_cause
 from labrys.control.store.run_directory import REPORT, RunDirectory
 from labrys.control.suite._bugs import Bug, bugs_of
 from labrys.control.suite._command import run_labrys
 from labrys.control.suite.record import _replay_command
 from labrys.control.suite.summary import Summary, _Shrunk
 
-_CAUSES_MAX: Final = 3
 _NO_TIME: Final = "no time was left"
 
 
@@ -37,7 +36,7 @@ Shrink = Callable[[Path, str, float], _Answer | str]
 def with_causes(summary: Summary, folder: Path, interruption: Interruption) -> Summary:
     """Return the summary with the causes that experiments find for its first bugs."""
     runs = list(summary.runs)
-    for bug in [bug for bug in bugs_of(summary) if _can_be_shrunk(bug)][:_CAUSES_MAX]:
+    for bug in [bug for bug in bugs_of(summary) if _can_be_shrunk(bug)][:FINDINGS_MAX]:
         place = summary.runs.index(bug.shown)
         run = runs[place]
         directory = RunDirectory(folder.resolve() / str(run.path))

@@ -17,6 +17,7 @@ from labrys.checkers.transactions.levels import PROCESS, REALTIME
 from labrys.control.errors import UsageError
 from labrys.control.judging._failures.names import (
     sentences_of,
+    without_line_number,
 )
 from labrys.control.store.run_directory import RunDirectory
 
@@ -74,7 +75,7 @@ def symptom_of(name: str) -> str:
 
 def lasting_symptom(name: str) -> str:
     """Return the symptom without the line number that earlier releases put into some names."""
-    return re.sub(r"(:\d+)+$", "", symptom_of(name))
+    return without_line_number(symptom_of(name))
 
 
 def are_alike(kind: str, other: str | None) -> bool:

@@ -36,7 +36,6 @@ _WORDS_MAX: Final = 12
 _ASSERTION_WORDS_MAX: Final = 20
 _OPERATORS: Final = {"==": "eq", "!=": "ne", "<=": "le", ">=": "ge", "<": "lt", ">": "gt"}
 _WORD_OR_OPERATOR: Final = re.compile("|".join([r"\w+", *_OPERATORS]))
-_LINE_NUMBER: Final = re.compile(r"(:\d+)+$")
 _GENERATED: Final = re.compile(r"(func)?\d+|h[0-9a-f]{16}|closure")
 _RUST_PANIC: Final = re.compile(r"\bpanicked at (\S+):\d+: \.\.\. panic: ([^{]*)")
 """Its place and its message, without the thread before them and the values in braces."""
@@ -146,6 +145,11 @@ def is_among(failure: str, names: Iterable[str]) -> bool:
     return any(f"{failure}:".startswith(f"{name}:") for name in names)
 
 
+def without_line_number(text: str) -> str:
+    """Return a place or a name without the line and column at its end."""
+    return re.sub(r"(:\d+)+$", "", text)
+
+
 def in_plain_words(line: str) -> str:
     """Return a line without what differs from run to run, as one word."""
     words = _WORD.findall(_FOLDERS.sub("", line).lower())
@@ -176,7 +180,7 @@ def _failure(checker: str, finding: Finding, *, is_former: bool = False) -> Fail
         source = str(data.get("source", ""))
         if source.startswith("assert "):
             words = _assertion_words(source)
-        parts = [words, _LINE_NUMBER.sub("", place), _function_name(data.get("function", ""))]
+        parts = [words, without_line_number(place), _function_name(data.get("function", ""))]
     return Failure(checker, "", ":".join(filter(None, parts)))
 
 

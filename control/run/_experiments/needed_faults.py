@@ -41,6 +41,8 @@ from labrys.control.store.plans import moves_in
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.temporary import temporary_folder
 
+FINDINGS_MAX: Final = 3
+"""A hunt or a suite looks for the causes of at most this many findings."""
 BUDGET_S: Final = 6.0
 """No experiment begins after this time, or after `_RUNS_MIN` times the duration of the first."""
 _RUNS_MIN: Final = 4
@@ -198,7 +200,7 @@ class _Experiments:
 
         likeliest = sorted(begun, key=lambda n: (has_interrupted(n), n), reverse=True)
         for number in likeliest[:_SINGLE_FAULTS_MAX]:
-            # The run itself is no experiment, so its only fault gets another seed.
+            # With a single fault, the same seed would only repeat the original run.
             yield Needs((faults[number].kind,), self._seed + (len(faults) == 1), number)
 
     def _failing(self, kinds: Sequence[str], *, seeds: int, first: int = 0) -> Needs | None:

@@ -41,9 +41,11 @@ def searched_around(
     For a simulated regression test, that is the first variation that fails. If none does, and the
     steps no longer fit the program, a wide variation passes in their place.
     """
+    if not spec.regression:
+        return exact
     is_missed = is_harmless(exact.results)
     has_passed = exact.results["verdict"] == Verdict.VALID and not exact.results["interrupted"]
-    if not (spec.regression and (has_passed or is_missed)):
+    if not (has_passed or is_missed):
         return exact
     if not backend_of(spec.env).is_simulated:
         say("regression: only the exact steps were played; --env sim also searches around them")
