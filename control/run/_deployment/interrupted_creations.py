@@ -1,8 +1,8 @@
 """Finds the objects that exist although their creation got no response.
 
 Such an object may be absent, and then its checks may fail. It counts as absent if every read of it
-ends as it does for keys that were never used. Such keys are read before and after it, so that a
-detail that varies by itself, such as a timestamp or a replica's name, is no difference.
+ends as it does for keys that were never used. Such keys are read before and after it, so that
+details that always vary, such as a timestamp or a replica's name, can be ignored.
 
 If a `@creates` method sends several requests, the client itself may have left an object half made.
 The service is not to blame for that, so such an object is not checked.

@@ -46,7 +46,7 @@ class LateChecks:
         self._unrecorded = unrecorded
 
     def changed_reads(self, final: Iterable[Operation], wait_s: float, now_s: float) -> list[Op]:
-        """Wait, and return those of the `final` reads whose answers a fault has changed."""
+        """Wait, and return the `final` reads whose answers have changed because of a fault."""
         before = last_reads(self._promise, final)
         waited_s = self._aside.idle(wait_s, math.inf if self._has_background() else _EVENTS_MAX)
         changed = self._changed(before)

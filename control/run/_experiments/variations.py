@@ -43,7 +43,7 @@ _TIME_LIMIT_S: Final = 300.0
 """The rounds end a wide variation long before this."""
 _RATE, _BURST_RATE, _MAINTENANCE_RATE = 30.0, 300.0, 400.0
 _WRITES: Final = 200
-"""The number of writes for which a fault waits for maintenance, besides those of the test."""
+"""A fault waits for maintenance for this many writes, plus two for each listed operation."""
 _OF_CRASHES: Final = (events.REQUEST, events.FILE, events.ACK)
 """A partial fix moves the moment at which a crash does harm, so all of these are tried."""
 
