@@ -15,7 +15,7 @@ from labrys.workloads._maelstrom.client import NEEDS, ask, client_of
 from labrys.workloads._maelstrom.workload import form_of_answers, number_of
 from labrys.workloads.client import RefusedError
 from labrys.workloads.generator import PENDING, Generator, Source, Step, template
-from labrys.workloads.generator.context import Context
+from labrys.workloads.generator.context import Context, Thread
 from labrys.workloads.keyed_workload import KeyedOptions, final_reads, keyed_ops, validate
 from labrys.workloads.register import RegisterOps
 from labrys.workloads.workload import Workload
@@ -41,8 +41,8 @@ class _Opening(Generator, frozen=True):
     """
 
     done: int = 0
-    running: int | None = None
-    """The process that performs the current op."""
+    running: Thread | None = None
+    """The thread that performs the current op."""
     later: Generator = _LATER
 
     def op(self, ctx: Context) -> Step | None:
@@ -52,11 +52,11 @@ class _Opening(Generator, frozen=True):
         if self.running is not None:
             return replace(template("read"), process=process, time=ctx.time), self
         op = replace(_OPENING[self.done], process=process, time=ctx.time)
-        return op, replace(self, running=process)
+        return op, replace(self, running=ctx.thread_of(process))
 
     def update(self, ctx: Context, event: Op) -> Generator:
         later = self.later.update(ctx, event)
-        if event.type is OpType.INVOKE or event.process != self.running:
+        if event.type is OpType.INVOKE or ctx.thread_of(event.process) != self.running:
             return replace(self, later=later)
         return later if self.done + 1 == len(_OPENING) else _Opening(self.done + 1, None, later)
 

@@ -5,9 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from operator import is_
 
 from labrys.checkers.op import Op, OpType
-from labrys.workloads.generator.context import (
-    Context,
-)
+from labrys.workloads.generator.context import Context, Mask
 from labrys.workloads.generator.core import (
     DONE,
     EMPTY_ROUNDS_MAX,
@@ -209,7 +207,8 @@ def flip_flop(first: Source, second: Source) -> Generator:
 
 class _UntilOk(Generator, frozen=True):
     child: Generator
-    in_flight: frozenset[int | str] = frozenset()
+    in_flight: Mask = 0
+    """The threads that perform its ops. Their processes change if they move to another node."""
     is_done: bool = False
 
     def op(self, ctx: Context) -> Step | None:
@@ -219,14 +218,14 @@ class _UntilOk(Generator, frozen=True):
         if step is None:
             return None
         op, child = step
-        mine = self.in_flight if type(op) is Pending else self.in_flight | {op.process}
+        mine = self.in_flight if type(op) is Pending else self.in_flight | ctx.bit_of(op.process)
         return op, _UntilOk(child, mine)
 
     def update(self, ctx: Context, event: Op) -> Generator:
         child = self.child.update(ctx, event)
         in_flight, is_done = self.in_flight, self.is_done
-        if event.type is not OpType.INVOKE and event.process in in_flight:
-            in_flight -= {event.process}
+        if event.type is not OpType.INVOKE and in_flight & (bit := ctx.bit_of(event.process)):
+            in_flight ^= bit
             is_done = is_done or event.type is OpType.OK
         return _UntilOk(child, in_flight, is_done)
 

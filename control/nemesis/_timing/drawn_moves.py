@@ -41,6 +41,7 @@ _ON_TOP: Final = (None, None, None, PAUSE, KILL)
 _READ_FIRST: Final = 0.4
 _AT_STEP: Final = ("until_sent", "until_heard")
 _WITH_ANOTHER: Final = 0.25
+_EXTRA_WRITES: Final = 8
 
 _Episode = Callable[[], Iterator[Move]]
 
@@ -54,6 +55,14 @@ def drawn_moves(
     """
     drawing = _Drawing(kinds, rng, has_minority=has_minority, has_files=has_files)
     return [*islice(drawing.endless(), count)]
+
+
+def move_with(kind: str | None, draw: int) -> Move:
+    """Return a move with only this kind of fault, or with none, and with several writes."""
+    move = Move(writes=_EXTRA_WRITES, read_last=True, draw=draw)
+    if kind in (KILL, POWER):
+        return replace(move, restart=KILL if kind == KILL else LOSE)
+    return replace(move, away=(kind,)) if kind in AWAY else replace(move, also=kind)
 
 
 def _sent(step: int) -> dict[str, Any]:

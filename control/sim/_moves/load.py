@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _is_answer
+from labrys.checkers.run.stats import OK_MIN
 from labrys.control.clients.interpreter import _completed, _past_deadline
 from labrys.control.clients.worker import ByClient
 from labrys.control.sim.base_machine import BaseMachine
@@ -95,6 +96,9 @@ class Load:
         """How long a write usually takes."""
         self.writer: str | None = None
         """The node that acknowledged the last write."""
+        self._oks = 0
+        self._is_answered: dict[str, bool] = {}
+        """For each function that was called: whether any call has been answered."""
         self.begin_move()
 
     def begin_move(self) -> None:
@@ -111,6 +115,11 @@ class Load:
     def answers(self) -> int:
         """How many operations of this move were answered."""
         return self.reads + self.writes + self.refused_writes
+
+    @property
+    def has_evidence(self) -> bool:
+        """Whether enough operations of all moves have succeeded for a verdict; see `Stats`."""
+        return self._oks >= OK_MIN and all(self._is_answered.values())
 
     @property
     def is_idle(self) -> bool:
@@ -233,6 +242,9 @@ class Load:
         flight = self._flights.pop(worker)
         completion = self._wiring.record(_completed(flight.op, outcome, self._world.now_ns))
         self._tell_end(completion)
+        f = completion.f
+        self._is_answered[f] = self._is_answered.get(f, False) or _is_answer(completion)
+        self._oks += completion.type is OpType.OK
         if flight.move == self._move:
             self._count(flight, completion)
         self._wake()

@@ -4,7 +4,7 @@ Nothing but the seed decides, so a run replays exactly.
 """
 
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 
@@ -18,7 +18,9 @@ from labrys.control.disks import volume
 from labrys.control.disks.places import CAN_TEAR
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis._timing import events, moves, pivots
+from labrys.control.nemesis._timing.drawn_moves import move_with
 from labrys.control.nemesis._timing.moves import KILL, PARTITION, PAUSE, POWER, STEP, Move
+from labrys.control.nemesis._timing.rounds import EXTRA_ROUNDS
 from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.nemesis.network import grudge
@@ -100,6 +102,8 @@ class Player:
         self._has_failed_over = self._has_been_stuck = False
         self._may_lack_votes = False
         """Whether a node may have lost its data or its vote, which can show many moves later."""
+        self._effective: set[str] = set()
+        """The kinds of faults that have taken effect."""
         self._errors: list[str] = []
 
     def play(self, listed: Sequence[Move], judge: Callable[[], None]) -> Played:
@@ -107,7 +111,7 @@ class Player:
         self._watcher.begin(Move(), self._majority, self._load.latency_ns)
         is_well = self._asking.warm_up(self._askable)
         self._last_leader = self._leader
-        for self._number, move in enumerate(listed, start=1):
+        for self._number, move in enumerate(self._with_extra_moves(listed), start=1):
             if not is_well or self._is_over():
                 break
             self._begin(move)
@@ -122,6 +126,19 @@ class Player:
             self._news.wait()
         self._load.close()
         return Played(self._load.context, self._errors)
+
+    def _with_extra_moves(self, listed: Sequence[Move]) -> Iterator[Move]:
+        """Yield the moves. Drawn ones get a few more if the run would be inconclusive without."""
+        yield from listed
+        if not isinstance(self._scenario.spec.moves, int):
+            return
+        for turn in range(EXTRA_ROUNDS):
+            if self._in_force.keys() - self._effective:  # the undo tells whether they had an effect
+                self._undo(*self._in_force)
+            for kind in [kind for kind in self._packages if kind not in self._effective]:
+                yield move_with(kind, turn)
+            if not self._load.has_evidence:
+                yield move_with(None, turn)
 
     def _begin(self, move: Move) -> None:
         """Apply the faults of a move, at the very moment at which the last one has ended."""
@@ -259,7 +276,7 @@ class Player:
         self._spared.clear()
         self._may_lack_votes |= kind in self._nemesis._late
         self._in_force[kind] = []
-        self._ask_nemesis(package.start_f, plan)
+        self._ask_nemesis(kind, plan)
 
     def _strike(self, kind: str, nodes: list[str], **more: str) -> None:
         plan: dict[str, Any] = {"targets": "named", "nodes": nodes, **more}
@@ -268,16 +285,18 @@ class Player:
             plan = {"shape": "minority", "grudge": grudge.to_json(grudge.complete([nodes, rest]))}
         self._undo(kind)
         self._in_force[kind] = nodes
-        self._ask_nemesis(self._packages[kind].start_f, plan)
+        self._ask_nemesis(kind, plan)
 
     def _undo(self, *kinds: str) -> None:
-        for kind, package in self._packages.items():
+        for kind in self._packages:
             if kind in kinds and self._in_force.pop(kind, None) is not None:
-                self._ask_nemesis(package.stop_f, None)
+                self._ask_nemesis(kind, None)
                 if kind in self._nemesis._late and self._nemesis._active[kind]:
                     self._in_force[kind] = []  # perhaps it needs a node that is away
 
-    def _ask_nemesis(self, f: str, plan: dict[str, Any] | None) -> None:
+    def _ask_nemesis(self, kind: str, plan: dict[str, Any] | None) -> None:
+        """Apply a fault with this plan, or undo it if there is no plan."""
+        f = self._packages[kind].stop_f if plan is None else self._packages[kind].start_f
         at: dict[str, Any] = {}
         if plan is not None:
             plan = {"move": self._number, **plan}
@@ -285,6 +304,8 @@ class Player:
         op = self._record(Op(OpType.INFO, NEMESIS, f, time=self._world.now_ns, value=plan))
         done, error = ByNemesis(lambda op: self._nemesis._invoke(op, at))(op)
         self._errors += filter(None, [error])
+        if (facts := done.value or {}).get("bit") and not facts.get("no_leader"):
+            self._effective.add(kind)
         self._record(_completed(op, done, self._world.now_ns))
 
     # ---- what is known ----

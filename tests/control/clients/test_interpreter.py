@@ -12,9 +12,11 @@ import pytest
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.clients.interpreter import Interpreter, Summary
+from labrys.control.clients.router import Router
 from labrys.control.clients.worker import ThreadCrew
 from labrys.control.errors import InternalError
 from labrys.workloads import generator as gen
+from labrys.workloads._promises.planner import Planning
 from labrys.workloads.client import Client, DefiniteError, IndefiniteError
 from labrys.workloads.generator import PENDING, Generator, Source, Step, template
 from labrys.workloads.generator.context import Context
@@ -592,3 +594,51 @@ def test_an_op_goes_to_the_node_that_it_names_only_if_that_is_asked_for(
     assert rig.opened == Counter(asked if by_node else asked[:1])
     rig.run(gen.clients(R))
     assert rig.completions()[-1].node == "n1"
+
+
+class Wandering(Router):
+    """Sends each op of a worker to another node than its last one."""
+
+    def __init__(self):
+        self._nodes = itertools.cycle(("n2", "n3", "n1"))
+
+    def node_for(self, op, worker):
+        return next(self._nodes)
+
+    def see(self, invocation, completion, worker):
+        pass
+
+
+class OneAtATime:
+    """A planner that waits for the process of its last call."""
+
+    def __init__(self):
+        self.left, self.waits_for = 3, None
+
+    def next(self, ctx):
+        if self.waits_for is not None:
+            return PENDING
+        if not self.left:
+            return None
+        op = gen.assign(ctx, R)
+        self.left, self.waits_for = self.left - 1, op.process
+        return op
+
+    def ended(self, completion):
+        if completion.process == self.waits_for:
+            self.waits_for = None
+
+
+@pytest.mark.parametrize(
+    ("source", "count"),
+    [
+        (lambda: Planning(OneAtATime()), 3),
+        (lambda: gen.until_ok(gen.repeat(R)), 1),
+    ],
+    ids=["planner", "until_ok"],
+)
+def test_generators_see_the_completions_of_a_worker_that_has_moved(source, count):
+    rig = Rig()
+    summary = rig.interpreter.run(gen.limit(10, source()), _router=Wandering())
+    assert summary.ok == count
+    assert len({op.process for op in rig.history}) == count

@@ -219,3 +219,9 @@ def test_a_finding_shrinks_to_a_few_moves_that_pass_once_it_is_fixed(tmp_path):
     fields = read_spec(Path(shrunk["spec"]))
     assert played(resolve(fields), tmp_path).results["verdict"] == "invalid"
     assert played(resolve(fields | {"bug": None}), tmp_path).results["verdict"] == "valid"
+
+
+def test_drawn_moves_get_extra_moves_until_every_fault_has_taken_effect(tmp_path):
+    outcome = played(spec_of(1, faults=[*ALL_FOUR, "delay", "clock"]), tmp_path)
+    assert outcome.results["verdict"] == "valid"
+    assert len(moves_in(outcome.run)) > 1
