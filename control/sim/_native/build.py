@@ -8,6 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from labrys.control.errors import MachineError
 from labrys.control.nemesis import shim
+from labrys.control.sim._native import bytecode
 from labrys.control.sim.kernel._programs.compiled import cached
 from labrys.control.sim.kernel._programs.pids import FIRST_PID
 from labrys.control.systems import packages
@@ -101,6 +102,7 @@ def first_frame(
         *(_AHEAD_NS, _SLACK_NS, int(schedule.traces)),
         int(wish.get("announces_programs", False)),
         wish.get("first_pid", FIRST_PID),
+        bytecode.SUFFIX,
         *(int(x) if isinstance(x, bool) else x for x in wish.get("container", Container())),
     )
     return marshal.dumps(facts, MARSHAL_VERSION)

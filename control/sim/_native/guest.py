@@ -12,7 +12,7 @@ from labrys.control.errors import ClusterError
 from labrys.control.sim._native import host, requirements
 from labrys.control.sim._native import launch as _launch
 from labrys.control.sim._native.build import Schedule, kernel
-from labrys.control.sim._native.links import Links, compile_labrys
+from labrys.control.sim._native.links import Links
 from labrys.control.sim._native.process import NativeProcess
 from labrys.control.sim.kernel.tcp import CLIENTS
 from labrys.control.spec.spec import Spec, stream
@@ -64,8 +64,6 @@ class NativeGuest:
 
     def start_python(self, machine: Any, args: Sequence[str], environ: Mapping[str, str]) -> None:
         """Start the Python that runs labrys, unless a program runs."""
-        compile_labrys()
-        machine.zygote._await_imports()
         self._start(machine, [sys.executable, *args], {**_PYTHON, **environ}, ())
 
     def path_for(self, argv: Sequence[str]) -> str:

@@ -5,7 +5,6 @@ Python makes. So a run would differ after any of these folders has moved. `kerne
 hides what the links cannot.
 """
 
-import compileall
 import functools
 import os
 import re
@@ -62,16 +61,6 @@ class Links:
             if "/.." not in word or Path(os.path.normpath(word)).is_relative_to(folder):
                 word = _replaced(word, str(folder), name)
         return word
-
-
-@functools.cache
-def compile_labrys() -> None:
-    """Compile the modules of labrys, as pip does: an import from source moves objects."""
-    for folder in map(_folder_of, ("labrys", *(f"labrys.{part}" for part in _PARTS))):
-        if os.access(folder, os.W_OK):
-            compileall.compile_dir(
-                folder, maxlevels=0 if folder == _folder_of("labrys") else None, quiet=2
-            )
 
 
 def _replaced(word: str, path: str, link: str) -> str:

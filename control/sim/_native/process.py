@@ -14,7 +14,7 @@ from labrys.checkers.run._logs.marks import BY_SIGNAL, INEXACT, UNKNOWN_CALL
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import ClusterError
 from labrys.control.sim._inspection.debugging import Session
-from labrys.control.sim._native import host, launch
+from labrys.control.sim._native import bytecode, host, launch
 from labrys.control.sim._native.build import MARSHAL_VERSION, Schedule, first_frame, kernel
 from labrys.control.sim.kernel._programs.process import GuestProcess
 from labrys.control.sim.simulator import MS_NS
@@ -25,7 +25,7 @@ from labrys.control.temporary import MEMORY
 BUSY_S: Final = 20
 """How long a process may compute without a system call."""
 _USUAL: Final = Schedule()
-_LOADED: Final = ord("P")
+_LOADED, _COMPILE = b"PC"
 _PID_AND_ENTRY: Final = struct.Struct("<QQ")
 
 
@@ -127,8 +127,12 @@ class NativeProcess(GuestProcess):
         super()._listen()
 
     def _receive(self) -> memoryview:
-        """See `GuestProcess`; before that it lets the programs begin that are announced."""
-        while (frame := super()._receive()) and frame[0] == _LOADED:
+        """See `GuestProcess`; before that it compiles modules and lets announced programs begin."""
+        while (frame := super()._receive()) and frame[0] in (_COMPILE, _LOADED):
+            if frame[0] == _COMPILE:
+                with suppress(ConnectionError):  # the next frame tells that it has ended
+                    self._tell(bytecode.pyc_of(bytes(frame[1:])))
+                continue
             assert self._world._on_first_line is not None, "it has asked for that"
             path = os.fsdecode(bytes(frame[1 + _PID_AND_ENTRY.size :]))
             if self._loaded is None and not launch.is_script_tool(path):

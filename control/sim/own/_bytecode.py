@@ -17,7 +17,11 @@ def marshalled_code(source: bytes, path: str) -> bytes:
     """Return the code of a module; or None, if the program has to see an error or a warning."""
     try:
         with warnings.catch_warnings(action="error"):
-            code = compile(source, path, "exec", dont_inherit=True, optimize=0)
-        return marshal.dumps(code, _VERSION)
+            return marshalled(source, path)
     except (SyntaxError, ValueError, RecursionError, MemoryError, Warning):
         return marshal.dumps(None)
+
+
+def marshalled(source: bytes, path: str) -> bytes:
+    """Return the code of a module. Raises the same errors as `compile`."""
+    return marshal.dumps(compile(source, path, "exec", dont_inherit=True, optimize=0), _VERSION)

@@ -86,6 +86,8 @@ bool same_bytes(const void *one, const void *other, long size);
 long text_length(const char *text);
 bool same_text(const char *one, const char *other);
 bool starts_with(const char *text, const char *start);
+/* Return the end of a text from the last occurrence of a letter, or an empty text. */
+const char *last_of(const char *text, char letter);
 /* Read a number in base 10 or 16, and move `text` behind it. */
 u64 parse_number(const char **text, int base);
 /* Like snprintf with %s, %d and %x, but numbers are longs. Returns the length of what fitted. */

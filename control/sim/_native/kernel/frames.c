@@ -2,7 +2,8 @@
  *
  * A value is a letter and 32 bits: the number itself, or how many bytes, items or digits follow.
  * A frame to labrys has the letter T after its size, which does not count that letter.
- * One with the letter P announces a program: two words of 64 bits, and its path. */
+ * One with the letter P announces a program: two words of 64 bits, and its path. One with the
+ * letter C has the source of a Python module, and is answered by a size and that many bytes. */
 #include "frames.h"
 #include "turns.h"
 #include <sys/socket.h>
@@ -15,7 +16,8 @@ enum {
     TAG_TUPLE = '(',
     TAG_LIST = '[',
     TURN_ENDS = 'T',
-    PROGRAM_IS_LOADED = 'P'
+    PROGRAM_IS_LOADED = 'P',
+    COMPILE = 'C'
 };
 #define SIZE_BYTES 4
 #define TAG_SIZE 5
@@ -156,6 +158,17 @@ void send_frame(long until_ns) {
     request_count = 0;
 }
 
+static void receive_bytes(void *at, long left) {
+    while (left) {
+        long received = HOST(read, DOOR, at, left);
+        if (received <= 0) {
+            end_node();
+        }
+        at = (u8 *)at + received;
+        left -= received;
+    }
+}
+
 void announce_program(long real_pid, u64 entry, const char *path) {
     u64 words[] = {real_pid, entry};
     u32 size = sizeof words + text_length(path);
@@ -164,9 +177,21 @@ void announce_program(long real_pid, u64 entry, const char *path) {
     send_bytes(&letter, 1);
     send_bytes(words, sizeof words);
     send_bytes(path, text_length(path));
-    if (HOST(read, DOOR, &letter, 1) <= 0) {
-        end_node();
-    }
+    receive_bytes(&letter, 1);
+}
+
+Bytes ask_to_compile(Bytes source) {
+    u8 *frame = allocate(SIZE_BYTES + 1 + source.size);
+    *(u32 *)frame = source.size;
+    frame[SIZE_BYTES] = COMPILE;
+    memcpy(frame + SIZE_BYTES + 1, source.start, source.size);
+    send_bytes(frame, SIZE_BYTES + 1 + source.size);
+    release(frame);
+    u32 size;
+    receive_bytes(&size, SIZE_BYTES);
+    void *code = allocate(size);
+    receive_bytes(code, size);
+    return (Bytes){code, size};
 }
 
 /* ---- from labrys ---- */

@@ -24,6 +24,9 @@ void request(const char *word, const char *kinds, ...);
 void send_frame(long until_ns);
 /* Tell of a program that is loaded, and wait until it may begin. The turn goes on. */
 void announce_program(long real_pid, u64 entry, const char *path);
+/* Return the `.pyc` file for the source of a Python module, which the caller releases. It is empty
+ * if the source has an error. The turn goes on. */
+Bytes ask_to_compile(Bytes source);
 
 /* Wait for a frame. The `take_` functions then read its values in order. */
 void receive_frame(void);

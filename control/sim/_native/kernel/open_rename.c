@@ -95,7 +95,7 @@ static long open_real(const Place *place, int flags, int mode) {
         host_flags = (host_flags & ~O_ACCMODE) | O_RDWR;
     }
     long real = HOST(openat, place->folder, place->path, host_flags, mode);
-    return adopt(is_new ? made(place, real, 0) : hide_source_path(real, place->whole), flags);
+    return adopt(is_new ? made(place, real, 0) : real, flags);
 }
 
 long open_path(int at, const char *path, int flags, int mode) {
@@ -112,6 +112,10 @@ long open_path(int at, const char *path, int flags, int mode) {
     if (outcome == -ENOENT) {
         outcome = writes ? open_thread_name(place.whole, flags)
                          : adopt(open_invented(place.whole), flags);
+    }
+    if (outcome == -ENOENT && !(flags & ~O_CLOEXEC)) {
+        long module = open_compiled_module(&place);
+        outcome = module < 0 ? outcome : adopt(module, flags);
     }
     return outcome == -ENOENT ? open_real(&place, flags, mode) : outcome;
 }

@@ -39,6 +39,14 @@ bool starts_with(const char *text, const char *start) {
     return same_bytes(text, start, text_length(start));
 }
 
+const char *last_of(const char *text, char letter) {
+    const char *found = "";
+    for (; *text; text++) {
+        found = *text == letter ? text : found;
+    }
+    return found;
+}
+
 u64 parse_number(const char **text, int base) {
     for (u64 number = 0;; (*text)++) {
         char letter = **text;

@@ -65,6 +65,7 @@ void receive_setup(void) {
     setup.traces = take_number();
     setup.announces_programs = take_number();
     setup.first_pid = take_number();
+    setup.pyc_suffix = take_text();
     receive_container();
 }
 

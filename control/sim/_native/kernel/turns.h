@@ -23,6 +23,7 @@ typedef struct {
     bool traces;
     bool announces_programs; /* for a debugger */
     int first_pid;
+    const char *pyc_suffix; /* of the compiled modules that labrys can provide */
 } Setup;
 
 extern Setup setup;

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from tests.control.sim.own.simulated_program import SimulatedProgram
 
-from labrys.control.sim._native import links
+from labrys.control.sim._native import bytecode, links
 from labrys.control.sim._native.process import NativeProcess
 from labrys.control.store._files.digests import Mark
 
@@ -91,10 +91,49 @@ def test_a_program_that_asks_for_its_path_gets_that_of_the_link(
     assert runs[0] == runs[1]
 
 
-def test_labrys_is_compiled_before_python_reads_it(
+def test_python_has_the_same_objects_with_any_bytecode_and_any_cache(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (tmp_path / "imported_late.py").touch()
-    monkeypatch.setattr(links, "_folder_of", lambda package: tmp_path)
-    links.compile_labrys.__wrapped__()
-    assert [*tmp_path.glob("__pycache__/imported_late.*.pyc")]
+    code = "import library, json, time; print(*map(id, library.make()), time.monotonic_ns())"
+    source = make_venv(tmp_path / "venv")
+    monkeypatch.setattr(sys, "prefix", str(tmp_path / "venv"))
+    monkeypatch.setattr(bytecode, "cache", lambda: tmp_path / "cache")
+    cold = run(tmp_path, None, sys.executable, "-B", "-c", code)
+    assert cold[0][0].replace(" ", "").isdigit()
+    with monkeypatch.context() as patch:
+        patch.delattr(bytecode, "_compiled")
+        assert run(tmp_path, None, sys.executable, "-B", "-c", code) == cold
+        py_compile.compile(str(source))
+        assert run(tmp_path, None, sys.executable, "-B", "-c", code) == cold
+    monkeypatch.setattr(bytecode, "cache", lambda: source / "cannot be written")
+    assert run(tmp_path, None, sys.executable, "-B", "-c", code) == cold
+
+
+@pytest.mark.parametrize(
+    ("text", "flags", "printed"),
+    [
+        ("print('imported')", [], "imported"),
+        ("print((lambda: 0).__code__.co_filename == __file__)", [], "True"),
+        ("print(__debug__)", ["-O"], "False"),
+        ("print(", [], "SyntaxError"),
+        ("#" * 999_999 + "\nprint(len('" + "a" * 999_999 + "'))", [], "999999"),
+    ],
+    ids=["plain", "path", "optimized", "error", "large"],
+)
+def test_python_imports_the_current_source(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, flags: list[str], printed: str
+) -> None:
+    source = make_venv(tmp_path / "venv")
+    py_compile.compile(str(source))
+    source.write_text(text)
+    monkeypatch.setattr(sys, "prefix", str(tmp_path / "venv"))
+    code = "try: import library\nexcept SyntaxError: print('SyntaxError')"
+    assert run(tmp_path, None, sys.executable, "-B", *flags, "-c", code)[0][0] == printed
+
+
+def test_python_compiles_no_module_of_its_node(tmp_path: Path) -> None:
+    code = (
+        "import sys; open('own.py', 'w').write('print(1)');"
+        "sys.addaudithook(lambda event, _: event == 'compile' and print(event)); import own"
+    )
+    assert run(tmp_path, None, sys.executable, "-B", "-c", code)[0][0] == "1"
