@@ -45,6 +45,12 @@ def test_what_time_alone_changes_is_no_violation(tmp_path, bug):
     assert "set keeps_data_s = math.inf" in run.output
 
 
+def test_a_late_job_does_not_turn_a_change_with_time_into_a_violation(tmp_path):
+    run = checkouts(tmp_path, "closes", DURING_MAIL)
+    assert run.verdict == "valid", run.output
+    assert "set keeps_data_s = math.inf" in run.output
+
+
 def test_it_is_one_if_the_system_keeps_its_data(tmp_path, monkeypatch):
     monkeypatch.setenv("CHECKOUTS_NEVER_EXPIRE", "1")
     assert checkouts(tmp_path, "closes", 3).verdict == "invalid"

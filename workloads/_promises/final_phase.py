@@ -14,7 +14,7 @@ backlog is not accused. See `control.run._deployment.final_reads` for what follo
 import heapq
 import itertools
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from labrys.checkers._promises.promise import WRITES, Kind, Promise
@@ -166,9 +166,13 @@ class FinalPhase:
         if self._overdue:
             return
         hurt = map(self._objects.__getitem__, self._hurt)
-        few = [*dict.fromkeys([*objects[:_REWRITTEN_MAX], *hurt])]
+        yield from self._writes(ctx, [*dict.fromkeys([*objects[:_REWRITTEN_MAX], *hurt])])
+
+    def _writes(self, ctx: Context, few: list[Known]) -> Iterator[list[_Call]]:
+        """Yield the last two stages, for these objects and for a new one."""
+        known = len(self._objects)
         yield [_Call(mark, self._whole, None) for mark in of_kind(self._marks, Kind.CREATES)]
-        few += [*self._objects.values()][len(objects) :]
+        few += [*self._objects.values()][known:]
         # One method at a time is the cheapest to check.
         for mark in of_kind(self._marks, Kind.OPERATION):
             targets = few if mark.method.has_key else [self._whole]
@@ -192,6 +196,30 @@ class OnlyReads(FinalPhase):
         for kinds in ((Kind.EVENTUALLY,), _READS):
             reads = self._reads(ctx, [*self._objects.values()], *kinds)
             yield [call for call in reads if call.mark.method.has_key]
+
+
+class LateWork(FinalPhase):
+    """Waits longer for the conditions that have not held yet, and then writes a new object.
+
+    It does not read or write older objects, because they may have expired during the wait.
+    """
+
+    _KEY_PREFIX = "later"
+    open_conditions: Sequence[Op] = ()
+    """The invocations of those conditions."""
+
+    def _in_stages(self, ctx: Context) -> Iterator[list[_Call]]:
+        yield [
+            _Call(self._marks[op.f], self._objects.get(op.key, self._whole), op.value)
+            for op in self.open_conditions
+        ]
+        if self._overdue:
+            return
+        few = []
+        if not self._promise.of_kind(Kind.CREATES):
+            key = next(self._new_keys)
+            few.append(self._objects.setdefault(key, Known(key, self._peers)))
+        yield from self._writes(ctx, few)
 
 
 class NewObjects(FinalPhase):

@@ -17,7 +17,7 @@ from labrys.checkers.history import RETURNED, Operation
 from labrys.checkers.op import Op, OpType
 from labrys.workloads import option_error
 from labrys.workloads._promises.client import COUNTING, PromiseClient
-from labrys.workloads._promises.final_phase import FinalPhase, NewObjects, OnlyReads
+from labrys.workloads._promises.final_phase import FinalPhase, LateWork, NewObjects, OnlyReads
 from labrys.workloads._promises.known import Known
 from labrys.workloads._promises.listed import Listed, check_listed, without_ids
 from labrys.workloads._promises.main_phase import MainPhase
@@ -33,6 +33,8 @@ from labrys.workloads.workload import Workload
 
 _FINAL_NUMBERS: Final = 1_000_000_000
 """Added to the numbers for `unique` in the final phase, so that they are new."""
+_LATE_NUMBERS, _FRESH_NUMBERS, _COUNTED_NUMBERS = 1_200_000_000, 1_400_000_000, 1_600_000_000
+"""The same for the calls that follow it. They all fit into a 32-bit column."""
 _COUNTED_CREATIONS: Final = 4
 
 
@@ -83,16 +85,25 @@ class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
         """Return the generator of such a list."""
         return Planning(Listed(play(planned, concurrency), self.marks))
 
+    def late_work(
+        self, options: PromiseOptions, recorded: Iterable[Op], conditions: Sequence[Op]
+    ) -> Generator:
+        """Return the rest of a final phase that has ended with these conditions still open."""
+        first = options.unique_from + _LATE_NUMBERS
+        planner = LateWork(self.promise, self.marks, options.eventually_within_s, recorded, first)
+        planner.open_conditions = conditions
+        return Planning(planner)
+
     def new_objects(self, options: PromiseOptions) -> Generator:
         """Return calls that create and read a few objects, after the final phase."""
-        first = options.unique_from + 2 * _FINAL_NUMBERS
+        first = options.unique_from + _FRESH_NUMBERS
         return Planning(
             NewObjects(self.promise, self.marks, options.eventually_within_s, (), first)
         )
 
     def counted_creations(self, options: PromiseOptions, name: str) -> list[Op]:
         """Return calls of a `@creates` method whose results are their numbers of requests."""
-        rng, numbers = random.Random(0), itertools.count(options.unique_from + 3 * _FINAL_NUMBERS)
+        rng, numbers = random.Random(0), itertools.count(options.unique_from + _COUNTED_NUMBERS)
         return [
             template(
                 name,

@@ -5,7 +5,7 @@ the checks of `interrupted_creations`.
 """
 
 from collections.abc import Callable, Collection, Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
@@ -74,6 +74,9 @@ class FinalReads:
         self._is_scripted = is_scripted
         self._aside = aside
         self._options = self._final_options()
+        may_expire = scenario.system.keeps_data_s is None
+        self._first_options = scenario.options if may_expire else self._options
+        """If data may expire, the objects are read before the long wait for late work."""
         self._answered_ns = 0
 
     def read(
@@ -125,30 +128,30 @@ class FinalReads:
         router: Router | None,
     ) -> None:
         """Look for broken promises that the final phase of marked methods cannot have seen."""
-        promise, history, options = workload.promise, self._recorded(), self._options
-        final, interrupted, is_broken = [], [], False
-        for one in paired(history.ops):
-            is_broken |= one.completion is not None and is_failed_assert(one.completion)
-            final += [one] if history.phases.of(one.call) == FINAL else []
-            interrupted += [one] if one.is_info else []
-        last = {Call.of(one.invoke): one for one in final if workload.has_no_effect(one.invoke)}
-        if is_broken or any(_is_open(promise, one) for one in last.values()):
-            return
+        promise, options = workload.promise, self._options
 
         def play(interpreter: Interpreter, source: Source) -> None:
             self._answered_ns = self._clock_ns()
             interpreter.run(self._limited(source, left_s), without=without, _router=router)
 
+        seen = _Seen.of(workload, self._recorded())
+        is_late = self._first_options is not options and seen.waits_only_for_conditions(promise)
+        if is_late:
+            conditions = [one.invoke for one in seen.open_reads]
+            play(self._interpreter, workload.late_work(options, self._recorded().ops, conditions))
+            seen = _Seen.of(workload, self._recorded())
+        if seen.is_broken or seen.open_reads:
+            return
         unrecorded = Unrecorded(promise, self._aside, play)
-        if self._lets_time_pass():
+        if is_late or self._lets_time_pass():
             now_s, wait_s = (
                 self._clock_ns() / 1e9,
                 max(_SIMULATED_WAIT_S, options.eventually_within_s),
             )
             checks = LateChecks(self._scenario, workload, self._aside, unrecorded)
-            if changed := checks.changed_reads(final, began_ns / 1e9 + wait_s - now_s, now_s):
+            if changed := checks.changed_reads(seen.final, began_ns / 1e9 + wait_s - now_s, now_s):
                 play(self._interpreter, changed)
-        if found := existing(workload, options, interrupted, unrecorded, self._aside.say):
+        if found := existing(workload, options, seen.interrupted, unrecorded, self._aside.say):
             play(self._interpreter, workload.checks_after(options, found))
 
     def _lets_time_pass(self) -> bool:
@@ -211,7 +214,7 @@ class FinalReads:
 
     def _reads(self) -> Source:
         readers, recorded = self._scenario.final_readers, self._recorded().ops
-        return self._workload.final_generator(self._options, readers, recorded)
+        return self._workload.final_generator(self._first_options, readers, recorded)
 
     def _ask_nodes_without_client(self, nodes: Sequence[str]) -> None:
         """Read there, too, until one answers: it may be the leader, and no other serves."""
@@ -249,6 +252,32 @@ class FinalReads:
         for operation in paired(history.ops):
             after.see(operation, history.phases.of(operation.call))
         return after
+
+
+class _Seen(NamedTuple):
+    """What the calls of marked methods have shown so far."""
+
+    final: list[Operation]
+    interrupted: list[Operation]
+    open_reads: list[Operation]
+    """The last tries of final reads that got no answer, or are conditions that do not hold."""
+    is_broken: bool
+    """Whether an assertion has failed."""
+
+    @classmethod
+    def of(cls, workload: PromiseWorkload, history: History | LongHistory) -> "_Seen":
+        final, interrupted, is_broken = [], [], False
+        for one in paired(history.ops):
+            is_broken |= one.completion is not None and is_failed_assert(one.completion)
+            final += [one] if history.phases.of(one.call) == FINAL else []
+            interrupted += [one] if one.is_info else []
+        last = {Call.of(one.invoke): one for one in final if workload.has_no_effect(one.invoke)}
+        open_reads = [one for one in last.values() if _is_open(workload.promise, one)]
+        return cls(final, interrupted, open_reads, is_broken)
+
+    def waits_only_for_conditions(self, promise: Promise) -> bool:
+        kinds = {promise.methods[one.f].kind for one in self.open_reads}
+        return kinds == {Kind.EVENTUALLY} and not self.is_broken
 
 
 class _Until(Generator, frozen=True):
