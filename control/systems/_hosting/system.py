@@ -29,6 +29,8 @@ class Hosted(ProcessSystem):
     """The value of `--system`."""
     _hosted_processes: ClassVar[int]
     """The number of processes on each node. The first listens on `port`, the next on `port + 1`."""
+    _hosted_methods: ClassVar[Sequence[str]]
+    """The names of the client's marked methods."""
 
     def command(self, node: str) -> Sequence[str]:
         """Return the command of `node.py`."""
@@ -55,8 +57,8 @@ class Hosted(ProcessSystem):
         """Return a proxy for a client inside the node. The processes there take turns."""
         if backend_of(self.env.name).uses_given_containers:
             return super().client(node, access)
-        names = {name for each in clients_of(type(self)) for name in marks_of(each)}
-        return self._hosted_proxy(node, next(self._client_numbers), access.timeout_s, sorted(names))
+        number = next(self._client_numbers)
+        return self._hosted_proxy(node, number, access.timeout_s, self._hosted_methods)
 
     def _hosted_client(self, node: str, access: Access) -> Any:
         """Return the user's client. Call it inside the node."""
@@ -123,6 +125,7 @@ def with_hosting(system: type[ProcessSystem], name: str) -> type[ProcessSystem]:
             f"{processes!r:.100}"
         )
     facts = {"_hosted_name": name, "_hosted_processes": processes, "__module__": system.__module__}
+    facts["_hosted_methods"] = sorted({it for each in clients_of(system) for it in marks_of(each)})
     return type(system.__name__, (Hosted, system), facts)
 
 
