@@ -120,7 +120,7 @@ def test_program_that_dies_at_start_is_told_with_its_last_words(rig: OwnRig) -> 
     assert waited is not None, told
     assert float(waited[1]) < lifecycle.HEALTHY_TIMEOUT_S, "it was waited for in vain"
     assert "n1: no answer at 127." in told
-    assert "(the process is dead)" in told
+    assert "(the process is dead); it exited with code 7" in told
     assert "n1 logged\n    booting\n    no licence" in told
 
 
