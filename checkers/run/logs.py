@@ -94,13 +94,17 @@ class LogPatterns:
                     explained = by_others(node, life)
                 is_found = tally.add(node, life, explained, on_bad_disk=bad_disk is not None)
                 if is_found and not own._must_survive:  # raftkv has no such settings
-                    tally.suggest(node, life, is_crash=explained is None)
+                    tally.suggest(node, life, self._where_to_set(node), is_crash=explained is None)
         for service, lines in evidence._service_logs.items():
             tally.add_service(service, lines)
         return tally.result()
 
     def _of_node(self, node: str) -> "LogPatterns":
         return self
+
+    def _where_to_set(self, node: str) -> str:
+        """Return the end of a hint about a setting, if the system's class is the wrong place."""
+        return ""
 
     def _by_others(self, history: History, evidence: Evidence) -> Callable[[str, Life], str | None]:
         """Return a function that says why other nodes excuse the end of a process, if they do."""
@@ -224,13 +228,13 @@ class _Tally:
             return bool(found)
         return False
 
-    def suggest(self, node: str, life: Life, *, is_crash: bool) -> None:
+    def suggest(self, node: str, life: Life, where: str, *, is_crash: bool) -> None:
         """Note the setting that would accept a finding, if a correct system can have caused it."""
         end = life.end if is_crash else None
         if end is None:
             hint = (
                 f"if {node} logs this line although nothing is wrong, add a pattern for it to "
-                "harmless_logs"
+                f"harmless_logs{where}"
             )
             self._cures.setdefault("harmless_logs", hint)
         elif end.code is not None and end.signal in (None, *_STOPS) and not _is_always_bug(life):
@@ -241,7 +245,8 @@ class _Tally:
                     f"add {end.code} to harmless_exit_codes, or match its last line in "
                     "harmless_exit_logs"
                 )
-            self._cures.setdefault("harmless_exit_logs", f"if {node} exits on purpose, {cure}")
+            hint = f"if {node} exits on purpose, {cure}{where}"
+            self._cures.setdefault("harmless_exit_logs", hint)
 
     def add_service(self, service: str, lines: Sequence[str]) -> None:
         """Note the first failure of a compose service that is not a node."""

@@ -47,12 +47,19 @@ class LogsByRole(LogPatterns):
         patterns: Mapping[str, LogPatterns],
         needs: Mapping[str, Collection[str]],
         role_of: Callable[[str], str],
+        serving: str,
     ) -> None:
-        """Both are by role; `needs` has the roles that one may not start without."""
+        """Both mappings are by role; `needs` has the roles that one may not start without."""
         super().__init__()
         self._patterns = patterns
         self._needs = needs
         self._role_of = role_of
+        self._serving = serving
+
+    def _where_to_set(self, node: str) -> str:
+        if (role := self._role_of(node)) == self._serving:
+            return ""
+        return f", in a class for the role {role} (see `labrys docs roles`)"
 
     def _of_node(self, node: str) -> LogPatterns:
         return self._patterns.get(self._role_of(node), self)

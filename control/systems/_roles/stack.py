@@ -150,7 +150,7 @@ class Stack(ProcessSystem):
             for place, (name, role) in enumerate(cls.roles.items())
             if not isinstance(role.system, str)
         }
-        return (LogsByRole(logs, needs, role_of), *others)
+        return (LogsByRole(logs, needs, role_of, cls.serving), *others)
 
     @classmethod
     def describe_message(cls, data: bytes) -> str | None:

@@ -128,6 +128,13 @@ def test_what_is_harmless_in_the_log_of_one_role_is_a_crash_in_another(file_with
     assert (verdict("db"), verdict("app")) == (Verdict.VALID, Verdict.INVALID)
 
 
+@pytest.mark.parametrize(("node", "needs_class"), [("worker", True), ("app", False)])
+def test_a_hint_says_if_a_setting_belongs_in_the_class_of_a_role(file_with, node, needs_class):
+    (logs,) = find_system(file_with("worker = Role(command=['x'])", "app = Role()")).checkers()
+    result = logs.check(History([]), Evidence(logs={node: [STARTED, End(1, 3, 50).line()]}))
+    assert ("in a class for the role" in result.hint) is needs_class
+
+
 @pytest.mark.parametrize(("last", "verdict"), [("b", Verdict.VALID), ("c", Verdict.INVALID)])
 def test_end_states_are_compared_within_a_role(last, verdict):
     hashes = {"db1": "a", "db2": "a", "app1": "b", "app2": last}
