@@ -19,9 +19,11 @@ from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
 from labrys.control.nemesis._routine.age import Age
 from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.report._wording.progress import Routine
 from labrys.control.run._deployment.final_writes import FinalWrites
 from labrys.control.run._deployment.interrupted_creations import existing
 from labrys.control.run._deployment.late_checks import LateChecks
+from labrys.control.run._deployment.restarts import Restarts
 from labrys.control.run._deployment.unrecorded import Aside, Call, Unrecorded
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
@@ -60,8 +62,9 @@ class FinalReads:
         clock_ns: Callable[[], int],
         aside: Aside,
         is_scripted: bool = False,
+        restarts: Restarts | None = None,
     ) -> None:
-        """`recorded` returns the history so far."""
+        """`recorded` returns the history so far. `restarts` apply only to marked methods."""
         self._scenario = scenario
         self._spec = scenario.spec
         self._workload = scenario.workload
@@ -73,6 +76,7 @@ class FinalReads:
         self._clock_ns = clock_ns
         self._is_scripted = is_scripted
         self._aside = aside
+        self._restarts = restarts if isinstance(self._workload, PromiseWorkload) else None
         self._options = self._final_options()
         may_expire = scenario.system.keeps_data_s is None
         self._first_options = scenario.options if may_expire else self._options
@@ -171,6 +175,11 @@ class FinalReads:
 
         return _Until(generator.clients(reads), limit_ns, self._see)
 
+    def _watched(self, reads: Source, left_s: Callable[[], float]) -> Generator:
+        """Return these reads, which also end as soon as a node needs a restart."""
+        limited, restarts = self._limited(reads, left_s), self._restarts
+        return limited if restarts is None else _Unless(limited, restarts.is_due)
+
     def _see(self, op: Op) -> None:
         promise = self._scenario.declared.promise
         if promise is not None and op.type is not OpType.INVOKE and promise.is_answer(op):
@@ -205,10 +214,15 @@ class FinalReads:
             reads = reads.at([node for node in self._nodes if node not in without])
             summary = self._play(generator.clients(reads), without=without, by_node=True)
             return self._after_heal() if summary.fail else None
-        summary = self._play(self._limited(reads, left_s), without=without, _router=router)
-        if not summary.fail and not summary.info:
+        played = [self._play(self._watched(reads, left_s), without=without, _router=router)]
+        while self._restarts and not played[-1].is_stopped and (nodes := self._restarts.perform()):
+            self._aside.say(Routine(f"restarted {', '.join(nodes)}, which had exited"))
+            self._answered_ns = self._clock_ns()
+            # The reads of marked methods keep their state, so they continue where they stopped.
+            played += [self._play(self._watched(reads, left_s), without=without, _router=router)]
+        if not any(summary.fail or summary.info for summary in played):
             return None
-        if not summary.ok:
+        if not any(summary.ok for summary in played):
             self._ask_nodes_without_client([n for n in self._nodes if n not in without])
         return self._ask_silent_nodes(left_s)
 
@@ -299,6 +313,21 @@ class _Until(Generator, frozen=True):
     def update(self, ctx: Context, event: Op) -> Generator:
         self.see(event)
         return _Until(self.child.update(ctx, event), self.deadline_ns, self.see)
+
+
+class _Unless(Generator, frozen=True):
+    """The ops of `child`, until `is_over` returns true."""
+
+    child: Generator
+    is_over: Callable[[], bool]
+
+    def op(self, ctx: Context) -> Step | None:
+        if self.is_over() or (step := self.child.op(ctx)) is None:
+            return None
+        return step[0], _Unless(step[1], self.is_over)
+
+    def update(self, ctx: Context, event: Op) -> Generator:
+        return _Unless(self.child.update(ctx, event), self.is_over)
 
 
 def _is_open(promise: Promise, read: Operation) -> bool:
