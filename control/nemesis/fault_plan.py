@@ -13,7 +13,7 @@ from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
 from labrys.control.nemesis._targeting.target_words import roles_of
 from labrys.control.nemesis._timing import events
-from labrys.control.nemesis.at_event import EventFault
+from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.targets import WITH_LEADER, WITHOUT_LEADER
 from labrys.workloads.booleans import as_boolean
@@ -85,7 +85,7 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
 
 def _of_event(fault: PlannedFault) -> dict[str, Any]:
     """Return the plan of a fault, if it is one that may name an event."""
-    return (fault.plan or {}) if fault.kind in events.KINDS else {}
+    return (fault.plan or {}) if fault.kind in events.WAITING_KINDS else {}
 
 
 def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
@@ -226,7 +226,7 @@ def play(faults: Sequence[PlannedFault], plans: Sequence[FaultPackage], seed: st
 def _check_plan(number: int, kind: str, plan: Mapping[str, Any], package: FaultPackage) -> None:
     where = f"fault_plan: fault {number} ({kind})"
     drawn = [package.plan(turn, "") for turn in range(DRAWS)]
-    of_event = events.PLAN_FIELDS if isinstance(package, EventFault) else ()
+    of_event = events.PLAN_FIELDS if isinstance(package, WaitingFault) else ()
     fields, forms = plan.keys() - {*of_event, *_OPTIONAL}, [one.keys() - _OPTIONAL for one in drawn]
     if plan.get("targets") in (WITH_LEADER, WITHOUT_LEADER):  # these are not drawn by default
         forms = [form - {"fallback"} | {"order"} for form in forms if "fallback" in form]

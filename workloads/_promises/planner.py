@@ -6,6 +6,7 @@ exactly once, so a planner that belongs to one phase of one run may keep its sta
 
 from typing import Protocol
 
+from msgspec import field
 from msgspec.structs import replace
 
 from labrys.checkers.op import Op, OpType
@@ -27,7 +28,7 @@ class Planning(Generator, frozen=True):
     """The generator of a planner."""
 
     planner: Planner
-    planned: dict[Mask, int | str] = {}
+    planned: dict[Mask, int | str] = field(default_factory=dict)
     """By worker: the process of its last call. A worker that follows the leader to another node
     performs the call as a new process."""
 

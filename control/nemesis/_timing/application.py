@@ -245,7 +245,7 @@ class ApplicationRounds(TakingTurns):
         """Return the next plan of a kind, with the role and the event whose turn it is."""
         seed, turn = f"{self._seed}/{package.kind}", self._turns[package.kind]
         plan = package.plan(turn, seed)
-        if not isinstance(package, EventFault):
+        if not isinstance(package, EventFault) or package.kind not in events.KINDS:
             return plan
         event: dict[str, Any] = {name: plan[name] for name in events.PLAN_FIELDS if name in plan}
         if self._rng.random() < _AT_ONE_NODE:

@@ -15,9 +15,11 @@ from labrys.control.disks import layer
 from labrys.control.environments._backends.table import Backend
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedOptions
-from labrys.control.nemesis.package import deal
+from labrys.control.nemesis.package import Options, deal
 
 KINDS: Final = ("kill", "power", "pause", "answers", "restart", "reset", "disk")
+"""The faults for which labrys chooses events, unless their options name some."""
+WAITING_KINDS: Final = (*KINDS, "partition", "delay", "loss", "bandwidth", "clock")
 """The faults that can wait for events. Other plans may use the same fields in their own way."""
 TIME, REQUEST, ACK, LOG, FILE = "time", "request", "ack", "log", "file"
 SEND, UNFLUSHED, STALL, MAINTENANCE = "send", "unflushed", "stall", "maintenance"
@@ -99,6 +101,13 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
                 re.compile(getattr(self, name) or "")
             except re.error as error:
                 raise UsageError(f"{name}: not a regular expression: {error}") from error
+
+
+def options_among(options: Options) -> EventOptions:
+    """Return those options of a fault that describe its event."""
+    names = {*EventOptions.__struct_fields__} - {*AimedOptions.__struct_fields__}
+    names &= {*options.__struct_fields__}
+    return EventOptions(**{name: getattr(options, name) for name in names})
 
 
 def asked(options: Mapping[str, Any] | None) -> tuple[str, ...]:

@@ -149,7 +149,8 @@ def decided_option(faults: Collection[str]) -> str | None:
     """Return the first option of these faults that moves decide themselves, as `kill: targets`."""
     for kind, options in faults.items() if isinstance(faults, Mapping) else ():
         for name in options or ():
-            if name in _DECIDED.get(kind, ()):
+            of_event = events.PLAN_FIELDS if kind in events.WAITING_KINDS else ()
+            if name in _DECIDED.get(kind, of_event):
                 return f"{kind}: {name}"
     return None
 

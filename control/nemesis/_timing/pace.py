@@ -242,7 +242,8 @@ class Pace:
 
     def has_shown(self, package: FaultPackage) -> bool:
         """Whether a kind has taken effect, and has fallen at each event that was asked for."""
-        plans = (package.plan(turn, "") for turn in range(_DRAWS) if package.kind in _events.KINDS)
+        can_wait = package.kind in _events.WAITING_KINDS
+        plans = (package.plan(turn, "") for turn in range(_DRAWS) if can_wait)
         events = {plan.get("at") for plan in plans if not plan.get("optional")}
         return all((package.kind, event) in self._seen for event in {None, *events})
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import count
 from typing import Any, Final
 
-from labrys.control.nemesis._timing.events import KINDS, PLAN_FIELDS, without_event
+from labrys.control.nemesis._timing.events import PLAN_FIELDS, WAITING_KINDS, without_event
 from labrys.control.nemesis._timing.pace import SECOND_NS, Pace, Steps
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.schedule import Rounds, Timetable
@@ -151,7 +151,7 @@ class MixedRounds(TakingTurns):
             return plan
         drawn = (package.plan(number, f"{seed}/{turn}") for number in range(_DRAWS))
         aimed = next((each for each in drawn if each.get("targets") == LEADER), plan)
-        if package.kind not in KINDS:
+        if package.kind not in WAITING_KINDS:
             return aimed
         event = {name: plan[name] for name in PLAN_FIELDS if name in plan}
         return without_event(aimed) | event

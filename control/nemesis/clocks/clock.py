@@ -22,7 +22,8 @@ from typing import Any, ClassVar, Final
 from labrys.control.environments.base import check, on_nodes
 from labrys.control.errors import ClusterError, MachineError, UsageError
 from labrys.control.nemesis import shim
-from labrys.control.nemesis.aimed import AimedFault, AimedOptions
+from labrys.control.nemesis._timing.events import EventOptions
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.clocks import clock_page, clock_vdso
 from labrys.control.nemesis.package import Outcome, Planned, deal, each
 
@@ -67,7 +68,7 @@ _NEEDS = {
 }
 
 
-class ClockOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+class ClockOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """Options of `faults: {clock: ...}`.
 
     The defaults are within what the lease reads of `raftkv` tolerate: clocks drift by at most 10 %,
@@ -129,7 +130,7 @@ class ClockOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             )
 
 
-class Clock(AimedFault):
+class Clock(EventFault):
     """Changes the clocks that the databases of the targets see."""
 
     kind = "clock"

@@ -8,12 +8,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis._timing.events import EventOptions
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 
 
-class BandwidthOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+class BandwidthOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """Options of `faults: {bandwidth: ...}`."""
 
     kbit_s: tuple[float, ...] = (64.0, 256.0, 1024.0)
@@ -26,7 +27,7 @@ class BandwidthOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw
             raise UsageError("kbit_s: give at least one value, each from 1 to 1000000")
 
 
-class Bandwidth(AimedRuleFault):
+class Bandwidth(EventFault, AimedRuleFault):
     """Limits the rate at which the targets receive from their peers."""
 
     kind = "bandwidth"

@@ -6,7 +6,8 @@ from typing import Any, Final
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis import targets
-from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis._timing.events import EventOptions
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 
@@ -14,7 +15,7 @@ _EFFECTIVE_FROM: Final = 0.5
 """The fault took effect if packets waited for at least this part of the requested delay."""
 
 
-class DelayOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+class DelayOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """Options of `faults: {delay: ...}`."""
 
     delay_ms: tuple[float, ...] = (20.0, 100.0, 400.0)
@@ -35,7 +36,7 @@ class DelayOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             )
 
 
-class Delay(AimedRuleFault):
+class Delay(EventFault, AimedRuleFault):
     """Delays what peers send to the targets. Clients are not affected."""
 
     kind = "delay"

@@ -4,12 +4,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis._timing.events import EventOptions
+from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 
 
-class LossOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
+class LossOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """Options of `faults: {loss: ...}`."""
 
     percent: tuple[float, ...] = (5.0, 20.0, 50.0)
@@ -22,7 +23,7 @@ class LossOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only
             raise UsageError("percent: give at least one value, each above 0 and at most 100")
 
 
-class Loss(AimedRuleFault):
+class Loss(EventFault, AimedRuleFault):
     """Drops packets at random where they arrive, before any connection tracking.
 
     Only packets from peers: clients are not affected. TCP retransmits lost packets after 200 ms or

@@ -10,6 +10,8 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis import targets
 from labrys.control.nemesis._targeting import target_words
 from labrys.control.nemesis._targeting.target_words import BETWEEN, roles_of, split
+from labrys.control.nemesis._timing import events
+from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.network import _sides, net
 from labrys.control.nemesis.network import grudge as grudges
 from labrys.control.nemesis.network.grudge import Grudge
@@ -63,10 +65,22 @@ class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only
     """Partition shapes, e.g. halves or isolate-leader. The groups of shapes take turns. Write
     `db.halves` for a shape within a role, `app/db` to separate two roles or nodes, and `app/to/db`
     to block only one direction."""
+    at: tuple[str, ...] | None = None
+    """The events that can trigger the partition, as for `kill`. They are awaited on the nodes that
+    it cuts off. The default is `time`."""
+    within_s: float | None = None
+    """How long the partition waits for its event, as for `kill`."""
+    matching: str | None = None
+    """A regular expression for the place of the event, as for `kill`."""
+    after_s: float | None = None
+    """With `at: [request]`: the delay after the start of the request, as for `kill`."""
+    optional: bool = False
+    """Whether the run can be valid even if an event in `at` never occurred."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for a shape that does not exist."""
         super().check(nodes)
+        events.options_among(self).check(None)
         if not self.shapes:
             raise UsageError(f"shapes: give at least one of {', '.join(SHAPES)}")
         for word in self.shapes:
@@ -79,7 +93,7 @@ class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only
             )
 
 
-class Partition(RuleFault):
+class Partition(WaitingFault, RuleFault):
     """Cuts the network between nodes."""
 
     kind = "partition"
@@ -112,6 +126,10 @@ class Partition(RuleFault):
         """By node: what drops the packets, such as a version of iptables. Known after `set_up`."""
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
+        """Return the shape, and the event if there is one."""
+        return self._cut(turn, seed) | self._draw_event(turn, seed)
+
+    def _cut(self, turn: int, seed: str) -> dict[str, Any]:
         """Return `{"shape":..., "grudge":...}`, or with a `fallback` for shapes around a leader."""
         word = self._shape_of(turn, seed)
         rng, nodes = random.Random(f"{seed}/{turn}"), self.env.nodes

@@ -37,7 +37,8 @@ class _Life:
     def see(self, event: FaultEvent, nodes: Sequence[str]) -> None:
         self.at.setdefault(event.stage, event.time // 1000)
         if event.plan and self.plan is None:
-            waiting = {*_events.PLAN_FIELDS} - {"thread"} if event.kind in _events.KINDS else ()
+            can_wait = event.kind in _events.WAITING_KINDS
+            waiting = {*_events.PLAN_FIELDS} - {"thread"} if can_wait else ()
             done = {name: value for name, value in event.plan.items() if name not in waiting}
             self.plan = plan_text(done, nodes)
         if event.at:

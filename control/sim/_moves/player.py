@@ -21,7 +21,7 @@ from labrys.control.nemesis._timing import events, moves, pivots
 from labrys.control.nemesis._timing.drawn_moves import move_with
 from labrys.control.nemesis._timing.moves import KILL, PARTITION, PAUSE, POWER, STEP, Move
 from labrys.control.nemesis._timing.rounds import EXTRA_ROUNDS
-from labrys.control.nemesis.at_event import EventFault
+from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.nemesis.network import grudge
 from labrys.control.sim._moves.asking import PATIENCE, Asking, News
@@ -111,9 +111,9 @@ class Player:
         self._watcher.begin(Move(), self._majority, self._load.latency_ns)
         is_well = self._asking.warm_up(self._askable)
         self._last_leader = self._leader
-        for self._number, move in enumerate(self._with_extra_moves(listed), start=1):
-            if not is_well or self._is_over():
-                break
+        left = self._with_extra_moves(listed)
+        while is_well and not self._is_over() and (move := next(left, None)) is not None:
+            self._number += 1
             self._begin(move)
             is_well = self._finish(move)
             if self._number % _JUDGED_EVERY == 0:
@@ -269,7 +269,7 @@ class Player:
         """Apply a fault of another kind. If it is for any one node, that is the pivot."""
         package = self._packages[kind]
         plan = package.plan(draw, kind)
-        if isinstance(package, EventFault):
+        if isinstance(package, WaitingFault):
             plan = events.without_event(plan)
         if pivots.is_for_any_node(plan):
             plan, self._recovered = pivots.aimed_at(plan, [pivot]), pivot

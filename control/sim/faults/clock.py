@@ -9,6 +9,7 @@ from typing import Any, Final
 from labrys.control.nemesis.clocks import clock as real
 from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.clock import Clock
+from labrys.control.sim.faults._at_events import InVirtualTime
 from labrys.control.sim.faults._shared import AlwaysAvailable
 from labrys.control.sim.simulator import SECOND_NS, World
 
@@ -16,7 +17,7 @@ _WATCH_NS: Final = SECOND_NS // 20
 """How long to measure rates."""
 
 
-class SimClock(AlwaysAvailable, real.Clock):
+class SimClock(AlwaysAvailable, real.Clock, InVirtualTime):
     """Changes the clocks of the targets."""
 
     mechanism = "the machine has its own clock"

@@ -1,7 +1,7 @@
 """The faults of the simulation: the same plans, schedules and evidence as in real environments.
 
-Faults that only use the environment's `Net`, the system's API (leadership, membership) or real
-files (corrupt) are the same classes. The others are subclasses of the real ones.
+Faults that wait for no event and only use the environment's `Net`, the system's API (leadership,
+membership) or real files (corrupt) are the same classes. The others are subclasses.
 """
 
 from collections.abc import Mapping
@@ -11,14 +11,16 @@ from labrys.control.nemesis._sizes.fragment import Fragment
 from labrys.control.nemesis.cluster.leadership import Leadership
 from labrys.control.nemesis.cluster.membership import Membership
 from labrys.control.nemesis.cluster.upgrade import Upgrade
-from labrys.control.nemesis.network.bandwidth import Bandwidth
-from labrys.control.nemesis.network.delay import Delay
 from labrys.control.nemesis.network.flap import Flap
-from labrys.control.nemesis.network.loss import Loss
-from labrys.control.nemesis.network.partition import Partition
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.storage.corrupt import Corrupt
-from labrys.control.sim.faults._reset import SimReset
+from labrys.control.sim.faults._at_events import (
+    SimBandwidth,
+    SimDelay,
+    SimLoss,
+    SimPartition,
+    SimReset,
+)
 from labrys.control.sim.faults._routine import SimAge, SimRestart
 from labrys.control.sim.faults.clock import SimClock
 from labrys.control.sim.faults.disk import SimDiskFault, SimPower
@@ -35,12 +37,12 @@ from labrys.control.sim.faults.process import (
 SIM_FAULTS: Final[Mapping[str, type[FaultPackage]]] = {
     package.kind: package
     for package in (
-        Partition,
+        SimPartition,
         Flap,
         SimReset,
-        Loss,
-        Delay,
-        Bandwidth,
+        SimLoss,
+        SimDelay,
+        SimBandwidth,
         SimKill,
         SimStorm,
         SimPause,

@@ -228,3 +228,20 @@ def test_a_real_disk_knows_the_flushes_that_can_be_torn(tmp_path: Path) -> None:
     run.end()
     (at,) = [event.at for event in read_ledger(run.directory / "faults.jsonl") if event.at]
     assert at["place"].startswith("before flush state.new across sectors")
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [
+        "partition",
+        "clock",
+        *(pytest.param(kind, marks=pytest.mark.nightly) for kind in ("delay", "loss", "bandwidth")),
+    ],
+)
+def test_network_and_clock_faults_wait_for_an_event_if_asked(kind, tmp_path):
+    fields = {"env": "sim", "nodes": 3, "seed": 1, "time_limit": 3, "fault_interval": 0.4}
+    outcome = played(resolve(fields | {"faults": {kind: {"at": ["ack"]}}}), tmp_path / "first")
+    assert outcome.results["verdict"] == "valid"
+    assert events_of(outcome)[0]["place"] in ("write", "cas", "delete")
+    again = played(explicit(outcome.run), tmp_path / "listed")
+    assert events_of(again)[0] == events_of(outcome)[0]
