@@ -12,6 +12,7 @@ from labrys.control.nemesis._timing.pace import SECOND_NS, Steps
 from labrys.control.nemesis._timing.rounds import TakingTurns
 
 _HOLD_S: Final = 0.02
+_WRITE_WAIT_NS: Final = 3 * SECOND_NS
 _LAST_S: Final = 0.05
 """A fault stops waiting this many seconds before the time limit."""
 _DURING_START: Final = 0.25
@@ -53,6 +54,10 @@ class MaintenanceRounds(TakingTurns):
             if package.kind == "disk" and has_place:
                 # The undo takes a while. At full load, the next compaction could hide the damage.
                 pace.rate_max = _REST_RATE
+            elif package.kind == "disk":  # It has fallen at no place, and needs a write to hit.
+                yield from pace.wait(
+                    lambda: bool(progress.writes or progress.failed_writes), _WRITE_WAIT_NS
+                )
             yield from pace.sleep(
                 round((package.hold_s or package.interval_s or _HOLD_S) * SECOND_NS)
             )

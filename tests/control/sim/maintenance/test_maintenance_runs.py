@@ -140,3 +140,10 @@ def test_a_slow_compaction_gets_time_to_finish_between_the_crashes(flaw, verdict
     outcome = played(spec_of("right", "kill", {"within_writes": 500}, **fields), tmp_path)
     assert sum("compacted" in line for line in outcome.run.node_logs()["n1"]) > 1
     assert outcome.results["verdict"] == verdict
+
+
+def test_a_disk_error_takes_effect_even_if_no_maintenance_comes(tmp_path):
+    options = {"modes": ["error"], "operations": ["write"], "optional": True, "within_writes": 20}
+    never = {"mode": "right", "limit": 10**6}
+    spec = spec_of("right", "disk", options, system_options=never, rate=50)
+    assert played(spec, tmp_path).results["checkers"]["coverage"]["verdict"] == "valid"
