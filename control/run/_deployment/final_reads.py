@@ -15,7 +15,7 @@ from labrys.checkers.live.long_history import LongHistory, paired
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run._facts.after_heal import AfterHeal
 from labrys.checkers.run.assertions import is_failed_assert
-from labrys.control.clients.interpreter import Interpreter
+from labrys.control.clients.interpreter import Interpreter, Summary
 from labrys.control.clients.router import Router
 from labrys.control.nemesis._routine.age import Age
 from labrys.control.nemesis.ledger import read_ledger
@@ -142,7 +142,9 @@ class FinalReads:
         is_late = self._first_options is not options and seen.waits_only_for_conditions(promise)
         if is_late:
             conditions = [one.invoke for one in seen.open_reads]
-            play(self._interpreter, workload.late_work(options, self._recorded().ops, conditions))
+            late_work = workload.late_work(options, self._recorded().ops, conditions)
+            self._answered_ns = self._clock_ns()
+            self._play_with_restarts(late_work, left_s, without, router)
             seen = _Seen.of(workload, self._recorded())
         if seen.is_broken or seen.open_reads:
             return
@@ -175,10 +177,24 @@ class FinalReads:
 
         return _Until(generator.clients(reads), limit_ns, self._see)
 
-    def _watched(self, reads: Source, left_s: Callable[[], float]) -> Generator:
-        """Return these reads, which also end as soon as a node needs a restart."""
-        limited, restarts = self._limited(reads, left_s), self._restarts
-        return limited if restarts is None else _Unless(limited, restarts.is_due)
+    def _play_with_restarts(
+        self,
+        reads: Source,
+        left_s: Callable[[], float],
+        without: Collection[str],
+        router: Router | None,
+    ) -> list[Summary]:
+        """Play these reads, with a pause whenever a node needs a restart."""
+        restarts, played = self._restarts, []
+        while True:
+            limited = self._limited(reads, left_s)
+            watched = limited if restarts is None else _Unless(limited, restarts.is_due)
+            played.append(self._play(watched, without=without, _router=router))
+            if restarts is None or played[-1].is_stopped or not (nodes := restarts.perform()):
+                return played
+            self._aside.say(Routine(f"restarted {', '.join(nodes)}, which had exited"))
+            # The reads of marked methods keep their state, so they continue where they stopped.
+            self._answered_ns = self._clock_ns()
 
     def _see(self, op: Op) -> None:
         promise = self._scenario.declared.promise
@@ -214,12 +230,7 @@ class FinalReads:
             reads = reads.at([node for node in self._nodes if node not in without])
             summary = self._play(generator.clients(reads), without=without, by_node=True)
             return self._after_heal() if summary.fail else None
-        played = [self._play(self._watched(reads, left_s), without=without, _router=router)]
-        while self._restarts and not played[-1].is_stopped and (nodes := self._restarts.perform()):
-            self._aside.say(Routine(f"restarted {', '.join(nodes)}, which had exited"))
-            self._answered_ns = self._clock_ns()
-            # The reads of marked methods keep their state, so they continue where they stopped.
-            played += [self._play(self._watched(reads, left_s), without=without, _router=router)]
+        played = self._play_with_restarts(reads, left_s, without, router)
         if not any(summary.fail or summary.info for summary in played):
             return None
         if not any(summary.ok for summary in played):
