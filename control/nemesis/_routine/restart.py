@@ -18,6 +18,7 @@ from labrys.control.systems.process_system import ProcessSystem
 TOGETHER, ROLLING = "together", "rolling"
 _HEALTHY_WITHIN_S: Final = 10.0
 """How long a rolling restart waits for a node, unless the system asks for more time."""
+_LINGERS_AFTER_S: Final = 1.0
 
 
 class RestartOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -48,6 +49,8 @@ class Restart(Kill):
     """Each node has its own limits, and a compose file can make them long."""
     system: ProcessSystem
     _options: RestartOptions
+    _stop_began_s: float | None = None
+    """When the nodes that are stopping now were asked to."""
 
     @classmethod
     def _is_survived_by(cls, system: type) -> bool:
@@ -74,6 +77,7 @@ class Restart(Kill):
         errors: dict[str, str] = {}
         for nodes in self._batches(planned.targets, is_rolling=is_rolling):
             found, failed = each(nodes, self._restart if is_rolling else self._stop)
+            self._stop_began_s = None
             observed |= found
             errors |= failed
             if is_rolling and (failed or any(facts["problem"] for facts in found.values())):
@@ -85,6 +89,11 @@ class Restart(Kill):
             errors=errors,
         )
 
+    def is_lingering(self) -> bool:
+        """Whether a node is slow to stop, and may be waiting for the end of its grace period."""
+        began_s = self._stop_began_s
+        return began_s is not None and self.system.monotonic_s() - began_s > _LINGERS_AFTER_S
+
     def _batches(self, targets: Sequence[str], *, is_rolling: bool) -> list[Sequence[str]]:
         """Return the nodes that stop at once. As in Compose, a role stops before those it needs."""
         parts = reversed(parts_of(self.system))
@@ -94,6 +103,7 @@ class Restart(Kill):
     def _stop(self, node: str) -> dict[str, Any]:
         system, code = self.system, None
         before, began_s = system.state(node), system.monotonic_s()
+        self._stop_began_s = began_s
         self.down.keep(node, self.kind)
         system.resume(node)  # As Docker does; a paused process could not handle the signal.
         its_class = classes_of(type(system)).get(role_of(node), type(system))
@@ -111,6 +121,7 @@ class Restart(Kill):
 
     def _restart(self, node: str) -> dict[str, Any]:
         facts = self._stop(node)
+        self._stop_began_s = None
         if not self.start(node):
             return facts | {"problem": KEPT_DOWN}
         within_s = max(_HEALTHY_WITHIN_S, self.system.healthy_within_s)

@@ -14,6 +14,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final
 
+from labrys.control.nemesis._routine.restart import Restart
 from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.pace import SECOND_NS, Pace, Steps
 from labrys.control.nemesis._timing.rounds import TakingTurns, loses_minority
@@ -97,6 +98,8 @@ class ApplicationRounds(TakingTurns):
         super().__init__(packages, timetable, seed, pace)
         self._rng = pace.rng
         self._end_ns = 0
+        if isinstance(restart := self._packages.get(Restart.kind), Restart):
+            pace.is_lull = restart.is_lingering
         self._tries: Counter[tuple[str, ...]] = Counter()
         """By kind and role, and by kind, role and event."""
 

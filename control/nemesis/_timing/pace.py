@@ -53,6 +53,7 @@ _DRAWS: Final = 8
 _OUTAGE: Final = 4
 """After so many operations in a row without an answer, only `_LOOKS` begin per election time."""
 _LOOKS: Final = 5
+_LULL_RATE: Final = 4.0
 _SILENCE_NS: Final = _LONG_WAIT_NS // 2
 """Once writes have failed for this long without a fault, the next fault waits for an answer."""
 
@@ -80,6 +81,8 @@ class Pace:
         """Clients slow down when so many writes have succeeded since the last op of the nemesis."""
         self.rate_max = math.inf
         """Clients slow down to this rate, unless they have to keep theirs."""
+        self.is_lull: Callable[[], bool] = lambda: False
+        """Whether the nemesis only waits for a node, so that a few operations are enough."""
         self.burst = 0
         """The number of operations to start at once."""
         self.has_only_bursts = False
@@ -111,7 +114,8 @@ class Pace:
         answers, and show nothing.
         """
         progress = self.progress
-        rate = self.rate if self.keeps_rate else min(self.rate, self.rate_max)
+        rate_max = min(self.rate_max, _LULL_RATE) if self.is_lull() else self.rate_max
+        rate = self.rate if self.keeps_rate else min(self.rate, rate_max)
         gap_ns = 0 if self.burst else int(self._gap * SECOND_NS / rate)
         has_enough = self.writes_max is not None and len(progress.writes) >= self.writes_max
         may_slow_down = not (self.burst or self.keeps_rate)

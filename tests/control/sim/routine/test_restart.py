@@ -52,6 +52,15 @@ def test_a_program_that_outlasts_the_grace_period_is_killed(tmp_path):
 
 
 @NATIVE
+def test_clients_slow_down_while_a_node_waits_out_its_grace_period(tmp_path):
+    rounds = ("--fault-timing", "application", "--faults", "restart", "--fault-rounds", "1")
+    results, (seen,) = run_notes(tmp_path, "ignores-term", *rounds)
+    assert (results["verdict"], seen["n1"]["grace_ran_out"]) == ("valid", True)
+    at_full_rate = 30 * seen["n1"]["stop_s"]
+    assert results["checkers"]["evidence"]["data"]["whole"]["operations"] < at_full_rate
+
+
+@NATIVE
 @pytest.mark.parametrize(("to", "verdict"), [("wipes-on-exit", "invalid"), ("plain", "valid")])
 def test_a_simulated_upgrade_runs_the_other_version(tmp_path, to, verdict):
     plan = f"[{{at_s: 0.3, hold_s: 1, kind: upgrade, options: {{to: [{to}]}}}}]"
