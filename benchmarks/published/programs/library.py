@@ -35,7 +35,7 @@ class Library(ProcessSystem):
 
     @classmethod
     def fetch(cls, env: str, options: Mapping[str, Any]) -> None:
-        # A simulated node cannot store bytecode, so each start would compile the packages again.
+        # With `--before`, an older labrys would compile the packages again at each start of a node.
         for folder in cls.folders(options):
             compileall.compile_dir(folder, quiet=2)
 

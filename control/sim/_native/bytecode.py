@@ -29,6 +29,7 @@ _PATH: Final = "?.py"
 _MODULES_MAX: Final = 4096
 
 
+@lru_cache(_MODULES_MAX)
 def pyc_of(source: bytes) -> bytes:
     """Return the `.pyc` file of a module, or nothing if the program has to see an error."""
     key = hashlib.sha256(sys.version.encode() + source).hexdigest()
@@ -42,7 +43,6 @@ def pyc_of(source: bytes) -> bytes:
     return content
 
 
-@lru_cache(_MODULES_MAX)
 def _compiled(source: bytes) -> bytes:
     try:
         with warnings.catch_warnings(action="ignore"):  # as pip does

@@ -33,8 +33,9 @@ typedef enum { UNWATCHED, SEEKING_ROUND, COMPARING, STOPPING } Phase;
 
 static PRIVATE struct {
     Phase phase;
-    long quiet_ticks; /* since the thread was last in the kernel */
-    long seen_ns;     /* the simulated time at the last tick; each call moves it */
+    long quiet_ticks;     /* since the thread was last in the kernel */
+    long seen_ns;         /* the simulated time at the last tick; each call moves it */
+    long seen_free_calls; /* except for these */
     long steps;
     long changing_rounds;
     u64 first_registers; /* these three are hashes */
@@ -116,8 +117,10 @@ bool on_watch_tick(SignalFrame *frame) {
     if (is_stepping() || frame->registers.rip >= VDSO) {
         return false;
     }
-    watch.quiet_ticks = now_ns == watch.seen_ns ? watch.quiet_ticks + 1 : 0;
+    bool is_quiet = now_ns == watch.seen_ns && current->free_calls == watch.seen_free_calls;
+    watch.quiet_ticks = is_quiet ? watch.quiet_ticks + 1 : 0;
     watch.seen_ns = now_ns;
+    watch.seen_free_calls = current->free_calls;
     if (is_overdue()) {
         return true;
     }

@@ -98,6 +98,7 @@ def test_python_has_the_same_objects_with_any_bytecode_and_any_cache(
     source = make_venv(tmp_path / "venv")
     monkeypatch.setattr(sys, "prefix", str(tmp_path / "venv"))
     monkeypatch.setattr(bytecode, "cache", lambda: tmp_path / "cache")
+    monkeypatch.setattr(bytecode, "pyc_of", bytecode.pyc_of.__wrapped__)
     cold = run(tmp_path, None, sys.executable, "-B", "-c", code)
     assert cold[0][0].replace(" ", "").isdigit()
     with monkeypatch.context() as patch:

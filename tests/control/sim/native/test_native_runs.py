@@ -6,13 +6,14 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from tests.control.sim.routine.notes_runs import NOTES
 
 from labrys.control.hunt.trial import Trial
 from labrys.control.interruption import Interruption
 from labrys.control.nemesis import shim
 from labrys.control.run.lifecycle import run_test
 from labrys.control.run.replay import compared, recorded_for
-from labrys.control.sim._native import requirements
+from labrys.control.sim._native import bytecode, requirements
 from labrys.control.spec._project.tested import read_tested
 from labrys.control.spec.spec import fetch_for, resolve
 from labrys.control.store._files.digests import read_digests
@@ -89,6 +90,16 @@ def test_a_program_that_starts_in_its_project_repeats_after_that_has_moved(
     shutil.rmtree(moved / "tests/__pycache__", ignore_errors=True)
     monkeypatch.chdir(moved)
     assert compared(first, run(recorded_for(first, None)).run) == f"identical to {first.path}"
+
+
+def test_a_run_is_the_same_with_a_cold_and_a_warm_cache(run, tmp_path, monkeypatch):
+    monkeypatch.setattr(bytecode, "cache", lambda: tmp_path / "cache")
+    monkeypatch.setattr(bytecode, "pyc_of", bytecode.pyc_of.__wrapped__)
+    fields = {"system": str(NOTES), "env": "sim", "native": True, "seed": 1, "fault_plan": [KILL]}
+    spec = resolve({**fields, "time_limit": 1, "rate": 30})
+    cold = run(spec).run
+    monkeypatch.delattr(bytecode, "_compiled")
+    assert compared(cold, run(spec).run) == f"identical to {cold.path}"
 
 
 def test_a_run_repeats_and_a_replay_names_what_differs(spec_of, run):
