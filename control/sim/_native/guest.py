@@ -96,13 +96,24 @@ class NativeGuest:
             machine, [*map(linked, argv)], variables, partial(NativeProcess, around=around)
         )
 
+    def withhold_delays(self) -> None:
+        """Delay no thread for races yet, because that can slow a program down many times over."""
+        self._delay_by(self._schedule._replace(stall=0))
+
+    def begin_delays(self) -> None:
+        """Delay threads for races, if the test asks for that."""
+        self._delay_by(self._schedule)
+
     def end_delays(self) -> None:
-        """Stop delaying threads for races, because that can slow a program down many times over."""
+        """Stop delaying threads for good. Programs that start later are not instrumented."""
+        self._delay_by(self._schedule._replace(stall=0, races=False))
+
+    def _delay_by(self, schedule: Schedule) -> None:
         if self._schedule.races:
-            self._schedule_of_starts = self._schedule._replace(stall=0, races=False)
+            self._schedule_of_starts = schedule
             for process in self._processes:
                 if process.name != CLIENTS:
-                    process.add_event("calm")
+                    process.add_event("delays", schedule.stall)
 
     def notes_of(self, clients: Any) -> list[str]:
         """Return lines for a node's log with what the clients lacked: theirs is not kept."""

@@ -6,7 +6,8 @@
  *
  * A trap costs microseconds, and Python would cause hundreds in the C library for each request,
  * just by passing the GIL. In a Python process, that library is therefore changed only once a
- * thread appears that does not run Python. */
+ * thread appears that does not run Python. And while no thread can be delayed, as during the set-up
+ * of a run, each instruction traps only once. */
 #include "calls.h"
 #include "memory.h"
 #include "races.h"
@@ -18,6 +19,7 @@
 #define TRAPPED_EXCHANGE 0xec /* in; the next opcode too */
 #define ATOMICS_PER_FUNCTION_MAX 1024
 #define DEFERRED_ATOMICS_MAX 4096
+#define RESTING_ATOMICS_MAX 1024
 #define ATOMIC_DEPTH_BYTES 2048
 #define ATOMICS_PER_REST 400
 #define SITES_MAX 65536
@@ -31,6 +33,10 @@ static PRIVATE struct {
     u32 deferred[DEFERRED_ATOMICS_MAX]; /* offsets from its start */
     int deferred_count;
 } c_library;
+
+/* The instructions that were restored because no thread could be delayed. */
+static PRIVATE u8 *resting[RESTING_ATOMICS_MAX];
+static PRIVATE int resting_count;
 
 static bool is_in_deferred_library(u64 address) {
     return address >= c_library.start && address < c_library.end;
@@ -57,6 +63,23 @@ void trap_deferred_atomics(void) {
             trap_atomic((u8 *)c_library.start + c_library.deferred[--c_library.deferred_count]);
         }
         HOST(mprotect, c_library.start, c_library.end - c_library.start, PROT_READ | PROT_EXEC);
+    }
+}
+
+void trap_resting_atomics(void) {
+    while (resting_count) {
+        u8 *at = resting[--resting_count];
+        HOST(mprotect, PAGE_DOWN(at), PAGE_BYTES, READ_WRITE);
+        trap_atomic(at);
+        HOST(mprotect, PAGE_DOWN(at), PAGE_BYTES, PROT_READ | PROT_EXEC);
+    }
+}
+
+void forget_resting_atomics(u64 start, u64 size) {
+    for (int i = resting_count - 1; i >= 0; i--) {
+        if ((u64)resting[i] - start < PAGE_UP(size)) {
+            resting[i] = resting[--resting_count];
+        }
     }
 }
 
@@ -194,7 +217,10 @@ bool pass_atomic(const siginfo_t *fault) {
     if (*at != TRAPPED_LOCK && (*changed & ~1) != TRAPPED_EXCHANGE) {
         return false;
     }
-    if (runs_go && is_useless(changed)) {
+    if (!setup.stall && resting_count < RESTING_ATOMICS_MAX) {
+        restore_atomic(changed);
+        resting[resting_count++] = changed;
+    } else if (runs_go && is_useless(changed)) {
         restore_atomic(changed);
     } else if (*at == TRAPPED_LOCK) {
         reach_atomic();

@@ -201,10 +201,10 @@ static bool is_taken(const char *getter_name) {
 }
 
 /* `enter_evaluation` calls this first, and continues at the result. Tracing is slow, so it begins
- * only when the node has a second thread. By then most modules are imported. */
+ * only when the process has a second thread. By then most modules are imported. */
 void *before_evaluation(void *state, UNUSED void *frame, int is_throwing) {
     u64 id = python.PyThreadState_GetID(state);
-    if (thread_count > 1 && !is_throwing && id != current->race.python_state) {
+    if (!is_throwing && id != current->race.python_state && count_threads(self) > 1) {
         current->race.python_state = id;
         if (!is_taken("getprofile")) {
             python.PyEval_SetProfile(on_profile_event, NULL);

@@ -79,7 +79,7 @@ static bool plan(DelayKind kind, long until_ns, Point *point) {
 }
 
 bool plan_delay(u64 number, PointKind kind) {
-    if (!setup.stall) { /* the main phase is over */
+    if (!setup.stall) { /* outside the main phase */
         return false;
     }
     Point *point = &points[number % POINTS_MAX];
@@ -187,6 +187,9 @@ void maybe_delay_call(void) {
     const Registers *registers = &current->registers;
     if (current->race.planned) {
         return;
+    }
+    if (setup.stall) {
+        trap_resting_atomics();
     }
     bool is_untraced = !current->race.python_state && current->tid != self->pid;
     if (is_untraced && !current->readings && ++current->race.untraced_calls == FOREIGN_CALLS) {

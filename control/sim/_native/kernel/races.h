@@ -47,6 +47,9 @@ bool pass_atomic(const siginfo_t *fault);
 /* Let the atomic instructions in this range trap only after `trap_deferred_atomics`. */
 void defer_atomics(u64 start, u64 end);
 void trap_deferred_atomics(void);
+/* Let the instructions trap again that this process has passed while it could not be delayed. */
+void trap_resting_atomics(void);
+void forget_resting_atomics(u64 start, u64 size); /* since that memory is unmapped */
 
 /* ---- cpython.c ---- */
 

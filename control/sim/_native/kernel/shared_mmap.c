@@ -11,6 +11,7 @@
  * Other shared mappings are listed too, without a file, so that a futex is known at any address. */
 #include "disk.h"
 #include "memory.h"
+#include "races.h"
 
 typedef struct Mapping {
     struct Mapping *next;
@@ -119,6 +120,7 @@ void track_mapping(File *file, SharedByte first, u64 start, u64 size, int protec
 }
 
 void forget_mappings(u64 start, u64 size) {
+    forget_resting_atomics(start, size);
     split_at(start);
     split_at(PAGE_UP(start + size));
     for (Mapping **at = &self->mappings; *at;) {

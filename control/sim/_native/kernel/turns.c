@@ -105,8 +105,8 @@ static void on_disk(void) {
     setup.has_disk_fault = take_number();
 }
 
-static void on_calm(void) {
-    setup.stall = 0;
+static void on_delays(void) {
+    setup.stall = take_number();
 }
 
 static void on_operated(void) {
@@ -127,7 +127,7 @@ static const struct {
     {"disk", on_disk},     {"report", on_report},     {"watch", on_watch},
     {"stall", on_stall},   {"inspect", on_inspect},   {"messages", on_messages},
     {"check", on_check},   {"kill", on_kill},         {"clock", on_clock},
-    {"signal", on_signal}, {"timers", on_timers},     {"calm", on_calm},
+    {"signal", on_signal}, {"timers", on_timers},     {"delays", on_delays},
 };
 
 static void take_event(void) {

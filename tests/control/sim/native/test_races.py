@@ -26,6 +26,14 @@ COMPILERS = {
     "go": ["go", "build", "-ldflags=-s", SOURCES / "races.go"],
 }
 WITH_LIBRARY = "import ctypes, sys; ctypes.CDLL(sys.argv[1]).run(b'mutex', sys.argv[2].encode())"
+TWICE = """
+import ctypes, sys, time
+
+library = ctypes.CDLL(sys.argv[1])
+for _ in range(2):
+    library.run(b"xchg", b"unlocked")
+    time.sleep(5)
+"""
 WITH_TRACER = """
     import sys, threading
 
@@ -125,6 +133,21 @@ def test_the_threads_of_an_extension_race_in_c(folder, compiled):
 def test_compiled_threads_race(folder, compiled, name, case):
     words = [compiled(name), *case.split()]
     assert_only_the_delays_find_the_race(folder, lambda locking: [*words, locking])
+
+
+def test_code_that_ran_without_delays_during_the_set_up_races_afterwards(folder, compiled):
+    def outcomes(seed):
+        with SimulatedProgram(folder, TWICE, seed=seed) as simulated:
+            guest = NativeGuest(Spec(seed=seed, cores=4, stall_every=NO_STALLS), folder)
+            guest.withhold_delays()
+            argv = sys.executable, "-S", PROGRAM, compiled("library")
+            guest.start(simulated.machine(), Launch(argv, {}))
+            simulated.world.sleep(4)
+            guest.begin_delays()
+            simulated.world.sleep(30)
+            return simulated.output()[:2]
+
+    assert any(outcomes(seed) == ["done", "race"] for seed in SEEDS)
 
 
 def test_processes_race_over_a_file(folder, compiled):

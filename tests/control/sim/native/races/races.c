@@ -69,6 +69,7 @@ static void in_file(void) {
 
 void run(const char *name, const char *locking) {
     pthread_t threads[WORKERS];
+    count = 0;
     is_locked = !strcmp(locking, "locked");
     spins = !strcmp(name, "xchg");
     if (!strcmp(name, "processes")) {
