@@ -4,7 +4,7 @@ import json
 import math
 import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
@@ -71,13 +71,24 @@ class Labrys(NamedTuple):
         return Run(spec["seed"], results["verdict"], failures, "; ".join(results["errors"]))
 
     def hunt(
-        self, words: Sequence[str], seed: int, budget_s: float, runs_dir: Path, *, is_endless: bool
+        self,
+        words: Sequence[str],
+        seed: int,
+        budget_s: float,
+        runs_dir: Path,
+        *,
+        is_endless: bool,
+        watch: Callable[[], None] = lambda: None,
     ) -> Hunt:
-        """Hunt until labrys stops, the budget is used up or, unless `is_endless`, a seed fails."""
+        """Hunt until labrys stops, the budget is used up or, unless `is_endless`, a seed fails.
+
+        `watch` is called several times a second until then.
+        """
         command = self._command("hunt", "--seed", str(seed), "--jobs", "1")
         command += ["--runs-dir", str(runs_dir), *words, *(["--findings", "0"] * is_endless)]
 
         def is_over(printed: str, cpu_s: float) -> bool:
+            watch()
             has_failed = any(run.verdict == "invalid" for run in _runs(printed))
             return cpu_s >= budget_s or (has_failed and not is_endless)
 

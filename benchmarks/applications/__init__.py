@@ -1,0 +1,1 @@
+"""Measures how many faults a hunt of a real application injects per CPU minute."""

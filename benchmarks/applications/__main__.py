@@ -1,0 +1,136 @@
+"""Measures how many faults the default hunt of a real application injects per CPU minute.
+
+    python -m benchmarks.applications --before fd9ee7b2
+    python -m benchmarks.applications celery django --cpu-seconds 300
+
+Each hunt runs for a fixed CPU time, which includes the start of labrys and all its processes. A
+fault counts if it took effect within that time. A short test before each hunt downloads the
+programs and fills the caches of labrys, and is not counted. The compose stack needs Docker.
+"""
+
+import argparse
+import json
+import os
+import sys
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import IO, Final
+
+from benchmarks._measuring.command_line import add_seed_options, first_seeds, positive, run_main
+from benchmarks._measuring.results import verdicts
+from benchmarks._measuring.rig import Labrys, rigs
+from benchmarks._measuring.running import json_lines
+
+_PROGRAMS: Final = Path(__file__).with_name("programs")
+_BOOKING: Final = Path(__file__).parents[2] / "docs/examples/booking"
+_APPLICATIONS: Final = {
+    "celery": {"system": str(_PROGRAMS / "celery_jobs.py")},
+    "django": {"system": str(_PROGRAMS / "django_accounts.py")},
+    "compose": {"system": str(_BOOKING / "shop.py"), "compose": str(_BOOKING / "compose.yaml")},
+}
+_WARM_UP: Final = {"time_limit": 1, "rate": 20, "seed": 1, "native": True}
+
+
+class Ledgers:
+    """The faults of a hunt. It removes the runs that pass, so their ledgers are kept open."""
+
+    def __init__(self, runs_dir: Path, files: ExitStack) -> None:
+        self._runs_dir = runs_dir
+        self._files = files
+        self._open: dict[Path, IO[str]] = {}
+
+    def look(self) -> None:
+        """Open the new ledgers. If a run has begun again, its earlier attempt no longer counts."""
+        with suppress(FileNotFoundError):  # a run has just ended
+            for path in self._runs_dir.glob("*/[0-9]*/faults.jsonl"):
+                known = self._open.get(path)
+                if known is None or not os.path.samestat(os.fstat(known.fileno()), path.stat()):
+                    self._open[path] = self._files.enter_context(path.open())
+
+    def effective(self) -> Counter[str]:
+        """Return how many faults of each kind have taken effect."""
+        found: Counter[str] = Counter()
+        for file in self._open.values():
+            file.seek(0)
+            events = json_lines(file.read())
+            found.update({one["id"]: one["kind"] for one in events if one.get("bit")}.values())
+        return found
+
+
+def faults_per_minute(rig: Labrys, name: str, seed: int, budget_s: float) -> float:
+    """Hunt one application, and print and return the result."""
+    words = [f"--{flag}={value}" for flag, value in _APPLICATIONS[name].items()]
+    words += ["--seeds=100000", *(["--system-option=idempotent=true"] * (name == "compose"))]
+    with TemporaryDirectory(prefix="applications-") as folder, ExitStack() as files:
+        ledgers, faults = Ledgers(Path(folder), files), Counter[str]()
+
+        def count() -> None:
+            nonlocal faults
+            ledgers.look()
+            faults = ledgers.effective()
+
+        hunt = rig.hunt(words, seed, budget_s, Path(folder), is_endless=True, watch=count)
+    rate = faults.total() / hunt.cpu_s * 60
+    print(
+        f"{name:<12}{rig.name:<10}{seed:5}{hunt.cpu_s:7.0f}{faults.total():8}{rate:12.1f}  "
+        f"{verdicts(hunt.runs)}; {json.dumps(dict(faults.most_common()))}"
+    )
+    return rate
+
+
+@contextmanager
+def _stand_in_images(folder: Path) -> Iterator[None]:
+    """Let the compose file use images that are made from this machine's packages."""
+    from tests.containers import compose_command, images
+
+    compose_command.put_on_path()
+    with ExitStack() as stack:
+        for variable, build in ("POSTGRES_IMAGE", images.postgres), ("PYTHON_IMAGE", images.python):
+            (folder / variable).mkdir()
+            os.environ[variable] = stack.enter_context(contextmanager(build)(folder / variable))
+        yield
+        if built := images.built_from(os.environ["PYTHON_IMAGE"]):
+            images.docker("rmi", "-f", *built)
+
+
+def _warm_up(rig: Labrys, name: str) -> None:
+    if (run := rig.test(_APPLICATIONS[name] | _WARM_UP)).verdict == "error":
+        sys.exit(f"{name} does not run with labrys {rig.name}: {run.why}")
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Print a line for each hunt, and how today's labrys compares."""
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.applications",
+        description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    add = parser.add_argument
+    add("names", nargs="*", metavar="NAME", help=f"{', '.join(_APPLICATIONS)} (default: all)")
+    add("--cpu-seconds", type=positive, default=120, metavar="S", help="default: %(default)s")
+    add_seed_options(parser, 1)
+    options = parser.parse_args(arguments)
+    if unknown := {*options.names} - {*_APPLICATIONS}:
+        parser.error(f"no such application: {', '.join(sorted(unknown))}")
+    names = options.names or [*_APPLICATIONS]
+    with TemporaryDirectory(prefix="applications-") as folder, ExitStack() as stack:
+        compared = rigs(options.before, Path(folder))
+        if "compose" in names:
+            stack.enter_context(_stand_in_images(Path(folder)))
+        print("application labrys     from  CPU s  faults  per minute  seeds; faults by kind")
+        for name in names:
+            totals = []
+            for rig in compared:
+                _warm_up(rig, name)
+                seeds, budget_s = first_seeds(options), options.cpu_seconds
+                totals.append(sum(faults_per_minute(rig, name, seed, budget_s) for seed in seeds))
+            if options.before and totals[0]:
+                print(f"{name}: {totals[1] / totals[0]:.1f} times as many as {options.before}")
+    return 0
+
+
+if __name__ == "__main__":
+    run_main(main)
