@@ -17,7 +17,7 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import Final
 
-from labrys.control.sim.own._bytecode import marshalled
+from labrys.control.sim.kernel._programs.python_code import marshalled
 from labrys.control.systems.packages import cache
 
 SUFFIX: Final = f".{sys.implementation.cache_tag}.pyc"
