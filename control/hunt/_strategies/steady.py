@@ -71,7 +71,9 @@ def draw(seed: Draw, sizes: Mapping[str, Any] = {}) -> Fields:
         fields |= _aimed(aim, rng("aim/rhythm"))
     elif not spec.fault_plan and (faults := some_faults(seed, fields["nodes"])):
         if "faults_at_once" not in kept:
-            fields["faults_at_once"] = rng("at once").randint(1, min(AT_ONCE_MAX, len(faults)))
+            # If the only node is down, another fault can have no effect.
+            most = min(AT_ONCE_MAX, len(faults)) if fields["nodes"] > 1 else 1
+            fields["faults_at_once"] = rng("at once").randint(1, most)
         fields |= seed.faults(_with_time_for_each(faults, fields, kept, rng("time for faults")))
     if "rate" not in kept:
         operations_max = _NATIVE_OPERATIONS_MAX if is_native else OPERATIONS_MAX

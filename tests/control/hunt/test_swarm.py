@@ -77,6 +77,11 @@ def test_every_choice_comes_up_and_can_be_run() -> None:
     assert max(spec.fault_interval for spec in drawn) > 3
 
 
+def test_a_single_node_gets_one_fault_at_a_time() -> None:
+    alone = resolve({"env": "sim", "seed": 1, "nodes": 1})
+    assert {vary(alone, seed, ("nodes",)).faults_at_once for seed in range(1, 30)} == {1}
+
+
 def test_every_kind_of_fault_of_a_seed_comes_up_several_times() -> None:
     counts = set()
     for seed in range(200):
