@@ -1,0 +1,1 @@
+"""How well regression tests, headlines and nightly suites serve a project over time."""
