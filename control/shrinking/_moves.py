@@ -16,8 +16,8 @@ from labrys.checkers.history import HEAL
 from labrys.checkers.run.errors import was_answered
 from labrys.control.nemesis._timing.moves import PARTITION, Move, kinds_of
 from labrys.control.run._experiments.needed_faults import Needs
+from labrys.control.run._experiments.short_lists import Lead, Lists
 from labrys.control.shrinking import smaller
-from labrys.control.shrinking._short_lists import Lead, Lists
 from labrys.control.shrinking.ddmin import ddmin
 from labrys.control.shrinking.failure import Sighting, main_began_s
 from labrys.control.shrinking.trials import Found, Trials
@@ -66,7 +66,7 @@ class MoveSearch:
         """Return the search from a first list that fails like the run. Raises Over."""
         whole = replace(run.spec(), moves=[each.move for each in moves_in(run)])
         # The whole list comes early, so that there is a result when the time is up.
-        found = _first_shorter(trials, whole, Lead.of(run, sighting).likeliest())
+        found = _first_shorter(trials, whole, _lead(run, sighting).likeliest())
         if found is None and needs is not None:
             found = trials.search(needs.applied_to(whole), 1)
         found = found or trials.search(whole, tries_max)
@@ -113,13 +113,13 @@ class MoveSearch:
 
     def _shorten(self) -> None:
         """Find the move that does the harm, and try short lists that end there."""
-        lead = Lead.of(self._failed, self.best.sighting)
+        lead = _lead(self._failed, self.best.sighting)
         if not lead.is_certain:
             # With the same seed, the first moves of a list give the very same run.
             moves = self._moves
             ends = range(_BISECTED_TO, len(moves) - 1, _BISECTED_TO)
             bisect_left(ends, True, key=lambda end: self._attempt_moves(moves[:end], 1))
-            lead = Lead.of(self._failed, self.best.sighting)
+            lead = _lead(self._failed, self.best.sighting)
         lists = chain(lead.likeliest(), lead.others())
         self.best = _first_shorter(self._trials, self.best.spec, lists) or self.best
 
@@ -167,6 +167,10 @@ class MoveSearch:
     def _drop_options(self) -> None:
         while any(self._attempt(each, 1) for each in smaller.plainer(self.best.spec)):
             pass
+
+
+def _lead(run: RunDirectory, sighting: Sighting) -> Lead:
+    return Lead.of(run, sighting.ended_s, sighting.ops)
 
 
 def _first_shorter(trials: Trials, spec: Spec, lists: Lists) -> Found | None:

@@ -3,7 +3,6 @@
 import os
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -101,8 +100,12 @@ def shrinker(runs_dir: Path, jobs: int, interruption: Interruption) -> Shrink:
             return "interrupted"
         words = [str(run), f"--failure={failure}", f"--time={seconds}", f"--jobs={jobs}"]
         printed = run_labrys("shrink", [*words, f"--runs-dir={runs_dir}"], interruption)
-        with suppress(msgspec.DecodeError):
-            return msgspec.json.decode(printed.json, type=_Answer)
-        return printed.complaint
+        try:
+            answer = msgspec.json.decode(printed.json, type=_Answer)
+        except msgspec.DecodeError:
+            return printed.complaint
+        # The summary shows the headline of the shrunk run, so that has to name the cause too.
+        prove_cause(RunDirectory(Path(answer.path)), failure, interruption.asked)
+        return answer
 
     return shrink

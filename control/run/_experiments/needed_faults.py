@@ -7,12 +7,11 @@ several seeds. Otherwise the finding keeps its list of faults.
 """
 
 import threading
-import time
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -35,6 +34,9 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.node_names import NO_ROLE, role_of
 from labrys.control.report.page import write_report
 from labrys.control.run._experiments.listed import with_listed_steps
+from labrys.control.run._experiments.moments import shown_s
+from labrys.control.run._experiments.short_lists import Lead
+from labrys.control.run._experiments.work import work_of
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.store.plans import moves_in
@@ -43,13 +45,13 @@ from labrys.control.temporary import temporary_folder
 
 FINDINGS_MAX: Final = 3
 """A hunt or a suite looks for the causes of at most this many findings."""
-BUDGET_S: Final = 6.0
-"""No experiment begins after this time, or after `_RUNS_MIN` times the duration of the first."""
-_RUNS_MIN: Final = 4
-_LIMIT_S: Final = 60.0
-"""After this time, an experiment that is still running is given up too."""
-_SEEDS: Final = 2
-"""The number of seeds that must pass before the removed faults count as needed."""
+_WORK: Final = 8_000
+"""The work for the experiments of one failure, unless its run is too long for that."""
+_SPARE_RUNS: Final = 4
+"""Experiments may always do the work of one run for each kind of fault, and of this many more."""
+_WORK_MAX: Final = 150_000
+_SEEDS_MAX: Final = 3
+"""A kind of fault counts as needed once this many seeds have passed without it."""
 _SINGLE_FAULTS_MAX: Final = 2
 _NOUNS: Final = {
     "kill": "a kill",
@@ -92,28 +94,39 @@ def needs_of(results: Mapping[str, Any], failure: Failure) -> Needs | None:
     return None if stored is None else msgspec.convert(stored, Needs)
 
 
+def work_allowed(work: int, kinds: int) -> int:
+    """Return the work for the experiments, given that of the run and its kinds of faults."""
+    return min(max(_WORK, (kinds + _SPARE_RUNS) * work), _WORK_MAX)
+
+
 def prove_cause(run: RunDirectory, name: str, stop: threading.Event) -> str | None:
     """Put the cause of a run's failure into its headline, and return that; None without a cause."""
     results = run.read_results()
     if results is None or not backend_of(results["environment"]).is_simulated:
         return None
     named = [each for each in failures_of(results).items() if each[0].name == name]
-    if not named or not applied(read_ledger(run.ledger)):
+    if (
+        not named
+        or not applied(read_ledger(run.ledger))
+        or _SPARE_RUNS * work_of(results) > _WORK_MAX
+    ):
         return None
     failure, finding = named[0]
     if "needs" in finding.data:
         return sentences_of(results)[name]
-    with temporary_folder("cause") as folder, suppress(_OutOfTime, LabrysError):
-        to_the_end = not results.get("ended_at_violation")
-        with closing(_Experiments(run, failure, folder, stop, to_the_end=to_the_end)) as trying:
-            if (needs := trying.find_needs(finding)) is not None:
-                _amend(run, results, failure, needs, trying.sentence(needs))
-                return sentences_of(results)[name]
+    with (
+        temporary_folder("cause") as folder,
+        suppress(_GivenUp, LabrysError),
+        closing(_Experiments(run, results, failure, folder, stop)) as trying,
+    ):
+        if (needs := trying.find_needs(finding)) is not None:
+            _amend(run, results, failure, needs, trying.sentence(needs))
+            return sentences_of(results)[name]
     return None
 
 
-class _OutOfTime(Exception):
-    """The budget is used up, or the user has asked to stop."""
+class _GivenUp(Exception):
+    """The user has asked to stop, or the worker has died, which proves nothing."""
 
 
 class _Experiments:
@@ -122,11 +135,10 @@ class _Experiments:
     def __init__(
         self,
         run: RunDirectory,
+        results: Mapping[str, Any],
         failure: Failure,
         folder: Path,
         stop: threading.Event,
-        *,
-        to_the_end: bool,
     ) -> None:
         self._run = run
         spec = run.spec()
@@ -139,9 +151,12 @@ class _Experiments:
             self._kinds = tuple(moves.kinds_of([each.effective for each in played]))
         self._seed = spec.seed or 0
         self._stop = stop
+        to_the_end = not results.get("ended_at_violation")
         self._pool = _Pool(partial(_try, failure, folder, to_the_end=to_the_end), 1)
-        self._began_s = time.monotonic()
-        self._budget_s: float | None = None
+        self._results = results
+        self._work_left = work_allowed(work_of(results), len(self._kinds))
+        self._untried: set[str] = set()
+        """The kinds of faults that no experiment has left out."""
         self._moment = ""
         """When the first fault hit in the last variant that failed, in words."""
 
@@ -150,17 +165,47 @@ class _Experiments:
 
     def find_needs(self, finding: Finding) -> Needs | None:
         """Return the variant with the faults that are needed, or None if that is not clear."""
-        if found := self._failing((), seeds=1):
-            return found
+        whole = self._spec
+        if self._fails(without := Needs((), self._seed)):
+            return without
         found = next(filter(self._fails, self._single_faults(finding)), None)
-        if found is None:
-            kinds = self._kinds
-            for kind in kinds if len(kinds) > 1 else ():
+        found = found or self._fewest_kinds(self._short_list(finding))
+        self._spec = whole
+        if found and self._fails(without := Needs((), self._seed + 1)):
+            return without
+        return found
+
+    def _short_list(self, finding: Finding) -> Needs | None:
+        """Look for a short list of moves that fails too. Later experiments then vary that list."""
+        if not isinstance(self._spec.moves, list):
+            return None
+        whole, history = self._spec, self._run.read_history()
+        ended_s = shown_s(self._run, self._results, history, finding)
+        role = self._spec.moves[0].role
+        for listed, _ in Lead.of(self._run, ended_s, finding.ops).likeliest():
+            self._spec = replace(whole, moves=[replace(move, role=role) for move in listed])
+            kinds = tuple(moves.kinds_of(listed))
+            if self._work_left > 0 and self._fails(needs := Needs(kinds, self._seed)):
+                return needs
+        self._spec = whole
+        return None
+
+    def _fewest_kinds(self, found: Needs | None) -> Needs | None:
+        """Remove one kind of fault after the other, for as long as the budget allows."""
+        kinds = self._kinds if found is None else found.kinds
+        self._untried = {*kinds}
+        for seed in range(self._seed, self._seed + _SEEDS_MAX):
+            for kind in kinds:
                 others = tuple(each for each in kinds if each != kind)
-                if others and (fewer := self._failing(others, seeds=_SEEDS)):
-                    found, kinds = fewer, others
-            found = found or self._failing(kinds, seeds=_SEEDS, first=1)
-        return found and (self._failing((), seeds=_SEEDS - 1, first=1) or found)
+                if others and self._work_left > 0:
+                    self._untried.discard(kind)
+                    if self._fails(needs := Needs(others, seed)):
+                        found, kinds = needs, others
+            # With all kinds, the first seed would only repeat the original run.
+            is_due = found is None and seed != self._seed and self._work_left > 0
+            if is_due and self._fails(needs := Needs(kinds, seed)):
+                found = needs
+        return found
 
     def sentence(self, needs: Needs) -> str:
         """Return what the failure needs, in words."""
@@ -178,7 +223,9 @@ class _Experiments:
             noun = _NOUNS.get(kind, f"the fault {kind}")
             told.append(f"{noun} of {target}" if target else noun)
         moment = self._moment if needs.fault is not None else ""
-        return f"This needs {', and '.join(told)}{moment}."
+        *others, last = told
+        at_most = "at most " if others and not self._untried.isdisjoint(needs.kinds) else ""
+        return f"This needs {at_most}{', '.join(others)}{' and ' * bool(others)}{last}{moment}."
 
     def _single_faults(self, finding: Finding) -> Iterator[Needs]:
         """Yield variants with one fault that is near the operations of the finding."""
@@ -203,39 +250,24 @@ class _Experiments:
             # With a single fault, the same seed would only repeat the original run.
             yield Needs((faults[number].kind,), self._seed + (len(faults) == 1), number)
 
-    def _failing(self, kinds: Sequence[str], *, seeds: int, first: int = 0) -> Needs | None:
-        variants = (Needs(tuple(kinds), self._seed + n) for n in range(first, first + seeds))
-        return next(filter(self._fails, variants), None)
-
     def _fails(self, needs: Needs) -> bool:
-        """Run a variant. Raises _OutOfTime."""
-        if self._budget_s is not None and time.monotonic() > self._began_s + self._budget_s:
-            raise _OutOfTime
+        """Run a variant. Raises _GivenUp."""
         spec = resolve(msgspec.to_builtins(needs.applied_to(self._spec)))
-        deadline = _Deadline(self._stop, self._began_s + _LIMIT_S)
-        moment = next(iter([*self._pool.map([spec], stop=deadline)]), _OutOfTime)
-        if not (moment is None or isinstance(moment, str)):
-            raise _OutOfTime  # or the worker has died, which proves nothing either
-        if self._budget_s is None:
-            self._budget_s = max(BUDGET_S, _RUNS_MIN * (time.monotonic() - self._began_s))
-        self._moment = self._moment if moment is None else moment
-        return moment is not None
+        tried = next(iter([*self._pool.map([spec], stop=self._stop)]), None)
+        if not isinstance(tried, _Tried):
+            raise _GivenUp
+        self._work_left -= tried.work
+        self._moment = self._moment if tried.moment is None else tried.moment
+        return tried.moment is not None
 
 
-class _Deadline(threading.Event):
-    """An event that counts as set after a time, or when another one is."""
-
-    def __init__(self, other: threading.Event, until_s: float) -> None:
-        super().__init__()
-        self._other = other
-        self._until_s = until_s
-
-    def is_set(self) -> bool:
-        return self._other.is_set() or time.monotonic() > self._until_s
+class _Tried(NamedTuple):
+    work: int
+    moment: str | None
+    """If the run has shown the failure: when its first fault hit, in words."""
 
 
-def _try(failure: Failure, folder: Path, spec: Spec, *, to_the_end: bool) -> str | None:
-    """Run a test. If it shows the failure, return when its first fault hit, in words."""
+def _try(failure: Failure, folder: Path, spec: Spec, *, to_the_end: bool) -> _Tried:
     outcome = run_test(
         spec,
         folder,
@@ -250,8 +282,8 @@ def _try(failure: Failure, folder: Path, spec: Spec, *, to_the_end: bool) -> str
     for other, finding in findings_of(outcome.results):
         is_alike = other.checker == failure.checker and are_alike(other.cause, failure.cause)
         if failure.is_shown_by(other) or (is_alike and other.kind == failure.kind):
-            return _moment_of_fault(outcome.run, finding.key)
-    return None
+            return _Tried(work_of(outcome.results), _moment_of_fault(outcome.run, finding.key))
+    return _Tried(work_of(outcome.results), None)
 
 
 def _moment_of_fault(run: RunDirectory, key: str | None) -> str:

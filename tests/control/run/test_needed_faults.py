@@ -8,9 +8,11 @@ from tests.promises.promise_runs import run_service
 from tests.promises.test_bugs import call, fault
 from tests.whole_runs import labrys
 
+from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.names import sentences_of
 from labrys.control.nemesis._timing.moves import Move
-from labrys.control.run._experiments.needed_faults import Needs, prove_cause
+from labrys.control.run._experiments.needed_faults import Needs, prove_cause, work_allowed
+from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory
 
@@ -24,6 +26,10 @@ def test_moves_lose_only_the_faults_that_are_not_needed():
     assert Needs((), 7).applied_to(spec).moves == [Move()]
 
 
+def test_the_number_of_experiments_follows_from_the_simulated_work_of_the_run():
+    assert [work_allowed(work, 2) for work in (500, 5_000, 50_000)] == [8_000, 30_000, 150_000]
+
+
 @pytest.mark.integration
 def test_the_headline_blames_the_kill_and_not_the_pause_after_it(tmp_path):
     faults = [fault(0.1, "kill"), fault(0.6, "pause")]
@@ -35,6 +41,17 @@ def test_the_headline_blames_the_kill_and_not_the_pause_after_it(tmp_path):
     assert headline.endswith("This needs a kill of n1.")
     assert "pause" not in headline
     assert sentences_of(run.read_results())[name] == headline
+
+
+@pytest.mark.integration
+def test_a_short_list_of_moves_clears_the_faults_that_only_happened_to_be_there(tmp_path):
+    moves = [{"away": ["partition", "pause"], "restart": "kill"}, {"restart": "lose"}]
+    moves += [{"away": ["partition"], "burst": 3, "read_last": True}] * 2
+    fields = {"env": "sim", "nodes": 3, "seed": 1, "bug": "early-ack", "no_invariants": True}
+    spec = resolve({**fields, "moves": moves, "follow_leader": True})
+    outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+    name = next(iter(sentences_of(outcome.results)))
+    assert prove_cause(outcome.run, name, threading.Event()).endswith("This needs a partition.")
 
 
 @pytest.mark.integration

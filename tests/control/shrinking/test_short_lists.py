@@ -9,7 +9,7 @@ from tests.control.sim.moves.test_moves_runs import CUT, RAFT, spec_of
 from tests.whole_runs import labrys
 
 from labrys.control.nemesis._timing.moves import Move, kinds_of
-from labrys.control.shrinking._short_lists import Lead
+from labrys.control.run._experiments.short_lists import Lead
 from labrys.control.shrinking.failure import failure_of, sighting_of
 from labrys.control.spec.spec import read_spec
 
@@ -25,7 +25,7 @@ def lists_of(lead):
 def lead_of(spec, folder):
     outcome = played(spec, folder)
     sighting = sighting_of(failure_of(outcome.results), outcome.run, outcome.results)
-    return Lead.of(outcome.run, sighting)
+    return Lead.of(outcome.run, sighting.ended_s, sighting.ops)
 
 
 def shrunk(spec, folder):

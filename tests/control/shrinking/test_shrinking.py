@@ -340,6 +340,17 @@ def test_only_a_run_that_needs_many_faults_gives_way_to_another(count, begins_an
     assert search.best == (other if begins_anew else found)
 
 
+def test_no_try_is_without_faults_if_experiments_have_shown_that_they_are_needed() -> None:
+    sighting, sizes = Sighting("it fails", "k0", 9.9), set()
+
+    def attempt(spec: Spec) -> Sighting:
+        sizes.add(len(spec.fault_plan))
+        return sighting
+
+    Search(Found(busy(), sighting), Trials(attempt), tries_max=1, _needs_faults=True).run()
+    assert min(sizes) == 1
+
+
 def test_a_failure_after_the_heal_needs_no_fault_after_its_cause() -> None:
     def attempt(spec: Spec) -> Sighting | None:
         is_same = spec.fault_plan[:3] == busy().fault_plan[:3] and spec.nodes == 5

@@ -5,7 +5,7 @@ the search first guesses. Most failures need only the last few moves before they
 a few plain patterns.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import accumulate
 from typing import Final, NamedTuple
 
@@ -16,7 +16,7 @@ from labrys.control.disks.volume import LOSE
 from labrys.control.judging.live import Onlooker
 from labrys.control.nemesis._timing import moves
 from labrys.control.nemesis._timing.moves import AWAY, KILL, NEWCOMER, POWER, Move
-from labrys.control.shrinking.failure import Sighting, main_began_s
+from labrys.control.run._experiments.moments import main_began_s
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.plans import moves_in
 from labrys.control.store.run_directory import RunDirectory
@@ -42,15 +42,18 @@ class Lead(NamedTuple):
     """Whether it takes two reads to show it. Otherwise an early read might change its name."""
 
     @classmethod
-    def of(cls, run: RunDirectory, sighting: Sighting) -> "Lead":
-        """Find that move. A run goes on for a while after a violation, until it is judged."""
+    def of(cls, run: RunDirectory, ended_s: float, ops: Collection[int]) -> "Lead":
+        """Find that move, given when the failure showed and the operations that show it.
+
+        A run goes on for a while after a violation, until it is judged.
+        """
         scenario, history, played = Scenario.of(run.spec()), run.read_history(), moves_in(run)
-        end = sum(each.at_s < sighting.ended_s for each in played)
-        shown_in = _first_violation(scenario, history) if sighting.ops else None
+        end = sum(each.at_s < ended_s for each in played)
+        shown_in = _first_violation(scenario, history) if ops else None
         listed = [each.effective for each in played[: min(end, shown_in or end)]]
-        reads = sum(scenario.workload.has_no_effect(history.ops[index]) for index in sighting.ops)
+        reads = sum(scenario.workload.has_no_effect(history.ops[index]) for index in ops)
         healed_s = history.phases.began_ns.get(HEAL, 0) / 1e9 - main_began_s(history)
-        return cls(listed, shown_in is not None or sighting.ended_s < healed_s, reads > 1)
+        return cls(listed, shown_in is not None or ended_s < healed_s, reads > 1)
 
     def likeliest(self) -> Lists:
         """Yield the lists that are tried first."""
