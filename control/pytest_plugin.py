@@ -85,6 +85,7 @@ def labrys_run(request: pytest.FixtureRequest) -> "Run":
         run = run_marked(_name(request.node), _given(request.node), _wishes(request.node))
     except LabrysError as error:
         pytest.fail(f"labrys: error: {error}", pytrace=False)
+    request.node.user_properties += [(MARK, line) for line in run._remarks]
     if run.verdict is Verdict.ERROR:
         # In the set-up, so that pytest calls it an error and not a failure.
         _fail(run)
@@ -174,27 +175,34 @@ def _conclude(item: pytest.Item, judged: "Run | Judged") -> None:
         pytest.xfail(judged.reason)
     if judged.verdict is Verdict.UNKNOWN and how == "skip":
         pytest.skip(f"unknown: {judged.reason}")
-    new = [name for name in judged._failures if name not in known]
+    new = [name for name, _ in judged._failures if name not in known]
     _fail(judged, *(f"Named {name}" for name in new))
 
 
 def _known_bugs_of(item: pytest.Item, judged: "Run | Judged") -> list[str]:
     """Return the failures of a test that the project has accepted, and note that they appeared."""
     from labrys.control.errors import LabrysError
-    from labrys.control.judging._failures.known_bugs import accepted, known_bugs
+    from labrys.control.judging._failures.known_bugs import accepted, hidden_line, known_bugs
 
     try:
         listed = known_bugs()
     except LabrysError as error:
         pytest.fail(f"labrys: error: {error}", pytrace=False)
     appeared = item.config.stash.setdefault(_APPEARED, {})
+    failures = dict(judged._failures)
     for name in listed:
-        appeared[name] = appeared.get(name, False) or name in judged._failures
-    return accepted(judged._failures, listed)
+        appeared[name] = appeared.get(name, False) or name in failures
+    known = accepted(failures, listed)
+    item.user_properties += [(MARK, hidden_line(name, failures[name])) for name in known]
+    return known
 
 
 def pytest_terminal_summary(terminalreporter: "pytest.TerminalReporter") -> None:
-    """Name the known bugs that no test has shown."""
+    """Print the remarks about each test, and name the known bugs that no test has shown."""
+    for report in terminalreporter.stats.get("", ()):  # the reports of set-ups and tear-downs
+        for name, line in report.user_properties if report.when == "teardown" else ():
+            if name == MARK:
+                terminalreporter.write_line(f"labrys: {report.nodeid}: {line}")
     if appeared := terminalreporter.config.stash.get(_APPEARED, None):
         from labrys.control.judging._failures.known_bugs import absent_lines
 

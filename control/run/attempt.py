@@ -51,6 +51,8 @@ class Ended(msgspec.Struct, frozen=True):
     """Whether it is unknown for a reason that says nothing about the system."""
     _is_otherwise_valid: bool = msgspec.field(default=False, name="is_otherwise_valid")
     """Whether all checks that have found no failure are valid."""
+    _remarks: tuple[str, ...] = msgspec.field(default=(), name="remarks")
+    """What the search of a regression test has reported."""
 
     def _has_only(self, known: Collection[str]) -> bool:
         """Whether it is invalid only because of known bugs."""
@@ -188,8 +190,11 @@ def _run(
         draw=draw,
         to_the_end=to_the_end,
     )
+    remarks: list[str] = []
     if searches:
-        outcome = searched_around(outcome, spec, runs_dir, interruption, lambda line: None)
+        outcome = searched_around(
+            outcome, spec, runs_dir, interruption, remarks.append, accepts_known_bugs=True
+        )
     results = outcome.results
     verdict = Verdict(results["verdict"])
     if not keep(verdict) and outcome.run.path.exists():
@@ -206,6 +211,7 @@ def _run(
         _failures=tuple(named_failures(results)),
         _is_harmless=is_harmless(results),
         _is_otherwise_valid=is_otherwise_valid(results),
+        _remarks=tuple(remarks),
     )
 
 

@@ -23,11 +23,11 @@ from labrys.control.judging._failures.names import named_reason
 from labrys.control.spec.spec import Spec, stream
 from labrys.control.store.run_directory import REPORT, RunDirectory, write_atomically
 from labrys.control.suite._command import run_labrys
+from labrys.control.suite._earlier import Past, earlier_nights
 from labrys.control.suite.cells import Cell, value_text
 from labrys.control.suite.plan import SEED_BELOW, Run
 from labrys.control.suite.record import _replay_command
 from labrys.control.suite.summary import Result
-from labrys.control.suite.writing import SUMMARY
 from labrys.control.systems.file_names import short_name
 
 HUNT: Final = "hunt"
@@ -40,9 +40,14 @@ _SEEDS_MIN: Final = 5
 _AGAIN: Final = "-again"
 
 
+class _Smallest(msgspec.Struct):
+    why: str
+
+
 class _Group(msgspec.Struct):
     name: str
     is_set_aside: bool
+    smallest: _Smallest
 
 
 class _End(msgspec.Struct):
@@ -53,35 +58,16 @@ class _End(msgspec.Struct):
     groups: list[_Group]
 
 
-class PastRun(msgspec.Struct):
-    """What a later night needs of a run in `summary.json`, in order to repeat it."""
-
-    cell: str
-    seed: int
-    verdict: Verdict
-    expect: Verdict | None = None
-    is_accepted: bool = False
-
-
-class _PastNight(msgspec.Struct):
-    seed: int
-    runs: list[PastRun]
-
-
-def last_failures(folder: Path, seed: int) -> list[PastRun]:
+def last_failures(folder: Path, seed: int) -> list[Past]:
     """Return the runs that found bugs in the last night before the suite with this `seed`."""
-    for file in sorted(folder.parent.glob(f"*Z-*/{SUMMARY}"), reverse=True):
-        with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            night = msgspec.json.decode(file.read_bytes(), type=_PastNight)
-            if night.runs and night.seed != seed:
-                invalid = (run for run in night.runs if run.verdict is Verdict.INVALID)
-                return [
-                    run for run in invalid if not run.is_accepted and run.expect is not run.verdict
-                ]
+    for _, night in earlier_nights(folder):
+        if night.runs and night.seed != seed:
+            invalid = (run for run in night.runs if run.verdict is Verdict.INVALID)
+            return [run for run in invalid if not run.is_accepted and run.expect is not run.verdict]
     return []
 
 
-def repeated_runs(cells: Sequence[Cell], failed: Sequence[PastRun]) -> list[Run]:
+def repeated_runs(cells: Sequence[Cell], failed: Sequence[Past]) -> list[Run]:
     """Return the runs that repeat failures of tests which draw their seeds."""
     return [
         Run(msgspec.structs.replace(cell, name=cell.name + _AGAIN), number, seed)
@@ -91,9 +77,9 @@ def repeated_runs(cells: Sequence[Cell], failed: Sequence[PastRun]) -> list[Run]
     ]
 
 
-def _seeds_of(test: str, failed: Sequence[PastRun]) -> list[int]:
+def _seeds_of(test: str, failed: Sequence[Past]) -> list[int]:
     seeds = (run.seed for run in failed if run.cell in (test, test + _AGAIN))
-    return [*dict.fromkeys(seeds)][:_REPEATED_MAX]
+    return [seed for seed in dict.fromkeys(seeds) if seed is not None][:_REPEATED_MAX]
 
 
 class Hunting:
@@ -118,7 +104,7 @@ class Hunting:
         if backend_of(fields.get("env", SIM.env)).is_simulated:
             self._words.append(f"--jobs={jobs}")
 
-    def repeat(self, failed: Sequence[PastRun]) -> Iterator[Result]:
+    def repeat(self, failed: Sequence[Past]) -> Iterator[Result]:
         """Run the seeds again that failed in last night's hunt."""
         for seed in _seeds_of(HUNT, failed):
             yield from self._hunt(seed, "--seeds=1")
@@ -140,6 +126,8 @@ class Hunting:
                 seeds.append(msgspec.json.decode(line, type=Hunted))
             with suppress(msgspec.DecodeError):
                 end = msgspec.json.decode(line, type=_End)
+        groups = end.groups if end else []
+        hidden = {each.name: each.smallest.why for each in groups if each.is_set_aside}
         whole = Result(
             cell=HUNT,
             number=0,
@@ -155,7 +143,8 @@ class Hunting:
             rerun=shlex.join(["labrys", HUNT, *words]),
             system=short_name(self._fields.get("system", Spec().system)),
             interrupted=self._interruption.count > 0,
-            known_bugs=[each.name for each in end.groups if each.is_set_aside] if end else [],
+            known_bugs=[*hidden],
+            hidden=hidden,
         )
         kept = [each for each in seeds if each.is_finding or (each.is_suspect and each.path)]
         results = [self._of_seed(each, whole) for each in kept]

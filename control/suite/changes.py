@@ -10,43 +10,14 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.verdict import Verdict
+from labrys.control.suite._earlier import Past as Past
+from labrys.control.suite._earlier import PastNight, earlier_nights
 from labrys.control.suite.expectation import outcome
-from labrys.control.suite.summary import Change, Summary, _EarlierBug, _EarlierNight
-from labrys.control.suite.writing import SUMMARY
+from labrys.control.suite.summary import Change, Summary, _EarlierNight
 
 EARLIER_MAX: Final = 30
 """How many earlier suites are looked through for a test: a time budget or --only may leave it out.
 """
-
-
-class Past(msgspec.Struct, frozen=True):
-    """What a comparison needs of a run in `summary.json`."""
-
-    cell: str
-    verdict: Verdict
-    path: str | None = None
-    interrupted: bool = False
-    expect: Verdict | None = None
-    is_accepted: bool = False
-
-
-class _Stored(msgspec.Struct, frozen=True):
-    runs: list[Past] = []
-    seed: int | None = None
-    shard: str = "1/1"
-    started_at: str = ""
-    merged: list[str] = []
-    bugs: list[_EarlierBug] | None = None
-    """None in the files of earlier releases."""
-
-    @property
-    def knows_its_bugs(self) -> bool:
-        if self.bugs is None and any(run.verdict is not Verdict.VALID for run in self.runs):
-            return False
-        return bool(self.runs)
-
-
-_stored = msgspec.json.Decoder(_Stored)
 
 
 def with_changes(summary: Summary, folder: Path) -> Summary:
@@ -111,22 +82,13 @@ def _compare(before: str | None, now: str | None) -> str | None:
     return None if before is None or now is None else shlex.join(["labrys", "compare", before, now])
 
 
-def _earlier(summary: Summary, folder: Path) -> Iterator[tuple[Path, _Stored]]:
-    """Yield the suites before the one in `folder`, the newest first.
-
-    Left out are damaged ones, other shards of the same night, and shards that were merged.
-    """
-    own = folder.resolve()
-    files = [file for file in own.parent.glob(f"*Z-*/{SUMMARY}") if file.parent.name < own.name]
+def _earlier(summary: Summary, folder: Path) -> Iterator[tuple[Path, PastNight]]:
+    """Yield the earlier suites, without other shards of this night and shards that were merged."""
     merged = {*summary.merged}
-    for file in sorted(files, reverse=True):
-        try:
-            old = _stored.decode(file.read_bytes())
-        except (OSError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            continue
+    for home, old in earlier_nights(folder):
         is_other_shard = old.seed == summary.seed and old.shard not in ("1/1", summary.shard)
-        if not is_other_shard and (old.shard == "1/1" or file.parent.name not in merged):
-            yield file.parent, old
+        if not is_other_shard and (old.shard == "1/1" or home.name not in merged):
+            yield home, old
         merged.update(old.merged)
 
 

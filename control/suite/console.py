@@ -59,7 +59,8 @@ class Teller:
             return
         word = "known" if result.is_accepted else result.verdict.shown
         facts = f"seed {result.seed}  {result.seconds:.1f} s"
-        self.say(f"{word:<8} {result.id}  {facts}  {result.why}".rstrip())
+        why = "" if result.is_accepted else result.why  # the notes have that
+        self.say(f"{word:<8} {result.id}  {facts}  {why}".rstrip())
         for note in result.notes:
             self.say(f"  {note}")
         if result.verdict is Verdict.VALID or result.is_accepted:

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from labrys.checkers.verdict import Verdict
+from labrys.control.judging._failures.known_bugs import hidden_line
 from labrys.control.suite._bugs import Bug, bugs_of
 from labrys.control.suite.expectation import HEADS, WORST_FIRST, CellOutcome
 from labrys.control.suite.summary import (
@@ -64,7 +65,7 @@ def _text(lines: Iterable[str]) -> str:
 def _overview(summary: Summary) -> Iterator[str]:
     """Yield what stands after the bugs, and before the runs without a verdict."""
     yield from ("", "---")
-    for part in (_table, _cells, _skipped, _changes):
+    for part in (_table, _cells, _remarks, _skipped, _changes):
         yield from part(summary)
     yield from ("", "To repeat all of it:")
     yield from _fenced("sh", summary.rerun)
@@ -125,6 +126,16 @@ def _cells(summary: Summary) -> Iterator[str]:
     if more := len(outcomes[CELLS_TOLD_MAX:]):
         yield ""
         yield f"{more} more tests: see `index.html` and `summary.json`."
+
+
+def _remarks(summary: Summary) -> Iterator[str]:
+    """Yield what known bugs have hidden, and what the searches of regression tests reported."""
+    hidden = {name: it for run in reversed(summary.runs) for name, it in run.hidden.items()}
+    lines = [hidden_line(name, sentence) for name, sentence in hidden.items()]
+    lines += dict.fromkeys(line for run in summary.runs for line in run.remarks)
+    if lines:
+        yield ""
+        yield from (f"- {_plain(line)}" for line in lines[:CELLS_TOLD_MAX])
 
 
 def _skipped(summary: Summary) -> Iterator[str]:

@@ -35,6 +35,10 @@ class Group(msgspec.Struct, frozen=True):
             },
         }
 
+    def is_hidden_by(self, given: str) -> bool:
+        """Whether a name after `--set-aside` covers it, as a prefix or as its former name."""
+        return self.smallest._accepted_as.get(self.name) == given or is_among(self.name, [given])
+
     def lines(self, just_said: str = "") -> Iterator[str]:
         """Yield it for people, without its sentence if that was `just_said`."""
         run, seeds = self.smallest, counted(len(self.seeds), "seed")
@@ -43,10 +47,10 @@ class Group(msgspec.Struct, frozen=True):
             f"smallest: seed {run.seed}, {counted(run.faults, 'fault')}, "
             f"{counted(run.operations, 'operation')}"
         )
-        if self.is_set_aside:
-            return
         if run.failures[self.name] not in just_said:
             yield f"    {run.failures[self.name]}"
+        if self.is_set_aside:
+            return
         if run.path is not None and not is_among(self.name, [ERROR]):
             which = ["--failure", self.name] if len(run.failures) > 1 else []
             yield f"    {shlex.join(['labrys', 'shrink', from_current_folder(run.path), *which])}"
@@ -83,10 +87,17 @@ def group_lines(
             yield from by_name[first].lines(just_said)
             if others:
                 yield f"    always with {', '.join(others)}"
-    matched = {group.smallest._accepted_as.get(group.name) for group in groups}
+            for name in others if is_set_aside else ():  # each may hide a bug of its own
+                yield f"    {by_name[name].smallest.failures[name]}"
     for name in set_aside:
-        if name not in matched and not any(is_among(group.name, [name]) for group in groups):
+        hidden = [group.name for group in groups if group.is_hidden_by(name)]
+        if not hidden:
             yield f"set aside, but in no seed: {name}"
+        elif hidden != [name]:
+            yield f"--set-aside {name} can hide other bugs too; narrower: {_flags(hidden)}"
     if new := [group.name for group in groups if not group.is_set_aside]:
-        flags = [word for name in (*set_aside, *new) for word in ("--set-aside", name)]
-        yield f"to look for other failures: {shlex.join(flags)}"
+        yield f"to look for other failures: {_flags([*set_aside, *new])}"
+
+
+def _flags(names: Iterable[str]) -> str:
+    return shlex.join(word for name in names for word in ("--set-aside", name))

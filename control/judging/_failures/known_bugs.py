@@ -39,6 +39,11 @@ def accepted(failures: Iterable[str], known: Collection[str]) -> list[str]:
     return [n for n in names if n in known or (has_crashed and is_among(n, [liveness.NAME]))]
 
 
+def hidden_line(name: str, sentence: str) -> str:
+    """Return what a known bug has hidden, so that another bug with its name can be noticed."""
+    return f"known bug {name}: {sentence}"
+
+
 def absent_lines(known: Iterable[str], seen: Collection[str]) -> list[str]:
     """Return a line for each known bug that is not among the failures that were `seen`."""
     return [

@@ -1,6 +1,11 @@
-"""After a regression test has played its exact steps, it searches their variations for the bug."""
+"""After a regression test has played its exact steps, it searches their variations for the bug.
 
-import time
+A variation is judged like a seed of a hunt. A new bug or an error decides the test at once. A
+variation that is inconclusive for a harmless reason is replaced by the next one of its sort. The
+test is unknown if a variation casts doubt on the system, or if no replacement is conclusive.
+"""
+
+from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -14,19 +19,25 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.interruption import Interruption
-from labrys.control.judging._failures.known_bugs import accepted, known_bugs
+from labrys.control.judging._failures.known_bugs import accepted, hidden_line, known_bugs
 from labrys.control.judging._failures.names import sentences_of
-from labrys.control.judging._failures.suspects import is_harmless
+from labrys.control.judging._failures.suspects import (
+    is_harmless,
+    is_otherwise_valid,
+    unknown_checks,
+)
 from labrys.control.report import text
 from labrys.control.report.page import write_report
-from labrys.control.run._experiments.variations import variations_of
+from labrys.control.run._experiments.variations import NEAR, WIDE, sort_of, variations_of
+from labrys.control.run._experiments.work import work_of
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.spec.spec import Spec
 
-_ALWAYS: Final = 3
-"""This number of variations is played on every machine, however long it takes."""
-SEARCH_S: Final = 3.0
-"""Further variations begin only within this time."""
+_WANTED: Final = {WIDE: 2, NEAR: 1}
+"""The number of conclusive variations of each sort that a search wants, whatever they cost."""
+_REPLACEMENTS_MAX: Final = 4
+_WORK: Final = 5_000
+"""Further variations are played until all of them together have done this much work."""
 
 
 def searched_around(
@@ -35,85 +46,165 @@ def searched_around(
     runs_dir: Path,
     interruption: Interruption,
     say: Callable[[str], None],
+    *,
+    accepts_known_bugs: bool = False,
 ) -> Outcome:
     """Return the run that decides a test, given the run of its `exact` steps.
 
-    For a simulated regression test, that is the first variation that fails. If none does, and the
-    steps no longer fit the program, a wide variation passes in their place.
+    For a simulated regression test, that may be a variation. If the steps no longer fit the
+    program, a wide variation passes in their place. If the caller `accepts_known_bugs`, the search
+    also follows exact steps that have shown only those.
     """
-    if not spec.regression:
+    results = exact.results
+    if not spec.regression or results["interrupted"] or results["errors"]:
         return exact
-    is_missed = is_harmless(exact.results)
-    has_passed = exact.results["verdict"] == Verdict.VALID and not exact.results["interrupted"]
-    if not (has_passed or is_missed):
+    is_known = accepts_known_bugs and _has_only_known_bugs(results, known_bugs())
+    if not (results["verdict"] == Verdict.VALID or is_harmless(results) or is_known):
         return exact
+
+    def tell(line: str) -> None:
+        say(f"regression test {spec.name}: {line}")
+
     if not backend_of(spec.env).is_simulated:
-        say("regression: only the exact steps were played; --env sim also searches around them")
+        tell(f"only the exact steps were played in {spec.env}; --env sim also searches around them")
         return exact
-    if is_missed:
-        say(f"regression: the exact steps prove nothing: {text.reason(exact.results)}")
-    known, until_s = known_bugs(), time.monotonic() + SEARCH_S
-    decisive, played = exact, 0
-    for variation in variations_of(spec):
-        if played >= _ALWAYS and time.monotonic() > until_s:
-            break
-        outcome = _played(variation, runs_dir, interruption, to_the_end=bool(known))
-        if outcome is None:
-            continue
-        played += 1
-        if _has_new_bug(outcome.results, known):
-            say(f"regression: the exact steps did not fail, but variation {played} does")
-            return _instead_of(decisive, outcome)
-        if is_missed and decisive is exact and _can_stand_in(variation, outcome.results, spec):
-            decisive = _instead_of(exact, outcome)
-            continue
-        if outcome.results["verdict"] == Verdict.ERROR:
-            say(f"regression: variation {played} has no verdict: {text.reason(outcome.results)}")
-        outcome.run.remove()
-        if interruption.count:
-            results = {**decisive.results, "verdict": Verdict.UNKNOWN.value, "interrupted": True}
-            return msgspec.structs.replace(decisive, results=results, exit_code=EXIT_INTERRUPTED)
-    say(f"regression: no failure in {counted(played, 'variation')} of these steps")
+    if not is_otherwise_valid(results):
+        why = text.reasons(Verdict.UNKNOWN, unknown_checks(results), ())
+        tell(f"the exact steps prove nothing: {'; '.join(why)}")
+    search = _Search(exact, spec, runs_dir, interruption, tell)
+    decisive = search.decide()
+    for outcome in (exact, *search.played):
+        if outcome.run is not decisive.run and outcome.run.path.exists():
+            outcome.run.remove()
+    if decisive.run is not exact.run:
+        with suppress(Exception):  # an error in the report never changes a verdict
+            write_report(decisive.run.path)
     return decisive
 
 
-def _played(
-    spec: Spec, runs_dir: Path, interruption: Interruption, *, to_the_end: bool
-) -> Outcome | None:
-    """Run a variation. Returns None if the system refuses its faults."""
-    if not interruption.count:
-        interruption.asked.clear()  # a run that ends at a violation sets it
-    try:
-        return run_test(
-            spec,
-            runs_dir,
-            interruption=interruption,
-            say=lambda line: None,
-            keep=lambda verdict: True,
-            draw=False,
-            to_the_end=to_the_end,
-        )
-    except UsageError:
-        return None
+class _Search:
+    """Plays the variations of one test."""
+
+    def __init__(
+        self,
+        exact: Outcome,
+        spec: Spec,
+        runs_dir: Path,
+        interruption: Interruption,
+        tell: Callable[[str], None],
+    ) -> None:
+        self._exact = exact
+        self._is_missed = not is_otherwise_valid(exact.results)
+        self._spec = spec
+        self._runs_dir = runs_dir
+        self._interruption = interruption
+        self._tell = tell
+        self._known = known_bugs()
+        self._hidden: dict[str, str] = {}
+        """The first headline of each known bug that a variation has shown."""
+        self._by_sort: dict[str, list[Outcome]] = {WIDE: [], NEAR: []}
+        self._conclusive: Counter[str] = Counter()
+        self._stand_ins: list[Outcome] = []
+        self.played: list[Outcome] = []
+
+    def decide(self) -> Outcome:
+        """Play the variations that are due, and return the run that decides the test."""
+        suspect = None
+        for variation in variations_of(self._spec):
+            if not self._is_due(sort_of(variation)) or (outcome := self._play(variation)) is None:
+                continue
+            results, which = outcome.results, f"variation {len(self.played)}"
+            if _is_invalid(outcome) and not _has_only_known_bugs(results, self._known):
+                self._tell(f"the exact steps did not fail, but {which} does")
+                return outcome
+            if self._interruption.count:
+                return _interrupted(self._exact)
+            if results["errors"] or results["verdict"] == Verdict.ERROR:
+                self._tell(f"the exact steps did not fail, but {which} ended with an error")
+                return outcome
+            if results["verdict"] == Verdict.UNKNOWN and not is_harmless(results):
+                suspect = suspect or outcome
+            self._hidden = sentences_of(results) | self._hidden
+            self._count(variation, outcome)
+        for name, sentence in self._hidden.items():
+            self._tell(hidden_line(name, sentence))
+        if suspect is not None:
+            self._tell("the exact steps did not fail, but a variation casts doubt on the system")
+            return suspect
+        return self._without_failure()
+
+    def _is_due(self, sort: str) -> bool:
+        is_wanted = self._conclusive[sort] < _WANTED[sort]
+        if is_wanted and len(self._by_sort[sort]) < _WANTED[sort] + _REPLACEMENTS_MAX:
+            return True
+        return sum(work_of(each.results) for each in self.played) < _WORK
+
+    def _play(self, variation: Spec) -> Outcome | None:
+        """Run a variation. Returns None if the system refuses its faults."""
+        if not self._interruption.count:
+            self._interruption.asked.clear()  # a run that ends at a violation sets it
+        try:
+            outcome = run_test(
+                variation,
+                self._runs_dir,
+                interruption=self._interruption,
+                say=lambda line: None,
+                keep=lambda verdict: True,
+                draw=False,
+                to_the_end=bool(self._known),
+            )
+        except UsageError:
+            return None
+        self.played.append(outcome)
+        self._by_sort[sort_of(variation)].append(outcome)
+        return outcome
+
+    def _count(self, variation: Spec, outcome: Outcome) -> None:
+        """Count a variation without a new bug, if it is conclusive."""
+        results, sort = outcome.results, sort_of(variation)
+        if not is_otherwise_valid(results):
+            return
+        if self._is_missed and sort == WIDE:
+            if not _has_met_events(results, self._spec):
+                return
+            self._stand_ins.append(outcome)
+        self._conclusive[sort] += 1
+
+    def _without_failure(self) -> Outcome:
+        """Return the run that decides a test whose variations have shown nothing wrong."""
+        sort = WIDE if self._by_sort[WIDE] else NEAR
+        if sort == NEAR:
+            self._tell("its faults cannot be varied, so only the times and the seed were changed")
+        if self._conclusive[sort]:
+            unclear = len(self.played) - self._conclusive.total()
+            more = f"; {unclear} more did not reach a verdict" if unclear else ""
+            self._tell(f"no new bug in {counted(self._conclusive.total(), 'variation')}{more}")
+            # The stand-in should show a known bug if the exact steps did, and only then.
+            had_bug = _is_invalid(self._exact)
+            self._stand_ins.sort(key=lambda each: _is_invalid(each) != had_bug)
+            return next(iter(self._stand_ins), self._exact)
+        tried = self._by_sort[sort]
+        what = counted(len(tried), "variation") + " with new operations" * (sort == WIDE)
+        self._tell(f"the search saw too little: none of {what} was conclusive")
+        return self._exact if self._is_missed or not tried else tried[-1]
 
 
-def _has_new_bug(results: Mapping[str, Any], known: Collection[str]) -> bool:
+def _is_invalid(outcome: Outcome) -> bool:
+    return bool(outcome.results["verdict"] == Verdict.INVALID)
+
+
+def _has_only_known_bugs(results: Mapping[str, Any], known: Collection[str]) -> bool:
     failures = sentences_of(results)
-    return len(accepted(failures, known)) < len(failures)
+    return len(accepted(failures, known)) == len(failures) > 0
 
 
-def _can_stand_in(variation: Spec, results: Mapping[str, Any], spec: Spec) -> bool:
-    """Whether a wide variation has passed, and its faults have met events as those of `spec` do."""
-    if variation.regression or results["verdict"] != Verdict.VALID or results["interrupted"]:
-        return False
+def _has_met_events(results: Mapping[str, Any], spec: Spec) -> bool:
+    """Whether the faults of a run have met events, as those of the test are meant to."""
     events = results["checkers"][FaultCoverage.name].get("data", {}).get("events", ())
     aimed = {fault.kind for fault in spec.fault_plan if "at" in (fault.plan or {})}
     return aimed <= {each["kind"] for each in events if each["came"]}
 
 
-def _instead_of(old: Outcome, new: Outcome) -> Outcome:
-    if old.run.path.exists():
-        old.run.remove()
-    with suppress(Exception):  # an error in the report never changes a verdict
-        write_report(new.run.path)
-    return new
+def _interrupted(outcome: Outcome) -> Outcome:
+    results = {**outcome.results, "verdict": Verdict.UNKNOWN.value, "interrupted": True}
+    return msgspec.structs.replace(outcome, results=results, exit_code=EXIT_INTERRUPTED)

@@ -3,12 +3,13 @@
 A shrunk test is a single timetable, which a harmless edit or a partial fix makes miss its bug. Its
 variations keep what shrinking has shown to be necessary: the kinds of faults, their targets and
 their kinds of event. A *near* variation also keeps the steps, and changes their times and the seed.
-A *wide* one draws new operations, and repeats the faults many times.
+A *wide* one draws new operations, and repeats the faults many times. Neither injects a fault that
+the file does not have, because the system may not promise to survive it.
 """
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from itertools import count, cycle
+from itertools import combinations, count, cycle
 from typing import Any, Final
 
 import msgspec
@@ -16,16 +17,19 @@ from msgspec.structs import replace
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis._timing import events, moves, pivots
+from labrys.control.nemesis._timing.moves import Move
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.nemesis.nemesis import packages_for
 from labrys.control.node_names import NO_ROLE, role_of
 from labrys.control.spec._scenario.scenario import Scenario
-from labrys.control.spec._scenario.timing import APPLICATION, CLUSTER
+from labrys.control.spec._scenario.timing import APPLICATION, CLUSTER, Moves
 from labrys.control.spec.spec import Spec, resolve
+from labrys.workloads.register import Values
 
 _Fields = dict[str, Any]
 
-_ORDER: Final = ("wide", "near", "wide", "near", "near", "near", "near", "near")
+WIDE, NEAR = "wide", "near"
+_ORDER: Final = (WIDE, NEAR, WIDE, NEAR, NEAR, NEAR, NEAR, NEAR)
 """This sequence is played again and again, up to `_VARIATIONS_MAX`."""
 _VARIATIONS_MAX: Final = 24
 _STRETCHES: Final = (4, 1, 1, 1, 12, 1)
@@ -41,23 +45,41 @@ _LONG_ROUNDS: Final = 2
 _CLIENTS: Final = 6
 _TIME_LIMIT_S: Final = 300.0
 """The rounds end a wide variation long before this."""
+_LOADED_S: Final = 10.0
+_LONG_TEXT: Final = 4096
+"""If a test writes a longer text, wide variations also write texts beyond larger buffers."""
 _RATE, _BURST_RATE, _MAINTENANCE_RATE = 30.0, 300.0, 400.0
 _WRITES: Final = 200
 """A fault waits for maintenance for this many writes, plus two for each listed operation."""
 _OF_CRASHES: Final = (events.REQUEST, events.FILE, events.ACK)
 """A partial fix moves the moment at which a crash does harm, so all of these are tried."""
+_PLAN_FIELDS: Final = {
+    "modes": "mode",
+    "shapes": "shape",
+    "operations": "operation",
+    "damages": "damage",
+    "files": "file",
+    "rates": "rate",
+    "strobe_period_ms": "period_ms",
+}
+"""The field in which a plan has the value of an option, unless it has the option's name."""
 
 
 def variations_of(spec: Spec) -> Iterator[Spec]:
     """Yield the resolved variations of a regression test, always in the same order."""
-    turns = {"wide": count(), "near": count()}
+    turns = {WIDE: count(), NEAR: count()}
     for number, sort in zip(range(1, _VARIATIONS_MAX + 1), cycle(_ORDER), strict=False):
-        turn = next(turns[sort])
-        for fields in _wide(spec, turn) if sort == "wide" else [_near(spec, turn)]:
+        turn, seeded = next(turns[sort]), replace(spec, seed=(spec.seed or 0) + number)
+        for fields in _wide(seeded, turn) if sort == WIDE else [_near(seeded, turn)]:
             with suppress(UsageError):  # the next choice asks for less
-                varied = resolve(fields | {"seed": (spec.seed or 0) + number})
+                varied = resolve(fields)
                 yield varied
                 break
+
+
+def sort_of(variation: Spec) -> str:
+    """Return `NEAR` or `WIDE`."""
+    return NEAR if variation.regression else WIDE
 
 
 def _near(spec: Spec, turn: int) -> _Fields:
@@ -87,6 +109,16 @@ def _stretched(fault: PlannedFault, factor: float) -> PlannedFault:
 
 def _wide(spec: Spec, turn: int) -> Iterator[_Fields]:
     """Yield the choices for a wide variation, the best one first."""
+    if any(
+        isinstance(op.value, str) and len(op.value) > _LONG_TEXT for op in spec.operations or ()
+    ):
+        # Shrinking drops this option, and a partial fix often just enlarges a buffer.
+        options = {"values": Values.LARGE.value, **spec.workload_options}
+        yield from _with_new_operations(replace(spec, workload_options=options), turn)
+    yield from _with_new_operations(spec, turn)
+
+
+def _with_new_operations(spec: Spec, turn: int) -> Iterator[_Fields]:
     clients = max(spec.concurrency, _CLIENTS)
     options = {**spec.workload_options}
     if "threads_per_key" in options:
@@ -101,42 +133,82 @@ def _wide(spec: Spec, turn: int) -> Iterator[_Fields]:
         "time_limit": _TIME_LIMIT_S,
     }
     if isinstance(spec.moves, list) and spec.fault_kinds:
-        yield fields | {"moves": _MOVES}
+        yield fields | {"moves": msgspec.to_builtins(_drawn_like(spec.moves, spec))}
         return
     rounds = fields | {"fault_timing": APPLICATION, "fault_rounds": _ROUNDS, "rate": _RATE}
     if not spec.fault_plan:
         yield rounds | {"fault_rounds": _CLUSTER_ROUNDS, "rate": _BURST_RATE}
         return
     faults = {kind: _options(spec, kind, turn) for kind in spec.fault_kinds}
-    if any(each.get("at") == [events.MAINTENANCE] for each in faults.values()):
-        rounds = fields | {"rate": _MAINTENANCE_RATE}
+    if any(waits := [each.get("at") == [events.MAINTENANCE] for each in faults.values()]):
+        # Only a run whose faults all wait for maintenance ends by itself.
+        time_limit_s = _TIME_LIMIT_S if all(waits) else _LOADED_S
+        rounds = fields | {"rate": _MAINTENANCE_RATE, "time_limit": time_limit_s}
     elif (longest_s := max(fault.hold_s for fault in spec.fault_plan)) > _LONG_S:
         rounds["fault_rounds"] = _LONG_ROUNDS * len(faults)
         rounds["time_limit"] = _TIME_LIMIT_S + 10 * len(faults) * longest_s
     elif "age" in faults:
         rounds["fault_rounds"] = len(faults)
     elif max(spec.roles.values(), default=spec.nodes) >= pivots.NODES_MIN:
-        if turn % 2 and faults.keys() <= {*moves.KINDS}:
-            yield fields | {"moves": _MOVES, "faults": [*faults], "follow_leader": True}
         rounds |= {"fault_timing": CLUSTER, "fault_rounds": _CLUSTER_ROUNDS, "follow_leader": True}
+        rounds["faults_at_once"] = None if _has_overlap(spec.fault_plan) else 1
     yield rounds | {"faults": faults}
-    yield rounds | {"faults": spec.fault_options}
+    yield rounds | {"faults": {kind: _as_planned(spec, kind) for kind in faults}}
+
+
+def _has_overlap(faults: Sequence[PlannedFault]) -> bool:
+    return any(a.at_s < b.until_s and b.at_s < a.until_s for a, b in combinations(faults, 2))
+
+
+def _drawn_like(listed: Sequence[Move], spec: Spec) -> list[Move]:
+    """Draw moves that isolate and crash nodes only in the ways, and the role, of a list."""
+    away = _distinct([kind for move in listed for kind in move.away])
+    crashes = _distinct([how for move in listed for how in (move.restart, move.crash)])
+    if is_any_crash := any(move.until_file and not move.crash for move in listed):
+        crashes = [how for how in moves.CRASHES if moves.kind_of(how) in spec.fault_kinds]
+    role = next((move.role for move in listed if move.role), None)
+
+    def allowed(how: str | None) -> str | None:
+        return how if how in crashes else next(iter(crashes), None)
+
+    drawn = []
+    for move in Moves(replace(spec, moves=_MOVES)).moves:
+        if move.away:
+            kept = [kind for kind in move.away if kind in away] or away[:1]
+            move = replace(move, away=tuple(kept), burst=move.burst if kept else 0)
+        if move.until_file and not crashes:
+            move = replace(move, until_file=None, file_of=None)
+        if move.until_file and not is_any_crash:
+            move = replace(move, crash=allowed(move.crash))
+        drawn.append(replace(move, restart=move.restart and allowed(move.restart), role=role))
+    return drawn
+
+
+def _as_planned(spec: Spec, kind: str) -> _Fields:
+    """Return options that limit a kind of fault to the targets and values that the test has."""
+    faults = [fault for fault in spec.fault_plan if fault.kind == kind]
+    plans = [fault.plan for fault in faults if fault.plan]
+    given = spec.fault_options
+    options = {**(given.get(kind) or {})} if isinstance(given, dict) else {}
+    options |= faults[0].options
+    for option in msgspec.structs.fields(packages_for(spec.system)[kind].options_type):
+        if option.name == "targets":
+            values = [_target(plan) for plan in plans]
+        elif option.name in events.PLAN_FIELDS:
+            continue
+        else:
+            values = [plan.get(_PLAN_FIELDS.get(option.name, option.name)) for plan in plans]
+        if values := _distinct(values):
+            is_choice = isinstance(option.default, tuple) and option.name != "clocks"
+            options[option.name] = values if is_choice else values[0]
+    return options
 
 
 def _options(spec: Spec, kind: str, turn: int) -> _Fields:
     """Return the options with which a kind of fault resembles its faults in the test."""
     faults = [fault for fault in spec.fault_plan if fault.kind == kind]
     plans = [fault.plan for fault in faults if fault.plan]
-    package = packages_for(spec.system)[kind]
-    given = spec.fault_options
-    options = {**(given.get(kind) or {})} if isinstance(given, dict) else {}
-    options |= faults[0].options
-    known = package.options_type.__struct_fields__
-    for option, field in (("modes", "mode"), ("unsynced", "unsynced")):
-        if option in known and (values := _distinct([plan.get(field) for plan in plans])):
-            options[option] = values
-    if kind in events.KINDS and (targets := _distinct([_target(plan) for plan in plans])):
-        options["targets"] = targets
+    options = _as_planned(spec, kind)
     if (hold_s := max(fault.hold_s for fault in faults)) > _LONG_S:
         options["hold_s"] = 2 * hold_s
     if kind not in events.KINDS or not plans:
@@ -145,6 +217,7 @@ def _options(spec: Spec, kind: str, turn: int) -> _Fields:
     at = _distinct([plan.get("at") for plan in plans])
     if events.MAINTENANCE in at:
         writes = _WRITES + 2 * len(spec.operations or ())
+        writes = min([writes, *filter(None, (plan.get("within_writes") for plan in plans))])
         return options | {"at": [events.MAINTENANCE], "within_writes": writes}
     if turn % 2:
         return options  # the default is a mix of all events
@@ -154,9 +227,9 @@ def _options(spec: Spec, kind: str, turn: int) -> _Fields:
 
 
 def _target(plan: _Fields) -> str | list[str] | None:
-    """Return the target of a plan; for a single node, any node of its role."""
+    """Return the target of a plan; for a single node that was drawn, any node of its role."""
     nodes = plan.get("nodes")
-    if nodes and len(nodes) > 1:
+    if nodes and (len(nodes) > 1 or plan.get("targets") == "named"):
         return [*nodes]
     role = role_of(nodes[0]) if nodes else plan.get("role", NO_ROLE)
     word = "one" if nodes else plan.get("targets")

@@ -16,11 +16,18 @@ from labrys.checkers.run._logs.marks import STARTED, End
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.errors import UsageError
+from labrys.control.hunt._search.groups import group_lines, groups_of
 from labrys.control.hunt._search.set_aside import assert_can_match
 from labrys.control.hunt.command import hunt_and_print
 from labrys.control.hunt.tally import Tally
-from labrys.control.hunt.trial import Trial
-from labrys.control.judging._failures.names import _NO_FAILURES, Failure, failures_of, is_among
+from labrys.control.hunt.trial import Hunted, Trial
+from labrys.control.judging._failures.names import (
+    _NO_FAILURES,
+    Failure,
+    Named,
+    failures_of,
+    is_among,
+)
 from labrys.control.spec.spec import Spec, resolve
 
 SMALL = {"env": "sim", "nodes": 3, "time_limit": 3, "rate": 50, "seed": 1, "fault_interval": 1}
@@ -152,6 +159,23 @@ def test_a_known_invariant_does_not_hide_what_clients_see(
         "raft:persisted-state": True,
     }
     assert len([*tmp_path.glob("*/*Z-*/report.html")]) == len([*tmp_path.glob("*/*Z-*")]) == 2
+
+
+@pytest.mark.parametrize(
+    ("given", "name"),
+    [
+        ("linearizable:no-order", "linearizable:no-order:pay:wrong-result"),
+        ("assertions:failed-assert:cards.py:24", "assertions:failed-assert:left-ge-0"),
+    ],
+)
+def test_an_old_name_shows_what_it_has_hidden_and_its_new_name(given: str, name: str) -> None:
+    hunted = Hunted(1, Verdict.INVALID, 1.0, failures={name: "k1 is wrong"})
+    trial = Trial(resolve(SMALL), set_aside=(given,))
+    hunted = trial._sorted(hunted, [Named(name, given, "", "k1 is wrong")])
+    assert hunted.is_set_aside
+    *_, sentence, advice = group_lines(groups_of([hunted], [given]), [given])
+    assert sentence.strip() == "k1 is wrong"
+    assert advice.endswith(f"narrower: --set-aside {name}")
 
 
 def test_errors_that_are_set_aside_have_tested_nothing() -> None:

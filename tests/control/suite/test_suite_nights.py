@@ -37,6 +37,11 @@ def test_a_test_that_is_always_inconclusive_or_suspect_stays_unknown(ends, start
     assert len(rig.started) == started
 
 
+def test_the_remarks_of_a_regression_search_are_shown_beside_its_verdict(tmp_path):
+    (case,) = Rig(Policy(), runs("a"), a=[Ended(Verdict.VALID, _remarks=("no search",))]).run()
+    assert result_of(case, tmp_path).notes == ["no search"]
+
+
 def test_regression_tests_are_found_by_a_pattern_and_run_first(tmp_path):
     for name in ("lost", "stale"):
         (tmp_path / f"bug-{name}.yaml").write_text(STEPS)
@@ -61,6 +66,7 @@ def test_only_a_bug_that_is_not_known_fails_the_suite(tmp_path, monkeypatch):
     done = suite.run("--seed", "1")
     assert (done.returncode, suite.summary()["counts"]["known"]) == (0, 1)
     assert "the known bug logs:gone did not appear" in done.stdout
+    assert f"known bug {names[0]}: {suite.summary()['runs'][0]['hidden'][names[0]]}" in done.stdout
     suite.file.write_text(f"{SMALL}include: [{STALE}, {{name: new, bug: early-ack}}]")
     assert suite.run("--seed", "1").returncode == 1
     assert not {*names} & {name for bug in suite.summary()["bugs"] for name in bug["names"]}

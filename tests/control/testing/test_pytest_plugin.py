@@ -528,4 +528,24 @@ def test_a_known_bug_is_an_expected_failure_and_a_spec_file_can_be_run(
         def test_new(): pass
     """)
     result.assert_outcomes(xfailed=1, failed=1)
-    result.stdout.fnmatch_lines(["*the known bug logs:gone did not appear*"])
+    hidden = "labrys: *::test_known: known bug linearizable:*: *"
+    result.stdout.fnmatch_lines([hidden, "*the known bug logs:gone did not appear*"])
+
+
+def test_an_exception_in_a_variation_of_a_regression_test_is_an_error(
+    session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    generator = lifecycle._Run._main_generator
+    monkeypatch.setattr(
+        lifecycle._Run,
+        "_main_generator",
+        lambda run: generator(run) if run.spec.seed == 1 else {}[0],
+    )
+    result = session("""
+        import pytest
+        READ = {"at_s": 0, "worker": 0, "f": "read", "key": "k0"}
+        @pytest.mark.labrys(env="sim", nodes=1, seed=1, regression=True, operations=[READ])
+        def test_lost(): pass
+    """)
+    result.assert_outcomes(errors=1)
+    result.stdout.fnmatch_lines(["labrys: *: regression test test_lost: * ended with an error"])
