@@ -1,0 +1,57 @@
+"""Measures regression tests, headlines and nightly suites. The exit code is 1 if a goal is missed.
+
+python -m benchmarks.nights find       # hunt and shrink the bugs of bugs.yaml, and judge headlines
+python -m benchmarks.nights edit       # run those regression tests after edits and fixes
+python -m benchmarks.nights month      # thirty nights of one project with the generated CI job
+python -m benchmarks.nights correct    # a suite of short tests of correct systems
+"""
+
+import argparse
+from collections.abc import Sequence
+from pathlib import Path
+
+from benchmarks._measuring.command_line import positive, run_main
+from benchmarks.nights import _correct, _month, _regressions
+from benchmarks.nights._projects import catalogue
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run one part of the benchmark, and return the exit code."""
+    known = catalogue()
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.nights",
+        description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    parser.add_argument("part", choices=("find", "edit", "month", "correct"))
+    names = [bug.name for bug in known.bugs]
+    parser.add_argument("--bug", action="append", choices=names, metavar="NAME", help="only this")
+    parser.add_argument("--seed", type=int, default=1, help="the first seed (default: 1)")
+    parser.add_argument(
+        "--tests",
+        type=Path,
+        default=Path("runs/nights"),
+        metavar="DIR",
+        help="the folder of the regression tests (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--seconds", type=positive, default=10, help="for the runs of a night (default: 10)"
+    )
+    parser.add_argument(
+        "--runs", type=positive, default=1000, help="of correct systems (default: %(default)s)"
+    )
+    options = parser.parse_args(arguments)
+    bugs = [bug for bug in known.bugs if bug.name in (options.bug or names)]
+    if options.part == "find":
+        is_met = _regressions.find(known, bugs, options.tests, options.seed)
+    elif options.part == "edit":
+        is_met = _regressions.edit(known, bugs, options.tests)
+    elif options.part == "month":
+        is_met = _month.play(options.seconds)
+    else:
+        is_met = _correct.run(options.runs, options.seed)
+    return 0 if is_met else 1
+
+
+if __name__ == "__main__":
+    run_main(main)

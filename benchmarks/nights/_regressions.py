@@ -1,0 +1,112 @@
+"""Hunts and shrinks each bug, and then runs its regression test on edited programs."""
+
+import json
+import math
+import shutil
+from collections import Counter
+from collections.abc import Sequence
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from benchmarks._measuring.running import json_lines
+from benchmarks.nights._commands import labrys
+from benchmarks.nights._projects import Bug, Catalogue, Edits
+
+from labrys.control.judging._failures.names import failures_of, sentences_of
+
+_HUNT_S, _SHRINK_S = 120, 20
+"""The CPU time for hunting and for shrinking one bug."""
+_GOALS: Final = {"harmless edits": 0.98, "partial fixes": 11 / 12, "right fixes": 1.0}
+_HEADLINES: Final = 11 / 12
+
+
+def find(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path, seed: int) -> bool:
+    """Print the headline of each bug, and write its regression test unless that exists."""
+    tests.mkdir(parents=True, exist_ok=True)
+    agreeing = 0
+    for bug in bugs:
+        with TemporaryDirectory(prefix="nights-") as name:
+            folder = Path(name)
+            catalogue.write(bug, bug.bug, folder)
+            if (run := _hunted(bug, folder, seed)) is None:
+                continue
+            agreeing += _names_the_cause(bug, run)
+            if not (test := tests / f"{bug.name}.yaml").exists():
+                words = ["shrink", str(run), "--jobs", "1", "--time", "3600"]
+                shrunk = labrys(folder, words, _SHRINK_S)
+                shutil.copy(folder / shrunk.lines[-1]["spec"], test)
+                print(f"  shrunk in {shrunk.cpu_s:.1f} CPU s")
+    print(f"{agreeing} of {len(bugs)} headlines blame the faults of the true cause")
+    return agreeing >= _HEADLINES * len(bugs)
+
+
+def _hunted(bug: Bug, folder: Path, seed: int) -> Path | None:
+    """Return the run in which a hunt finds the bug."""
+    found_s = math.inf
+
+    def watch(printed: str, cpu_s: float) -> None:
+        nonlocal found_s
+        if any(line.get("verdict") == "invalid" for line in json_lines(printed)):
+            found_s = min(found_s, cpu_s)
+
+    words = ["hunt", "--system", f"./{bug.system}", "--seed", str(seed), "--jobs", "1"]
+    hunt = labrys(folder, words, _HUNT_S, watch)
+    found = next((line for line in hunt.lines if line.get("verdict") == "invalid"), None)
+    if found is None:
+        print(f"{bug.name}: not found in {hunt.cpu_s:.0f} CPU s")
+        return None
+    found_s = min(found_s, hunt.cpu_s)
+    print(f"{bug.name}: found in {found_s:.1f} CPU s; experiments {hunt.cpu_s - found_s:.1f} CPU s")
+    return folder / found["path"]
+
+
+def _names_the_cause(bug: Bug, run: Path) -> bool:
+    results = json.loads((run / "results.json").read_text())
+    failure, finding = next(iter(failures_of(results).items()))
+    needs = finding.data.get("needs")
+    agrees = needs is not None and bug.is_caused_by(needs["kinds"])
+    print(f"  cause     {bug.cause}\n  headline  {sentences_of(results)[failure.name]}")
+    print(f"  the headline {'agrees' if agrees else 'DOES NOT agree'}")
+    return agrees
+
+
+def edit(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path) -> bool:
+    """Run each regression test after each edit, and return whether all goals are met."""
+    tried: Counter[str] = Counter()
+    right: Counter[str] = Counter()
+    passing_s = []
+    for bug in bugs:
+        cases: list[tuple[str, str, Edits]] = [
+            *(
+                ("harmless edits", n, bug.bug + it)
+                for n, it in catalogue.harmless_edits(bug).items()
+            ),
+            ("partial fixes", "partial fix", bug.bug + bug.partial_fix),
+            ("right fixes", "right fix", []),
+        ]
+        for sort, name, edits in cases:
+            verdict, cpu_s = _tested(catalogue, bug, edits, tests / f"{bug.name}.yaml")
+            is_right = verdict == ("invalid" if edits else "valid")
+            tried[sort] += 1
+            right[sort] += is_right
+            passing_s += [cpu_s] * (verdict == "valid")
+            line = f"{bug.name:<30}{name:<14}{verdict:<9}{cpu_s:5.1f} CPU s"
+            print(line if is_right else f"{line}  WRONG")
+    for sort in _GOALS:
+        print(f"{sort}: {right[sort]} of {tried[sort]} verdicts are right")
+    if passing_s:
+        print(f"a passing test takes {median(passing_s):.1f} CPU s, at most {max(passing_s):.1f}")
+    return all(right[sort] >= share * tried[sort] for sort, share in _GOALS.items())
+
+
+def _tested(catalogue: Catalogue, bug: Bug, edits: Edits, test: Path) -> tuple[str, float]:
+    """Return the verdict of a regression test on an edited program, and its CPU time."""
+    if not test.exists():
+        return "no test", 0.0
+    with TemporaryDirectory(prefix="nights-") as folder:
+        catalogue.write(bug, edits, Path(folder))
+        shutil.copy(test, folder)
+        printed = labrys(Path(folder), ["test", test.name])
+    return printed.lines[-1]["verdict"], printed.cpu_s
