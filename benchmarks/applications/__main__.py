@@ -91,8 +91,9 @@ def _stand_in_images(folder: Path) -> Iterator[None]:
         for variable, build in ("POSTGRES_IMAGE", images.postgres), ("PYTHON_IMAGE", images.python):
             (folder / variable).mkdir()
             os.environ[variable] = stack.enter_context(contextmanager(build)(folder / variable))
+        earlier = {*images.built_from(os.environ["PYTHON_IMAGE"])}
         yield
-        if built := images.built_from(os.environ["PYTHON_IMAGE"]):
+        if built := {*images.built_from(os.environ["PYTHON_IMAGE"])} - earlier:
             images.docker("rmi", "-f", *built)
 
 
