@@ -17,13 +17,16 @@ _TESTS: Final = [
         for workload in ("register", "bank")
     ),
     {"system": system("raft"), "nodes": 3, "faults": "partition,kill", "follow_leader": True},
-    {"system": system("lsm"), "nodes": 1, "faults": "kill,power"},
+    {"system": system("lsm"), "nodes": 1, "faults": "kill,power", "faults_at_once": 1},
 ]
 
 
 def run(runs: int, seed: int) -> bool:
     """Run at least this many tests, and return whether all are valid."""
-    suite = {"test": {"env": "sim", "time_limit": 5, "rate": 20}, "include": _TESTS}
+    suite = {
+        "test": {"env": "sim", "time_limit": 5, "rate": 20, "fault_interval": 1},
+        "include": _TESTS,
+    }
     words = ["suite", "short.yaml", "--seed", str(seed), "--jobs", "1"]
     with TemporaryDirectory(prefix="nights-") as folder:
         Path(folder, "short.yaml").write_text(yaml.safe_dump(suite))
