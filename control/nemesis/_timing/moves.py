@@ -148,9 +148,9 @@ def kinds_of(moves: Sequence[Move]) -> list[str]:
 def decided_option(faults: Collection[str]) -> str | None:
     """Return the first option of these faults that moves decide themselves, as `kill: targets`."""
     for kind, options in faults.items() if isinstance(faults, Mapping) else ():
+        must_wait = kind in events.WAITING_KINDS and not (options or {}).get("optional")
         for name in options or ():
-            of_event = events.PLAN_FIELDS if kind in events.WAITING_KINDS else ()
-            if name in _DECIDED.get(kind, of_event):
+            if name in _DECIDED.get(kind, ("at",) if must_wait else ()):
                 return f"{kind}: {name}"
     return None
 
