@@ -180,7 +180,8 @@ def overload(seed: Draw) -> Fields:
         "concurrency": seed.clients(OVERLOAD_CLIENTS + 8),
         "fault_rounds": sum(options.get("weight", 1) for options in faults.values()),
     }
-    return _test(seed, faults, own, {"threads_per_key": (4,)})
+    # Dozens of waiting threads would be traced through every retry, at many times the cost.
+    return _test(seed, faults, own, {"threads_per_key": (4,)}, may_delay_threads=False)
 
 
 def can_have_outage(subject: Subject) -> bool:
@@ -225,10 +226,13 @@ def _test(
     faults: _Faults,
     own: Mapping[str, Any] = {},
     own_options: Mapping[str, tuple[Any, ...]] = {},
+    *,
+    may_delay_threads: bool = True,
 ) -> Fields:
     """Return a test with these faults. `own` replaces some of the usual fields."""
     spec, subject = seed.spec, seed.subject
     rounds = _ROUNDS_PER_KIND_AND_ROLE * len(faults) * max(1, len(spec.roles))
+    has_delays = may_delay_threads and seed.deal("delays", _WITH_THREAD_DELAYS)
     drawn = {
         "fault_timing": APPLICATION,
         "nodes": subject.nodes,
@@ -237,7 +241,7 @@ def _test(
         "fault_rounds": _rounds(subject, min(max(rounds, _ROUNDS_MIN), _ROUNDS_MAX)),
         "time_limit": _TIME_LIMIT_S,
         "follow_leader": subject.scenario.system.followers_refuse,
-        **(seed.racing_threads() if seed.deal("delays", _WITH_THREAD_DELAYS) else {}),
+        **(seed.racing_threads() if has_delays else {}),
         **own,
     }
     if "time_limit" in subject.asked_for:

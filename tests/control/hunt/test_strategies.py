@@ -92,6 +92,12 @@ def test_overload_stalls_and_restarts_the_role_that_the_others_call():
     assert spec.concurrency >= 32
 
 
+def test_overload_does_not_also_delay_threads():
+    overloads = [spec for name, spec in strategies(30, system=MAIL) if name == "overload"]
+    assert len(overloads) > 2
+    assert not any(spec.stall_every for spec in overloads)
+
+
 def test_no_seed_needs_a_disk_or_a_peer_that_the_system_lacks():
     for _, spec in strategies(30, system=CARDS):
         assert not {"power", "disk", "partition"} & {*spec.fault_kinds}
