@@ -142,7 +142,9 @@ class FinalReads:
         is_late = self._first_options is not options and seen.waits_only_for_conditions(promise)
         if is_late:
             conditions = [one.invoke for one in seen.open_reads]
-            late_work = workload.late_work(options, self._recorded().ops, conditions)
+            rest_s = options.eventually_within_s - self._first_options.eventually_within_s
+            rest = msgspec.structs.replace(options, eventually_within_s=rest_s)
+            late_work = workload.late_work(rest, self._recorded().ops, conditions)
             self._answered_ns = self._clock_ns()
             self._play_with_restarts(late_work, left_s, without, router)
             seen = _Seen.of(workload, self._recorded())
