@@ -148,10 +148,11 @@ def kinds_of(moves: Sequence[Move]) -> list[str]:
 def decided_option(faults: Collection[str]) -> str | None:
     """Return the first option of these faults that moves decide themselves, as `kill: targets`."""
     for kind, options in faults.items() if isinstance(faults, Mapping) else ():
-        must_wait = kind in events.WAITING_KINDS and not (options or {}).get("optional")
         for name in options or ():
-            if name in _DECIDED.get(kind, ("at",) if must_wait else ()):
+            if name in _DECIDED.get(kind, ()):
                 return f"{kind}: {name}"
+        if kind in events.WAITING_KINDS and events.asked(options) and not options.get("optional"):
+            return f"{kind}: at"
     return None
 
 

@@ -100,3 +100,9 @@ def test_the_history_marks_each_move_with_its_fields():
     mark = msgspec.json.decode(msgspec.json.encode(moves.mark_of(4, move).value))
     assert mark == {"move": 4, "away": ["kill"], "writes": 3}
     assert moves.number_of(moves.mark_of(4, move)) == 4
+
+
+@pytest.mark.parametrize("options", [{"at": ["time"]}, {"at": ["ack"], "optional": True}])
+def test_moves_accept_a_fault_that_need_not_wait_for_an_event(options):
+    faults = {"kill": {}, "reset": options}
+    assert resolve({"env": "sim", "nodes": 3, "moves": 5, "faults": faults}).faults == faults
