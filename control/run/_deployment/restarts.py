@@ -14,7 +14,7 @@ from labrys.control.systems.process_system import ProcessSystem
 
 _POLL_S: Final = 1.0
 _RESTARTS_MAX: Final = 3
-"""A node that exits more often, although there are no faults, is left down."""
+"""After this many restarts without any fault, labrys does not restart the node again."""
 
 
 class Restarts:

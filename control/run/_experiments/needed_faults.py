@@ -95,7 +95,7 @@ def needs_of(results: Mapping[str, Any], failure: Failure) -> Needs | None:
 
 
 def work_allowed(work: int, kinds: int) -> int:
-    """Return the work for the experiments, given that of the run and its kinds of faults."""
+    """Return the experiments' budget, from the run's work and its number of fault kinds."""
     return min(max(_WORK, (kinds + _SPARE_RUNS) * work), _WORK_MAX)
 
 

@@ -199,7 +199,7 @@ def _has_only_known_bugs(results: Mapping[str, Any], known: Collection[str]) -> 
 
 
 def _has_met_events(results: Mapping[str, Any], spec: Spec) -> bool:
-    """Whether the faults of a run have met events, as those of the test are meant to."""
+    """Whether events triggered each kind of fault that waits for an event in the test."""
     events = results["checkers"][FaultCoverage.name].get("data", {}).get("events", ())
     aimed = {fault.kind for fault in spec.fault_plan if "at" in (fault.plan or {})}
     return aimed <= {each["kind"] for each in events if each["came"]}

@@ -105,7 +105,7 @@ class NativeGuest:
         self._delay_by(self._schedule)
 
     def end_delays(self) -> None:
-        """Stop delaying threads for good. Programs that start later are not instrumented."""
+        """Stop delaying threads permanently. Programs that start later are not instrumented."""
         self._delay_by(self._schedule._replace(stall=0, races=False))
 
     def _delay_by(self, schedule: Schedule) -> None:

@@ -12,6 +12,7 @@ from labrys.control.nemesis._timing.watches import Watch
 from labrys.control.nemesis.storage.disk import Disk, DiskOptions
 from labrys.control.nemesis.storage.power import Power, PowerOptions
 from labrys.control.sim.base_environment import simulated
+from labrys.control.sim.faults._at_events import InVirtualTime
 from labrys.control.sim.faults._shared import AlwaysAvailable, watches
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.systems.base import DataSystem
@@ -71,7 +72,7 @@ class SimLayer(Layer):
         return self._env.home(node)
 
 
-class SimDiskFault(AlwaysAvailable, Disk):
+class SimDiskFault(AlwaysAvailable, Disk, InVirtualTime):
     """Injects errors into the disks of the targets."""
 
     mechanism = "file operations that fail or wait"
@@ -79,9 +80,6 @@ class SimDiskFault(AlwaysAvailable, Disk):
     def __init__(self, env: Environment, system: DataSystem, options: DiskOptions) -> None:
         super().__init__(env, system, options)
         self._layer = SimLayer(env, system)
-
-    def _make_watches(self) -> dict[str, Watch]:
-        return watches(self.env, self.system)
 
     def _in_background(self, work: Callable[[], None]) -> None:
         simulated(self.env).world.spawn(work)
