@@ -9,10 +9,10 @@ pytestmark = [pytest.mark.integration, pytest.mark.always]
 DURING_CREATION, DURING_MAIL = 1.012, 1.3
 
 
-def checkouts(folder, bug, kill_at_s, **fields):
+def checkouts(folder, bug, kill_at_s, service="checkouts", **fields):
     operations = [call(0.01, 0, "check_out", "early"), call(1, 0, "check_out")]
     plan = {"operations": operations, "fault_plan": [fault(kill_at_s, "kill")]}
-    return run_service(folder, "checkouts", bug, regression=True, **plan, **fields)
+    return run_service(folder, service, bug, regression=True, **plan, **fields)
 
 
 @pytest.mark.parametrize(
@@ -54,3 +54,17 @@ def test_a_late_job_does_not_turn_a_change_with_time_into_a_violation(tmp_path):
 def test_it_is_one_if_the_system_keeps_its_data(tmp_path, monkeypatch):
     monkeypatch.setenv("CHECKOUTS_NEVER_EXPIRE", "1")
     assert checkouts(tmp_path, "closes", 3).verdict == "invalid"
+
+
+@pytest.mark.parametrize(
+    ("bug", "verdict"),
+    [
+        ("none", "valid"),
+        ("closes", "valid"),
+        ("mails-twice", "invalid"),
+        ("stays-locked", "unknown"),
+    ],
+)
+def test_old_objects_are_used_after_a_late_job_unless_they_have_expired(tmp_path, bug, verdict):
+    run = checkouts(tmp_path, bug, DURING_MAIL, "audits")
+    assert run.verdict == verdict, run.output

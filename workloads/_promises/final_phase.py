@@ -14,7 +14,7 @@ backlog is not accused. See `control.run._deployment.final_reads` for what follo
 import heapq
 import itertools
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from labrys.checkers._promises.promise import WRITES, Kind, Promise
@@ -163,10 +163,12 @@ class FinalPhase:
         objects = [*self._objects.values()][::-1]
         yield self._reads(ctx, objects[::-1], Kind.EVENTUALLY)  # as a queue works them off
         yield self._reads(ctx, objects, *_READS)
-        if self._overdue:
-            return
-        hurt = map(self._objects.__getitem__, self._hurt)
-        yield from self._writes(ctx, [*dict.fromkeys([*objects[:_REWRITTEN_MAX], *hurt])])
+        if not self._overdue:
+            yield from self._writes(ctx, [*map(self._objects.__getitem__, self.rewritten_keys())])
+
+    def rewritten_keys(self) -> list[str | None]:
+        """Return the keys of the old objects that the third stage writes again."""
+        return [*dict.fromkeys([*[*self._objects][::-1][:_REWRITTEN_MAX], *self._hurt])]
 
     def _writes(self, ctx: Context, few: list[Known]) -> Iterator[list[_Call]]:
         """Yield the last two stages, for these objects and for a new one."""
@@ -199,12 +201,8 @@ class OnlyReads(FinalPhase):
 
 
 class LateWork(FinalPhase):
-    """Waits longer for the conditions that have not held yet, and then writes a new object.
+    """Waits longer for the conditions that have not held yet."""
 
-    It does not read or write older objects, because they may have expired during the wait.
-    """
-
-    _KEY_PREFIX = "later"
     open_conditions: Sequence[Op] = ()
     """The invocations of those conditions."""
 
@@ -213,13 +211,27 @@ class LateWork(FinalPhase):
             _Call(self._marks[op.f], self._objects.get(op.key, self._whole), op.value)
             for op in self.open_conditions
         ]
-        if self._overdue:
-            return
-        few = []
+
+
+class LateWrites(FinalPhase):
+    """The last two stages after a long wait, during which old objects may have expired."""
+
+    _KEY_PREFIX = "later"
+    unchanged: Collection[str | None] = ()
+    """The keys of the old objects that may be used. None stands for the service as a whole."""
+
+    def _in_stages(self, ctx: Context) -> Iterator[list[_Call]]:
+        self._objects = {key: each for key, each in self._objects.items() if key in self.unchanged}
         if not self._promise.of_kind(Kind.CREATES):
             key = next(self._new_keys)
-            few.append(self._objects.setdefault(key, Known(key, self._peers)))
-        yield from self._writes(ctx, few)
+            self._objects[key] = Known(key, self._peers)
+        for stage in self._writes(ctx, [*self._objects.values()]):
+            yield [call for call in stage if None in self.unchanged or not _is_of_whole(call)]
+
+
+def _is_of_whole(call: _Call) -> bool:
+    """Whether a call acts on the service as a whole."""
+    return not call.mark.method.has_key and call.mark.method.kind is not Kind.CREATES
 
 
 class NewObjects(FinalPhase):

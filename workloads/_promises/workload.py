@@ -3,7 +3,7 @@
 import itertools
 import random
 import re
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Annotated, Any, Final
 
@@ -17,7 +17,13 @@ from labrys.checkers.history import RETURNED, Operation
 from labrys.checkers.op import Op, OpType
 from labrys.workloads import option_error
 from labrys.workloads._promises.client import COUNTING, PromiseClient
-from labrys.workloads._promises.final_phase import FinalPhase, LateWork, NewObjects, OnlyReads
+from labrys.workloads._promises.final_phase import (
+    FinalPhase,
+    LateWork,
+    LateWrites,
+    NewObjects,
+    OnlyReads,
+)
 from labrys.workloads._promises.known import Known
 from labrys.workloads._promises.listed import Listed, check_listed, without_ids
 from labrys.workloads._promises.main_phase import MainPhase
@@ -88,10 +94,22 @@ class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
     def late_work(
         self, options: PromiseOptions, recorded: Iterable[Op], conditions: Sequence[Op]
     ) -> Generator:
-        """Return the rest of a final phase that has ended with these conditions still open."""
+        """Return a longer wait for the conditions that were open when the final phase ended."""
         first = options.unique_from + _LATE_NUMBERS
         planner = LateWork(self.promise, self.marks, options.eventually_within_s, recorded, first)
         planner.open_conditions = conditions
+        return Planning(planner)
+
+    def late_writes(
+        self,
+        options: PromiseOptions,
+        recorded: Iterable[Op],
+        unchanged: Callable[[Collection[str | None]], Collection[str | None]],
+    ) -> Generator:
+        """Return the writes after that wait. `unchanged` selects the keys that have not expired."""
+        first = options.unique_from + _LATE_NUMBERS
+        planner = LateWrites(self.promise, self.marks, options.eventually_within_s, recorded, first)
+        planner.unchanged = unchanged([None, *planner.rewritten_keys()])
         return Planning(planner)
 
     def new_objects(self, options: PromiseOptions) -> Generator:

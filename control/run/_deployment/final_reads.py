@@ -5,6 +5,7 @@ the checks of `interrupted_creations`.
 """
 
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -61,8 +62,8 @@ class FinalReads:
         recorded: Callable[[], History | LongHistory],
         clock_ns: Callable[[], int],
         aside: Aside,
+        restarts: Restarts,
         is_scripted: bool = False,
-        restarts: Restarts | None = None,
     ) -> None:
         """`recorded` returns the history so far. `restarts` apply only to marked methods."""
         self._scenario = scenario
@@ -138,25 +139,30 @@ class FinalReads:
             self._answered_ns = self._clock_ns()
             interpreter.run(self._limited(source, left_s), without=without, _router=router)
 
+        def go_on(source: Source) -> _Seen:
+            self._answered_ns = self._clock_ns()
+            self._play_with_restarts(source, left_s, without, router)
+            return _Seen.of(workload, self._recorded())
+
+        unrecorded = Unrecorded(promise, self._aside, play)
+        checks = LateChecks(self._scenario, workload, self._aside, unrecorded)
         seen = _Seen.of(workload, self._recorded())
         is_late = self._first_options is not options and seen.waits_only_for_conditions(promise)
         if is_late:
             conditions = [one.invoke for one in seen.open_reads]
             rest_s = options.eventually_within_s - self._first_options.eventually_within_s
             rest = msgspec.structs.replace(options, eventually_within_s=rest_s)
-            late_work = workload.late_work(rest, self._recorded().ops, conditions)
-            self._answered_ns = self._clock_ns()
-            self._play_with_restarts(late_work, left_s, without, router)
-            seen = _Seen.of(workload, self._recorded())
+            seen = go_on(workload.late_work(rest, self._recorded().ops, conditions))
+            if not (seen.is_broken or seen.open_reads):
+                unchanged = partial(checks.unchanged_keys, seen.final)
+                seen = go_on(workload.late_writes(options, self._recorded().ops, unchanged))
         if seen.is_broken or seen.open_reads:
             return
-        unrecorded = Unrecorded(promise, self._aside, play)
         if is_late or self._lets_time_pass():
             now_s, wait_s = (
                 self._clock_ns() / 1e9,
                 max(_SIMULATED_WAIT_S, options.eventually_within_s),
             )
-            checks = LateChecks(self._scenario, workload, self._aside, unrecorded)
             if changed := checks.changed_reads(seen.final, began_ns / 1e9 + wait_s - now_s, now_s):
                 play(self._interpreter, changed)
         if found := existing(workload, options, seen.interrupted, unrecorded, self._aside.say):

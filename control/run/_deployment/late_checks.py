@@ -7,7 +7,7 @@ others. Only a read whose answer stays the same for those is repeated in the his
 """
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from labrys.checkers._promises.promise import Kind
@@ -55,6 +55,14 @@ class LateChecks:
         if changed and self._scenario.system.keeps_data_s is None:
             changed = self._unexplained(changed, now_s + waited_s)
         return [again(one.invoke) for one in changed]
+
+    def unchanged_keys(
+        self, final: Iterable[Operation], keys: Collection[str | None]
+    ) -> set[str | None]:
+        """Return those `keys` that have `final` reads, all of which still give the same answers."""
+        reads = last_reads(self._promise, final)
+        before = {call: one for call, one in reads.items() if call.key in keys}
+        return {call.key for call in before} - {one.key for one in self._changed(before)}
 
     def _has_background(self) -> bool:
         system = self._scenario.system

@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers._promises.promise import READS, WRITES, Promise
+from labrys.checkers._promises.promise import READS, WRITES, Kind, Promise
 from labrys.checkers.history import History, Operation
 from labrys.checkers.op import Op
 from labrys.checkers.run.errors import _message, error_code
@@ -80,13 +80,19 @@ def again(invocation: Op) -> Op:
 
 
 def last_reads(promise: Promise, operations: Iterable[Operation]) -> dict[Call, Operation]:
-    """Return the last answer to each read, unless its object was written afterwards."""
+    """Return the last answer to each read, unless a later write may rightly have changed it."""
     by_key: dict[str | None, dict[Call, Operation]] = {}
     for one in operations:
         kind = promise.methods[one.f].kind
         if kind in WRITES and not one.is_fail:
+            whole = by_key.get(None, {})
             by_key.pop(one.key, None)
-            by_key.pop(None, None)
+            # An assertion about the whole service has to hold after every write.
+            by_key[None] = {
+                call: read
+                for call, read in whole.items()
+                if promise.methods[call.name].kind is not Kind.QUERY
+            }
         elif kind in READS and promise.is_answer(one.completion):
             by_key.setdefault(one.key, {})[Call.of(one.invoke)] = one
     return {call: one for reads in by_key.values() for call, one in reads.items()}
