@@ -14,6 +14,7 @@ from labrys.control.run import lifecycle
 from labrys.control.run._deployment.clients import Clients, interpreter_for
 from labrys.control.run._deployment.deadlock import Observed, find_deadlock
 from labrys.control.run._deployment.final_reads import FinalReads
+from labrys.control.run._deployment.restarts import Restarts
 from labrys.control.run._deployment.unrecorded import Aside
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
@@ -42,6 +43,7 @@ def read_at_last(
         aside=Aside(
             partial(_interpreter, scenario, nodes, clients.quiet()), nodes._idle, nodes._note
         ),
+        restarts=Restarts(nodes._system, nodes._state, nodes.start),
         is_scripted=True,
     )
     # The test may never have asked a follower, so the reads move on from nodes that refuse them.

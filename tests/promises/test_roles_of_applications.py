@@ -6,6 +6,8 @@ import pytest
 from tests import needs
 from tests.promises.test_recipes import RECIPES, run
 
+import labrys
+
 pytestmark = pytest.mark.integration
 
 LIBRARY = f"""
@@ -99,3 +101,14 @@ def test_a_worker_that_may_exit_is_restarted_during_the_final_reads(
     verdicts = {name: check["verdict"] for name, check in results["checkers"].items()}
     assert {name for name in verdicts if verdicts[name] == "invalid"} == failed, output
     assert results["verdict"] == ("invalid" if failed else "valid"), output
+
+
+@pytest.mark.parametrize("env", ["sim", pytest.param("netns", marks=pytest.mark.nightly)])
+def test_the_fixture_restarts_such_a_worker_too(tmp_path, env):
+    needs.require("simulator" if env == "sim" else "netns")
+    (tmp_path / "worker.py").write_text(WORKER.format(exits=2).replace("sleep(20)", "sleep(3)"))
+    (tmp_path / "jobs.py").write_text(SUPERVISED.replace("PATTERNS", '["lost the broker"]'))
+    system = str(tmp_path / "jobs.py")
+    with labrys.cluster(system=system, env=env, seed=1, runs_dir=tmp_path) as cluster:
+        cluster.client().submit("a")
+    assert cluster.run.read_results()["verdict"] == "valid"

@@ -6,6 +6,7 @@ restarted, the jobs that it leaves behind look lost.
 
 import math
 from collections import Counter
+from collections.abc import Callable
 from typing import Final
 
 from labrys.control.environments.process import State
@@ -20,8 +21,13 @@ _RESTARTS_MAX: Final = 3
 class Restarts:
     """Watches the nodes whose classes declare harmless exits. The logs checker judges each exit."""
 
-    def __init__(self, system: ProcessSystem) -> None:
+    def __init__(
+        self, system: ProcessSystem, state: Callable[[str], State], start: Callable[[str], None]
+    ) -> None:
+        """`state` and `start` reach the nodes, which may belong to another process."""
         self._system = system
+        self._state = state
+        self._start = start
         self._watched = [
             node
             for part in parts_of(system)
@@ -40,7 +46,7 @@ class Restarts:
             self._dead = [
                 node
                 for node in self._watched
-                if self._counts[node] < _RESTARTS_MAX and self._system.state(node) is State.DEAD
+                if self._counts[node] < _RESTARTS_MAX and self._state(node) is State.DEAD
             ]
         return bool(self._dead)
 
@@ -49,5 +55,5 @@ class Restarts:
         dead, self._dead = self._dead, []
         self._counts.update(dead)
         for node in dead:
-            self._system.start(node)
+            self._start(node)
         return dead
