@@ -79,6 +79,7 @@ def labrys_run(request: pytest.FixtureRequest) -> "Run":
     """The run of a test with the mark `labrys`: its verdict, results, history and directory."""
     from labrys.checkers.verdict import Verdict
     from labrys.control.errors import LabrysError
+    from labrys.control.judging._failures.known_bugs import hidden_line
     from labrys.control.testing.marked import run_marked
 
     try:
@@ -86,6 +87,9 @@ def labrys_run(request: pytest.FixtureRequest) -> "Run":
     except LabrysError as error:
         pytest.fail(f"labrys: error: {error}", pytrace=False)
     request.node.user_properties += [(MARK, line) for line in run._remarks]
+    for name, sentence in run._hidden.items():
+        request.config.stash.setdefault(_APPEARED, {})[name] = True
+        request.node.user_properties.append((MARK, hidden_line(name, sentence)))
     if run.verdict is Verdict.ERROR:
         # In the set-up, so that pytest calls it an error and not a failure.
         _fail(run)

@@ -53,6 +53,8 @@ class Ended(msgspec.Struct, frozen=True):
     """Whether all checks that have found no failure are valid."""
     _remarks: tuple[str, ...] = msgspec.field(default=(), name="remarks")
     """What the search of a regression test has reported."""
+    _hidden: dict[str, str] = msgspec.field(default={}, name="hidden")
+    """The headline of each known bug that this search has found, by its name."""
 
     def _has_only(self, known: Collection[str]) -> bool:
         """Whether it is invalid only because of known bugs."""
@@ -191,9 +193,10 @@ def _run(
         to_the_end=to_the_end,
     )
     remarks: list[str] = []
+    hidden: dict[str, str] = {}
     if searches:
         outcome = searched_around(
-            outcome, spec, runs_dir, interruption, remarks.append, accepts_known_bugs=True
+            outcome, spec, runs_dir, interruption, remarks.append, accept=hidden.update
         )
     results = outcome.results
     verdict = Verdict(results["verdict"])
@@ -212,6 +215,7 @@ def _run(
         _is_harmless=is_harmless(results),
         _is_otherwise_valid=is_otherwise_valid(results),
         _remarks=tuple(remarks),
+        _hidden=hidden,
     )
 
 

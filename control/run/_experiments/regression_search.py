@@ -47,18 +47,19 @@ def searched_around(
     interruption: Interruption,
     say: Callable[[str], None],
     *,
-    accepts_known_bugs: bool = False,
+    accept: Callable[[dict[str, str]], None] | None = None,
 ) -> Outcome:
     """Return the run that decides a test, given the run of its `exact` steps.
 
     For a simulated regression test, that may be a variation. If the steps no longer fit the
-    program, a wide variation passes in their place. If the caller `accepts_known_bugs`, the search
-    also follows exact steps that have shown only those.
+    program, a wide variation passes in their place. A caller that accepts known bugs passes
+    `accept`, which gets the headline of each one that a variation has shown. The search then also
+    follows exact steps that have shown only known bugs.
     """
     results = exact.results
     if not spec.regression or results["interrupted"] or results["errors"]:
         return exact
-    is_known = accepts_known_bugs and _has_only_known_bugs(results, known_bugs())
+    is_known = accept is not None and _has_only_known_bugs(results, known_bugs())
     if not (results["verdict"] == Verdict.VALID or is_harmless(results) or is_known):
         return exact
 
@@ -73,6 +74,11 @@ def searched_around(
         tell(f"the exact steps prove nothing: {'; '.join(why)}")
     search = _Search(exact, spec, runs_dir, interruption, tell)
     decisive = search.decide()
+    if accept is not None:
+        accept(search.hidden)
+    else:
+        for name, sentence in search.hidden.items():
+            tell(hidden_line(name, sentence))
     for outcome in (exact, *search.played):
         if outcome.run is not decisive.run and outcome.run.path.exists():
             outcome.run.remove()
@@ -100,7 +106,7 @@ class _Search:
         self._interruption = interruption
         self._tell = tell
         self._known = known_bugs()
-        self._hidden: dict[str, str] = {}
+        self.hidden: dict[str, str] = {}
         """The first headline of each known bug that a variation has shown."""
         self._by_sort: dict[str, list[Outcome]] = {WIDE: [], NEAR: []}
         self._conclusive: Counter[str] = Counter()
@@ -124,10 +130,8 @@ class _Search:
                 return outcome
             if results["verdict"] == Verdict.UNKNOWN and not is_harmless(results):
                 suspect = suspect or outcome
-            self._hidden = sentences_of(results) | self._hidden
+            self.hidden = sentences_of(results) | self.hidden
             self._count(variation, outcome)
-        for name, sentence in self._hidden.items():
-            self._tell(hidden_line(name, sentence))
         if suspect is not None:
             self._tell("the exact steps did not fail, but a variation casts doubt on the system")
             return suspect

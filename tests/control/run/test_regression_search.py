@@ -142,11 +142,11 @@ def search(tmp_path, monkeypatch):
 
         monkeypatch.setattr(regression_search, "run_test", run_test)
         spec = resolve({**CLUSTER, "name": "lost", "env": env, "operations": [READ]})
-        exact = run_test(spec, tmp_path)
+        exact, hidden = run_test(spec, tmp_path), {}
         ended = regression_search.searched_around(
-            exact, spec, tmp_path, Interruption(), said.append, accepts_known_bugs=True
+            exact, spec, tmp_path, Interruption(), said.append, accept=hidden.update
         )
-        return ended.results["verdict"], played[1:], said
+        return ended.results["verdict"], played[1:], [*said, *hidden.items()]
 
     return searched
 
@@ -176,7 +176,7 @@ def test_a_search_says_what_a_known_bug_has_hidden(search, tmp_path):
     (tmp_path / "labrys.yaml").write_text("known_bugs: [coverage:lost]")
     verdict, _, said = search(INVALID)
     assert verdict == "valid"
-    assert "regression test lost: known bug coverage:lost: x is gone" in said
+    assert ("coverage:lost", "x is gone") in said
 
 
 @pytest.mark.parametrize("other", [VALID, HARMLESS], ids=["in place", "out of place"])

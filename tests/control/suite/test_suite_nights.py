@@ -1,6 +1,7 @@
 """What keeps a nightly suite green, and what turns it red."""
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from tests.control.suite.night_rig import UNKNOWN, VALID, Rig
@@ -13,6 +14,7 @@ from labrys.control.run.attempt import Ended
 from labrys.control.suite.night import Policy
 from labrys.control.suite.plan import Shard, passes
 from labrys.control.suite.record import result_of
+from labrys.control.suite.summary import Summary
 
 HARMLESS = Ended(Verdict.UNKNOWN, "the kill had no effect", _is_harmless=True)
 STALE = "{name: stale, workload_options: {consistency: stale}, rate: 300}"
@@ -40,6 +42,16 @@ def test_a_test_that_is_always_inconclusive_or_suspect_stays_unknown(ends, start
 def test_the_remarks_of_a_regression_search_are_shown_beside_its_verdict(tmp_path):
     (case,) = Rig(Policy(), runs("a"), a=[Ended(Verdict.VALID, _remarks=("no search",))]).run()
     assert result_of(case, tmp_path).notes == ["no search"]
+
+
+def test_a_known_bug_that_only_a_variation_shows_has_appeared(tmp_path):
+    ended = Ended(Verdict.VALID, _hidden={"logs:crash": "n1 crashed"})
+    (case,) = Rig(Policy(), runs("a"), a=[ended]).run()
+    result = result_of(case, tmp_path)
+    assert result.notes == ["known bug logs:crash: n1 crashed"]
+    summary = SimpleNamespace(runs=[result], known_bugs=["logs:crash", "logs:gone"], finished=True)
+    (line,) = Summary._absent_bugs.fget(summary)
+    assert "logs:gone" in line
 
 
 def test_regression_tests_are_found_by_a_pattern_and_run_first(tmp_path):
