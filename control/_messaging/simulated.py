@@ -55,6 +55,9 @@ class SimulatedStage(BaseStage):
         """See `Stage`."""
         return self._native.versions()
 
+    def _note_write(self, *, has_succeeded: bool) -> None:
+        self._native.note_write(self.world.now_ns, has_succeeded=has_succeeded)
+
     def _end_delays(self) -> None:
         self._native.end_delays()
 

@@ -117,6 +117,9 @@ class BaseStage:
             waited_s += _IDLE_STEP_S
         return waited_s
 
+    def _note_write(self, *, has_succeeded: bool) -> None:
+        """See `Stage`."""
+
     def _end_delays(self) -> None:
         """See `Stage`."""
 

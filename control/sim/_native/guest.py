@@ -15,6 +15,7 @@ from labrys.control.sim._native.build import Schedule, kernel
 from labrys.control.sim._native.links import Links
 from labrys.control.sim._native.process import NativeProcess
 from labrys.control.sim.kernel.tcp import CLIENTS
+from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.spec.spec import Spec, stream
 from labrys.control.store._files.digests import Life, write_digests
 from labrys.control.store._provenance.record import project_of
@@ -28,6 +29,8 @@ _OF_CLIENTS: Final = Schedule(cores=1, preempt=0, stall=0)
 """Clients are not under test."""
 _PYTHON: Final = {"PYTHONDONTWRITEBYTECODE": "1", "LC_ALL": "C.UTF-8"}
 """No run may leave a compiled module that the next one would find."""
+_STARVED_NS: Final = 10 * SECOND_NS
+"""If writes have failed for this long, the delays may be what keeps a program from serving."""
 
 
 def schedule_of(spec: Spec) -> Schedule:
@@ -46,6 +49,8 @@ class NativeGuest:
     def __init__(self, spec: Spec, run_dir: Path) -> None:
         self._schedule = schedule_of(spec)
         self._schedule_of_starts = self._schedule
+        self._has_delays = False
+        self._failing_since_ns: int | None = None
         self._run_dir = run_dir
         self._links = Links(project_of(spec) if is_file(spec.system) else None)
         self._processes: list[NativeProcess] = []
@@ -102,10 +107,24 @@ class NativeGuest:
 
     def begin_delays(self) -> None:
         """Delay threads for races, if the test asks for that."""
+        self._has_delays = True
         self._delay_by(self._schedule)
+
+    def note_write(self, now_ns: int, *, has_succeeded: bool) -> None:
+        """Suspend the delays after a long time without a successful write, until the next one."""
+        if not self._has_delays:
+            return
+        if has_succeeded or self._failing_since_ns is None:
+            self._failing_since_ns = None if has_succeeded else now_ns
+        since_ns = self._failing_since_ns
+        is_starved = since_ns is not None and now_ns - since_ns >= _STARVED_NS
+        schedule = self._schedule._replace(stall=0) if is_starved else self._schedule
+        if schedule != self._schedule_of_starts:
+            self._delay_by(schedule)
 
     def end_delays(self) -> None:
         """Stop delaying threads permanently. Programs that start later are not instrumented."""
+        self._has_delays = False
         self._delay_by(self._schedule._replace(stall=0, races=False))
 
     def _delay_by(self, schedule: Schedule) -> None:

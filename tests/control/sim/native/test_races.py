@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
+from tests.promises import test_recipes as recipes
 
 from labrys.control.environments.supervisor import Launch
 from labrys.control.sim._native.guest import NativeGuest, schedule_of
@@ -179,3 +180,38 @@ def test_a_python_thread_that_spins_lets_time_pass(folder):
 def test_an_emulated_exchange_has_the_effect_of_a_real_one(folder, compiled):
     real = subprocess.run([compiled("exchanges")], capture_output=True, text=True, check=True)
     assert run(folder, [compiled("exchanges")])[0] == real.stdout.strip()
+
+
+SLOW_START = """
+import runpy, sys, threading, time
+
+threading.Thread(target=time.sleep, args=[1e6], daemon=True).start()
+for _ in range(1000):
+    with threading.Lock():
+        time.sleep(0.01)
+runpy.run_path(sys.argv.pop(1), run_name="__main__")
+"""
+SLOW_SYSTEM = """
+from labrys.system import *
+
+class Slow(ProcessSystem):
+    only_nodes = 1
+    def command(self, node): return [self.python(node), "-c", {start!r}, {program!r}, "provider"]
+    def client(self, node, access): return Payer(self.url(node), access.timeout_s)
+
+class Payer(JsonClient):
+    @operation
+    def charge(self, key): self.call("POST", f"/charge/{{key}}")
+    @invariant
+    def is_counted(self, key): assert self.call("GET", f"/charges/{{key}}") >= 0
+"""
+
+
+@pytest.mark.always
+@pytest.mark.integration(needs="native")
+def test_delays_do_not_keep_a_program_from_starting_again(tmp_path):
+    system = SLOW_SYSTEM.format(start=SLOW_START, program=str(recipes.RECIPES / "programs.py"))
+    (tmp_path / "slow.py").write_text(system)
+    words = ("--env", "sim", "--faults", "kill", "--fault-rounds", "2", "--rate", "5")
+    results, output = recipes.run(tmp_path, tmp_path / "slow.py", *words, "--stall-every", "3")
+    assert results["verdict"] == "valid", output
