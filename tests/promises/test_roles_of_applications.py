@@ -112,3 +112,38 @@ def test_the_fixture_restarts_such_a_worker_too(tmp_path, env):
     with labrys.cluster(system=system, env=env, seed=1, runs_dir=tmp_path) as cluster:
         cluster.client().submit("a")
     assert cluster.run.read_results()["verdict"] == "valid"
+
+
+NEEDS_DATABASE = f"""
+from labrys.system import *
+
+START = '''
+import runpy, socket, sys, time
+time.sleep(float(sys.argv.pop(1)))
+if host := sys.argv.pop(1):
+    socket.create_connection((host, 8000)).close()
+runpy.run_path("{RECIPES}/programs.py", run_name="__main__")
+'''
+
+class Shop(ProcessSystem):
+    db = Role(command=lambda self, node: self.words(node, "2", ""), port=8000)
+    app = Role(command=lambda self, node: self.words(node, "0", self.address("db")), port=8000)
+    def words(self, node, *more): return [self.python(node), "-c", START, *more, "provider"]
+    def client(self, node, access): return Payer(self.url(node), access.timeout_s)
+
+class Payer(JsonClient):
+    @operation
+    def charge(self, key): self.call("POST", f"/charge/{{key}}")
+    @invariant
+    def is_counted(self, key): assert self.call("GET", f"/charges/{{key}}") >= 0
+"""
+
+
+@pytest.mark.parametrize("env", ["sim", pytest.param("netns", marks=pytest.mark.nightly)])
+def test_an_application_that_starts_before_its_database_is_started_again(tmp_path, env):
+    needs.require("simulator" if env == "sim" else "netns")
+    (tmp_path / "shop.py").write_text(NEEDS_DATABASE)
+    words = ("--env", env, "--faults", "kill:all", "--fault-rounds", "2", "--rate", "20")
+    results, output = run(tmp_path, tmp_path / "shop.py", *words)
+    assert results["verdict"] == "valid", output
+    assert (tmp_path / "latest/nodes/app/log").read_text().count("ended by itself") == 2

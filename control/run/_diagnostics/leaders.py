@@ -15,6 +15,7 @@ from typing import Final
 from labrys.checkers.run._logs.marks import ENDED, STARTED, without_time
 from labrys.checkers.run.raft_log import Events
 from labrys.control._own_errors.watch import report_if_own
+from labrys.control.run._diagnostics.background import in_background
 from labrys.control.run.stage import Stage
 from labrys.control.store._files.roles import LEADER, RoleChange, append_roles, forget_roles
 from labrys.control.store.run_files import wall_time
@@ -82,12 +83,7 @@ class LeaderWatch:
             append_roles(self._run_dir, changes)
 
     def _spawn(self, work: Callable[[], None]) -> None:
-        world = getattr(self._stage, "world", None)
-        if world is not None:
-            world.spawn(work)
-        else:
-            self._thread = threading.Thread(target=work, name="leaders", daemon=True)
-            self._thread.start()
+        self._thread = in_background(self._stage, work, "leaders")
 
     def _watch(self, ask: Callable[[], Sequence[str]], rest: int) -> None:
         stage = self._stage
