@@ -15,6 +15,14 @@ class Interrupted(BaseException):
     """
 
 
+class _ReentrantEvent(threading.Event):
+    """An event that a signal handler can set, even if the code that it interrupts is using it."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._cond = threading.Condition(threading.RLock())
+
+
 class Interruption:
     """Counts the requests to stop.
 
@@ -23,7 +31,7 @@ class Interruption:
     """
 
     def __init__(self) -> None:
-        self.asked = threading.Event()
+        self.asked: threading.Event = _ReentrantEvent()
         self.count = 0
         self._eager = False
 

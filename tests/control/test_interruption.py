@@ -2,6 +2,7 @@
 
 import os
 import signal
+import threading
 
 import pytest
 
@@ -42,3 +43,20 @@ def test_handlers_are_put_back() -> None:
     with Interruption().installed():
         assert signal.getsignal(signal.SIGINT) is not before
     assert signal.getsignal(signal.SIGINT) is before
+
+
+def test_a_second_signal_may_arrive_while_the_first_is_being_handled():
+    interruption = Interruption()
+    condition = interruption.asked._cond
+    notify_all = condition.notify_all
+
+    def with_second_signal():  # The handler calls this while it holds the lock of the event.
+        condition.notify_all = notify_all
+        interruption._handle(signal.SIGTERM, None)
+
+    condition.notify_all = with_second_signal
+    first = threading.Thread(target=interruption._handle, args=(signal.SIGINT, None), daemon=True)
+    first.start()
+    first.join(timeout=10)
+    assert not first.is_alive()
+    assert interruption.impatient
