@@ -144,7 +144,7 @@ TABLE: Final = (
     Row(MAINTENANCE, 8.5, 12.0, Has.WATCHED_DISK),
     Row(TIME, 3.2, 14.0, _QUICK, unless=Has.AIMS),
     Row(CRASHES, 2.8, 3.5, _QUICK | Has.SINGLE_DISK, unless=Has.DEPENDENCY),
-    Row(CRASHES, 1.6, 7.0, _QUICK | Has.SINGLE_DISK | Has.DEPENDENCY),
+    Row(CRASHES, 4.6, 7.0, _QUICK | Has.SINGLE_DISK | Has.DEPENDENCY),
     Row(DISK_ERRORS, 5.2, 10.0, _QUICK | Has.DISK, unless=Has.AIMS),
     Row(STEADY, 9.2, 8.0),
     Row(STEADY, 0.9, 1.2, Has.AIMS),
