@@ -15,6 +15,7 @@ from typing import Final
 
 from labrys.control.disks import losses as _losses
 from labrys.control.disks import volume
+from labrys.control.sim.kernel._listings import Listings
 
 _Tree = dict[int, dict[str, int]]
 """By the inode of each folder: the inode for each of its names."""
@@ -41,6 +42,7 @@ class Names:
         self._folders: dict[int, os.stat_result] = {}
         self._paths: dict[int, str] = {}
         """Where each inode was at the last listing."""
+        self._listings = Listings()
         self.flush_all()
 
     def flush(self, inode: int) -> None:
@@ -109,13 +111,11 @@ class Names:
         self._paths, waiting = {root: str(self._folder)}, [root]
         while waiting:
             folder = waiting.pop()
-            names = tree[folder] = {}
-            for entry in os.scandir(self._paths[folder]):
-                names[entry.name] = inode = entry.inode()
-                self._paths[inode] = entry.path
-                if entry.is_dir(follow_symlinks=False):
-                    waiting.append(inode)
-                    self._folders[inode] = entry.stat()
+            listing = self._listings.of(self._paths[folder])
+            tree[folder] = listing.inodes
+            self._paths |= listing.paths
+            waiting += listing.folders
+            self._folders |= {inode: os.stat(self._paths[inode]) for inode in listing.folders}
         if root != self._root:
             self._root = root
             self._keep(tree)
