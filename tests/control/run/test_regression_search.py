@@ -121,7 +121,7 @@ def search(tmp_path, monkeypatch):
     """Searches around a valid run. The wide variations end as given, and the last end repeats."""
     monkeypatch.chdir(tmp_path)
 
-    def searched(*ends, duration_s=300, env="sim", exactly=(VALID,)):
+    def searched(*ends, duration_s=300, env="sim", exactly=(VALID,), accepts=True):
         wide, played, said = chain(ends, repeat(ends[-1])), [], []
 
         def run_test(spec, runs_dir, **more):
@@ -144,7 +144,12 @@ def search(tmp_path, monkeypatch):
         spec = resolve({**CLUSTER, "name": "lost", "env": env, "operations": [READ]})
         exact, hidden = run_test(spec, tmp_path), {}
         ended = regression_search.searched_around(
-            exact, spec, tmp_path, Interruption(), said.append, accept=hidden.update
+            exact,
+            spec,
+            tmp_path,
+            Interruption(),
+            said.append,
+            accept=hidden.update if accepts else None,
         )
         return ended.results["verdict"], played[1:], [*said, *hidden.items()]
 
@@ -177,6 +182,8 @@ def test_a_search_says_what_a_known_bug_has_hidden(search, tmp_path):
     verdict, _, said = search(INVALID)
     assert verdict == "valid"
     assert ("coverage:lost", "x is gone") in said
+    said = search(INVALID, accepts=False)[2]
+    assert "regression test lost: known bug coverage:lost: x is gone" in said
 
 
 @pytest.mark.parametrize("other", [VALID, HARMLESS], ids=["in place", "out of place"])
