@@ -14,7 +14,7 @@ import yaml
 
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
-from labrys.control.environments._backends.table import SIM, backend_of
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.hunt._strategies.table import LAP
 from labrys.control.hunt.trial import Hunted
 from labrys.control.interruption import Interruption
@@ -88,20 +88,25 @@ class Hunting:
     def __init__(
         self,
         fields: Mapping[str, Any],
+        spec: Spec,
         folder: Path,
         runs_dir: Path,
         jobs: int,
         interruption: Interruption,
     ) -> None:
-        """`folder` is the folder of the suite. Raises MachineError."""
-        self._fields = fields
+        """Write the hunt's `fields` into `folder`, which belongs to the suite.
+
+        `spec` has the project's defaults too, which may name the system. Raises MachineError.
+        """
+        self._workload = fields.get("workload", HUNT)
+        self._spec = spec
         self._folder = folder
         self._interruption = interruption
         self._numbers = count(1)
         file = folder / "hunt.yaml"
         write_atomically(file, yaml.safe_dump({"name": HUNT, **fields}).encode())
         self._words = [os.path.relpath(file), "--swarm", f"--runs-dir={runs_dir}"]
-        if backend_of(fields.get("env", SIM.env)).is_simulated:
+        if backend_of(spec.env).is_simulated:
             self._words.append(f"--jobs={jobs}")
 
     def repeat(self, failed: Sequence[Past]) -> Iterator[Result]:
@@ -131,17 +136,17 @@ class Hunting:
         whole = Result(
             cell=HUNT,
             number=0,
-            env=self._fields.get("env", SIM.env),
+            env=self._spec.env,
             nodes=0,
-            workload=self._fields.get("workload", HUNT),
-            bug=self._fields.get("bug"),
+            workload=self._workload,
+            bug=self._spec.bug,
             faults=HUNT,
             seed=seed,
             verdict=Verdict.ERROR if end is None else end.hunt,
             why=printed.complaint if end is None else counted(end.done, "seed"),
             seconds=round(time.monotonic() - began_s, 3),
             rerun=shlex.join(["labrys", HUNT, *words]),
-            system=short_name(self._fields.get("system", Spec().system)),
+            system=short_name(self._spec.system),
             interrupted=self._interruption.count > 0,
             known_bugs=[*hidden],
             hidden=hidden,

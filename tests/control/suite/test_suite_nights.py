@@ -94,3 +94,15 @@ def test_a_suite_hunts_in_its_spare_time_and_repeats_the_failures_next_night(tmp
     assert suite.run("--seed", "2", "--time-budget", "1s").returncode == 0
     first = suite.summary()["runs"][0]
     assert (first["cell"], first["verdict"], first["seed"] in failed) == ("hunt", "valid", True)
+
+
+@pytest.mark.integration
+def test_a_hunt_and_a_test_of_the_default_system_report_one_bug(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    defaults = "{bug: early-ack, nodes: 3, time_limit: 2, faults: kill, workload: register}"
+    (tmp_path / "labrys.yaml").write_text(defaults)
+    suite = Suite(tmp_path, "include: [{env: sim, rate: 50}]\nhunt: {}")
+    assert suite.run("--seed", "1", "--time-budget", "5m").returncode == 1
+    (bug,) = suite.summary()["bugs"]
+    assert bug["system"] == "raftkv early-ack"
+    assert {"hunt"} < {*bug["runs"]}
