@@ -34,7 +34,7 @@ class Row(NamedTuple):
 
 ROWS = {
     "cache when cut off": Row(
-        "tiers", {"cache": True}, r"app1 answered .*partition app1", "database"
+        "tiers", {"cache": True}, r"app1 answered .*partition \(?app1 \| database", "database"
     ),
     "no cache": Row("tiers", {}, None),
     "books twice": Row("booking", {"idempotent": False}, r"has_one_seat.* len\(seats\) is [2-9]"),

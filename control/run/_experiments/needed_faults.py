@@ -32,6 +32,7 @@ from labrys.control.nemesis._timing import moves
 from labrys.control.nemesis._timing.moves import Move
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.node_names import NO_ROLE, role_of
+from labrys.control.report.labels import grudge_text
 from labrys.control.report.page import write_report
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.moments import shown_s
@@ -158,7 +159,7 @@ class _Experiments:
         self._untried: set[str] = set()
         """The kinds of faults that no experiment has left out."""
         self._moment = ""
-        """When the first fault hit in the last variant that failed, in words."""
+        """Where and when the first fault hit in the last variant that failed, in words."""
 
     def close(self) -> None:
         self._pool.close()
@@ -264,7 +265,7 @@ class _Experiments:
 class _Tried(NamedTuple):
     work: int
     moment: str | None
-    """If the run has shown the failure: when its first fault hit, in words."""
+    """If the run has shown the failure: where and when its first fault hit, in words."""
 
 
 def _try(failure: Failure, folder: Path, spec: Spec, *, to_the_end: bool) -> _Tried:
@@ -287,7 +288,7 @@ def _try(failure: Failure, folder: Path, spec: Spec, *, to_the_end: bool) -> _Tr
 
 
 def _moment_of_fault(run: RunDirectory, key: str | None) -> str:
-    """Return the calls on a key during which the first fault began, and the event that it met."""
+    """Describe the first fault: a partition's sides, the open calls on `key`, and its event."""
     for fault in applied(read_ledger(run.ledger))[:1]:
         during = [
             one
@@ -297,7 +298,9 @@ def _moment_of_fault(run: RunDirectory, key: str | None) -> str:
         names = sorted({one.f for one in [each for each in during if each.is_info] or during})
         is_telling = fault.event is not None and fault.event["event"] != "request"
         event = f" ({_event_text(fault.event or {}, is_brief=True)})" if is_telling else ""
-        return (f" during {' or '.join(names)}" if names else "") + event
+        sides = grudge_text(fault.plan.get("grudge") or {}, fault.targets)
+        where = f" ({sides})" if fault.kind == "partition" and " | " in sides else ""
+        return where + (f" during {' or '.join(names)}" if names else "") + event
     return ""
 
 

@@ -1,6 +1,7 @@
 """Experiments find out which faults a failure needs."""
 
 import json
+import re
 import threading
 
 import pytest
@@ -41,6 +42,17 @@ def test_the_headline_blames_the_kill_and_not_the_pause_after_it(tmp_path):
     assert headline.endswith("This needs a kill of n1.")
     assert "pause" not in headline
     assert sentences_of(run.read_results())[name] == headline
+
+
+@pytest.mark.integration
+def test_the_headline_names_the_sides_of_the_one_partition_that_is_needed(tmp_path):
+    cut = {"at_s": 1, "hold_s": 2, "kind": "partition", "options": {"shapes": ["isolate-leader"]}}
+    fields = {"env": "sim", "nodes": 3, "seed": 1, "bug": "early-ack", "no_invariants": True}
+    spec = resolve({**fields, "fault_plan": [cut], "time_limit": 4, "rate": 100})
+    outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+    name = next(iter(sentences_of(outcome.results)))
+    headline = prove_cause(outcome.run, name, threading.Event())
+    assert re.search(r"This needs a partition \([n1-3,]+ \| [n1-3,]+\)", headline), headline
 
 
 @pytest.mark.integration
