@@ -189,7 +189,7 @@ def _has_application(files: Sequence[Path]) -> bool:
         return True
     words = {*re.findall(r"[a-z]+", f"{names[0]} {_image_name(first)}".lower())}
     if words & (_PRODUCTS - {"etcd"}):  # for etcd, the file that is written works unchanged
-        return bool(whole) and _new_roles.serving(whole).services != names
+        return bool(whole) and not {*_new_roles.serving(whole).services} <= {*names}
     is_alone = len(names) - len(_new_roles.workers_among(names, services)) == 1
     return _DATABASES.isdisjoint(words) and (bool(tiers) or is_alone)
 

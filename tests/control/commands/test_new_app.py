@@ -78,7 +78,7 @@ def test_a_compose_file_gets_the_client_that_suits_it(new, services, words, work
     ("services", "roles"),
     [
         ({"db": KEPT, "api": {"image": "acme/api", "depends_on": ["db"]}}, ["db", "api"]),
-        ({"db": KEPT, "api": {"build": "."}}, ["api"]),
+        ({"db": KEPT, "api": {"build": "."}}, ["db", "api"]),
         (
             STACK | {"worker": {"build": ".", "command": "celery -b redis://"}},
             ["db", "worker", "web"],
