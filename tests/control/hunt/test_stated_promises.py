@@ -37,7 +37,7 @@ def system_with(folder: Path, members: str) -> str:
 
 
 def kinds_of(**fields):
-    return {kind for spec in seeds(NUMBERS, **fields) for kind in spec.fault_kinds}
+    return {kind for spec in seeds(NUMBERS, seed=1, **fields) for kind in spec.fault_kinds}
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
