@@ -263,8 +263,8 @@ class FinalReads:
     def _ask_silent_nodes(self, left_s: Callable[[], float]) -> AfterHeal:
         """Repeat the last read at each node that has answered none: it may only need longer."""
         after, nodes = self._after_heal(), self._nodes
-        is_read = self._workload.has_no_effect
-        last = {node: one.invoke for node, one in after.silent().items() if is_read(one.invoke)}
+        silent = after.silent().items()
+        last = {node: one.invoke for node, one in silent if self._can_repeat(one.invoke)}
         if not last or (seconds := left_s()) <= 0:
             return after
         if self._spec.follow_leader and self._spec._is_listed and after.answering:
@@ -273,6 +273,14 @@ class FinalReads:
         reads = generator.any_of(*map(_until_answered, range(len(asked)), asked))
         self._play(generator.time_limit(seconds, reads), without={*nodes} - {*last})
         return self._after_heal()
+
+    def _can_repeat(self, op: Op) -> bool:
+        """Whether a final operation may be sent again.
+
+        A workload without reads observes the data by operations such as a dequeue. Those that
+        carry a value are never repeated, because checkers may rely on values being unique.
+        """
+        return self._workload.has_no_effect(op) or (not self._workload.reads and op.value is None)
 
     def _after_heal(self, history: History | LongHistory | None = None) -> AfterHeal:
         after = AfterHeal(

@@ -60,6 +60,21 @@ REFUSES_MEMBERS = """\
     def knows_removal(self, node, removed): return True
     def change_members(self, timeout_s, *, add=(), remove=()): raise ClusterError("no leader")
 """
+# n2 refuses its first request, so that clients later move on from a node that fails.
+GIVES_IDS = """\
+    offers = {"add"}
+
+import itertools
+IDS, STARTING = itertools.count(1), {"n2"}
+
+class Client(Client):
+    def add(self, key, delta):
+        if self.node in STARTING:
+            STARTING.clear()
+            raise DefiniteError("starting")
+        self.get(key)
+        return next(IDS)
+"""
 
 
 def forty_operations(run):
@@ -82,7 +97,7 @@ def run(tmp_path, monkeypatch):
         monkeypatch.setattr(lifecycle, "FINAL_TIMEOUT_S", final_s)
         file = tmp_path / "store.py"
         file.write_text(STORE.replace("HANGS", hangs).replace("FAILS", fails) + more)
-        return rig.run(system=str(file), workload="read-write", **fields)
+        return rig.run(**{"system": str(file), "workload": "read-write", **fields})
 
     return run
 
@@ -164,6 +179,17 @@ def test_a_store_that_passes_its_health_check_but_serves_nobody_has_not_recovere
 def test_a_node_that_needs_longer_than_the_others_is_asked_until_it_answers(run):
     outcome = run(fails="self.node == 'n2' and time.monotonic() < HEALED[0] + 3")
     assert outcome.exit_code == 0, outcome.results["checkers"]["evidence"]
+
+
+@pytest.mark.always
+@pytest.mark.parametrize(
+    ("broken_s", "final_s", "exit_code"), [(1, 30, 0), (1000, 1, 3)], ids=["recovers", "does not"]
+)
+def test_a_node_is_asked_again_in_a_workload_without_reads(run, broken_s, final_s, exit_code):
+    fails = f"self.node == 'n2' and time.monotonic() < HEALED[0] + {broken_s}"
+    fields = {"workload": "unique-ids", "follow_leader": True}
+    outcome = run(fails=fails, final_s=final_s, more=GIVES_IDS, **fields)
+    assert outcome.exit_code == exit_code, outcome.results["checkers"]["evidence"]
 
 
 def test_an_open_port_and_a_refusal_both_show_a_link():
