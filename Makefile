@@ -41,7 +41,7 @@ endif
 endif
 
 .PHONY: demo check test integration collected lint lint-kernel types layers quick nightly lowest \
-	docs tools chromium compose clean
+	docs tools chromium compose base-image clean
 
 # `test-stamp` stands for the test dependencies, and `stamp` for the development tools too. They are
 # remade whenever the dependencies or the extension change; an interrupted installation leaves no stamp.
@@ -131,7 +131,7 @@ layers: $(VENV)/stamp
 	cd typings && ../$(BIN)/lint-imports ../.importlinter --cache-dir ../.import_linter_cache
 
 # Installs the programs that some integration tests need. No other target installs outside $(VENV).
-tools: chromium compose
+tools: chromium compose base-image
 
 # The browser tests need Chromium. Only root can install it.
 chromium:
@@ -149,6 +149,18 @@ chromium:
 # the cache of labrys, and a link to it into $(VENV).
 compose: $(VENV)/stamp
 	@$(BIN)/python -m tests.containers.compose_command
+
+# Builds the base of the node image from Debian's packages, so that the container tests need no
+# registry. Only root can build it; for other users, the first such test pulls a base.
+base-image: $(VENV)/stamp
+	@set -e; \
+	base=$$($(BIN)/python -c 'import labrys.control.environments.docker.node_image as it; print(it.MADE_BASE)'); \
+	if { [ "$$(id -u)" = 0 ] && command -v apt-get && docker info && ! docker image inspect $$base; } >/dev/null 2>&1; then \
+		echo "make: building $$base for the container tests" >&2; \
+		rootfs=$$(mktemp); trap 'rm -f $$rootfs' EXIT; \
+		docker/make-base-image $$rootfs $${base#*:} >/dev/null; \
+		docker import $$rootfs $$base >/dev/null; \
+	fi
 
 clean:
 	rm -rf $(VENV) build *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis
