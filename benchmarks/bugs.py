@@ -5,10 +5,10 @@
     python -m benchmarks.bugs --time 3600 --seeds 20       # an hour of it, first the easy part
     python -m benchmarks.bugs --hunts 0                    # only the table
 
-Each hunt is `labrys hunt --bug NAME --seeds 200` from another first seed; what the first one finds
-is shrunk. What is measured is kept in a file after every hunt, so it can be stopped at any time and
-continues where it was: also a hunt that found nothing in fewer seeds than are asked for now. The
-table is written to docs/bugs.md.
+Each hunt is `labrys hunt --bug NAME --seeds 200` from another first seed, and the first finding of
+each bug is shrunk. The results are saved in bugs.json after every hunt, so you can stop the command
+and continue later. A hunt that found nothing is continued if you ask for more seeds. Delete
+bugs.json to measure everything again. The table is written to docs/bugs.md.
 """
 
 import argparse
@@ -23,11 +23,10 @@ import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from labrys.node.bugs import BUGS, SUBJECTS
 
-_Hunt = TypeVar("_Hunt", bound=Mapping[str, Any])
 _Measured = dict[str, list[dict[str, Any]]]
 """By bug: its hunts in their order."""
 
@@ -58,16 +57,13 @@ that {_FLAGS}.
 """
 _COLUMNS = """\
 
-| Measurement | Commit of labrys |
-| --- | --- |
-| The table below | `529e4ad6` |
-
 - *Seeds*: the number of seeds until a run was invalid. *Over N* means that none of N seeds found
   the bug. For several hunts from different first seeds, this is the median, followed by the range.
-- *CPU s*: the CPU time of a hunt, in seconds.
+- *CPU s*: the CPU time of a hunt in seconds, including its search for the cause. It was measured
+  on two busy virtual cores.
 - *Seen by*: the checker that reported the bug. For `raft`, the violated invariant follows.
 - *Shrunk to*: the faults and client operations that remain after `labrys shrink`. The number in
-  parentheses counts the operations on the failing key. An empty cell was not measured.
+  parentheses counts the operations on the failing key.
 """
 
 
@@ -102,12 +98,12 @@ def main() -> None:
             keep(measured)
             print(f"{name}: {so_far[-1]}", flush=True)
     for name in wanted if options.hunts and options.shrink_s > 0 else ():
-        hunts = _with(measured.get(name, ()), invariants=True)
-        found = next((each for each in hunts if each["needed"]), None)
+        found = next((each for each in measured.get(name, ()) if each["needed"]), None)
         if found is not None and "shrunk" not in found and time.monotonic() < end_s:
             seed = found["first"] + found["needed"] - 1
             _, run = hunt(name, seed, 1, options.runs_dir, options.jobs)
             found["shrunk"] = shrink(run, options.shrink_s, options.jobs) if run else None
+            found["shrink_s"] = options.shrink_s
             keep(measured)
             print(f"{name}: {found['shrunk']}", flush=True)
     TABLE.write_text("\n".join(page(measured)))
@@ -120,22 +116,25 @@ def _continue(
 
     Returns whether there was anything left to do.
     """
-    same = [each for each in _with(so_far, invariants=True) if each["first"] == first]
-    before = next((each for each in same if "cpu_s" in each), None)
+    before = next((each for each in so_far if each["first"] == first), None)
     tried = before["seeds"] if before else 0
     if tried >= options.seeds or (before and before["needed"]):
         return False
     place = (options.seeds - tried, options.runs_dir, options.jobs)
     done = hunt(name, first + tried, *place)[0] | {"first": first, "seeds": options.seeds}
+    done["commit"] = _commit()
     if before:
         done |= {field: before[field] + done[field] for field in ("cpu_s", "errors")}
+        so_far.remove(before)
     if done["needed"]:
         done["needed"] += tried
-    shrunk = [each["shrunk"] for each in same if "shrunk" in each]
-    if shrunk:
-        done["shrunk"] = shrunk[0]
-    so_far[:] = [each for each in so_far if each not in same] + [done]
+    so_far.append(done)
     return True
+
+
+def _commit() -> str:
+    command = ["git", "rev-parse", "--short=8", "HEAD"]
+    return subprocess.check_output(command, cwd=PLACE, text=True).strip()
 
 
 def read_results(path: Path = RESULTS) -> _Measured:
@@ -234,7 +233,7 @@ def page(measured: Mapping[str, Sequence[Mapping[str, Any]]]) -> Iterator[str]:
     yield "| --- | --- | --- | --- | --- | --- | --- |"
     for subject, bugs in SUBJECTS.items():
         for name, bug in bugs.items():
-            hunts = _with(measured.get(name, ()), invariants=True)
+            hunts = measured.get(name, ())
             yield (
                 f"| {subject} | `{name}` | {bug.description} | {_seeds(hunts)} | {_cost(hunts)} "
                 f"| {_seers(hunts)} | {_shrunk(hunts)} |"
@@ -249,34 +248,33 @@ def page(measured: Mapping[str, Sequence[Mapping[str, Any]]]) -> Iterator[str]:
 
 
 def _method(measured: Mapping[str, Sequence[Mapping[str, Any]]]) -> Iterator[str]:
-    """The lines that say how many hunts and seeds there were, with their command."""
-    counts = {len(_with(hunts, invariants=True)) for hunts in measured.values()} or {0}
+    """Yield the lines that give the command, its limits and the commits that were measured."""
+    counts = {len(hunts) for hunts in measured.values()} or {0}
     every = [each for hunts in measured.values() for each in hunts]
-    seeds = max((each.get("seeds", SEEDS) for each in every), default=SEEDS)
+    seeds = max((each["seeds"] for each in every), default=SEEDS)
+    shrink_s = max((each.get("shrink_s", 0) for each in every), default=0)
     some = "" if len(counts) == 1 else "up to "
     yield (
-        f"`python -m benchmarks.bugs --hunts {max(counts)} --seeds {seeds}` measures the figures "
-        f"and writes this page.\nIt runs {some}{_of(max(counts), 'hunt')} of at most {seeds} seeds "
-        "for each bug."
+        f"`python -m benchmarks.bugs --hunts {max(counts)} --seeds {seeds} --shrink-s {shrink_s:g}`"
+        f" measures the figures and writes this page.\nIt runs {some}{_of(max(counts), 'hunt')} of "
+        f"at most {seeds} seeds for each bug, and shrinks the first finding for up to "
+        f"{shrink_s:g} s.\n"
     )
-
-
-def _with(hunts: Sequence[_Hunt], *, invariants: bool) -> list[_Hunt]:
-    """Return the hunts with or without invariants; of registers only if there are no others."""
-    same = [each for each in hunts if each.get("invariants", True) is invariants]
-    return [each for each in same if "cpu_s" in each] or same
+    commits = ", ".join(dict.fromkeys(f"`{each['commit']}`" for each in every))
+    yield "| Measurement | Commit of labrys |"
+    yield "| --- | --- |"
+    yield f"| The table below | {commits} |"
 
 
 def _needed(hunts: Sequence[Mapping[str, Any]]) -> list[int]:
     """Return how many seeds each hunt needed, in order; more than SEEDS: it found nothing."""
     return sorted(
-        SEEDS + each.get("seeds", SEEDS) if each["needed"] is None else each["needed"]
-        for each in hunts
+        SEEDS + each["seeds"] if each["needed"] is None else each["needed"] for each in hunts
     )
 
 
 def _cost(hunts: Sequence[Mapping[str, Any]]) -> str:
-    taken = [each["cpu_s"] for each in hunts if "cpu_s" in each]
+    taken = [each["cpu_s"] for each in hunts]
     return str(statistics.median_high(taken)) if taken else ""
 
 
