@@ -48,6 +48,9 @@ _FOLLOWERS_S: Final = 1.0
 _SIMULATED_WAIT_S: Final = 420.0
 """How long work in the background may take in the simulator. It outlasts a timeout of five minutes
 and the polling that notices it."""
+_REPEATABLE: Final = (("total-queue", "dequeue"), ("unique-ids", "generate"), ("echo", "echo"))
+"""The final operations of built-in models that have no reads. Other writes are never repeated,
+because a user's checker may allow them only once."""
 
 
 class FinalReads:
@@ -275,12 +278,8 @@ class FinalReads:
         return self._after_heal()
 
     def _can_repeat(self, op: Op) -> bool:
-        """Whether a final operation may be sent again.
-
-        A workload without reads observes the data by operations such as a dequeue. Those that
-        carry a value are never repeated, because checkers may rely on values being unique.
-        """
-        return self._workload.has_no_effect(op) or (not self._workload.reads and op.value is None)
+        """Whether a final operation may be sent again."""
+        return self._workload.has_no_effect(op) or (self._workload.model, op.f) in _REPEATABLE
 
     def _after_heal(self, history: History | LongHistory | None = None) -> AfterHeal:
         after = AfterHeal(

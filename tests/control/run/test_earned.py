@@ -75,6 +75,23 @@ class Client(Client):
         self.get(key)
         return next(IDS)
 """
+OWN_MODEL = """
+from msgspec.structs import replace
+from labrys.checkers.models.model import Model
+from labrys.workloads import unique_ids
+
+class Tickets(Model):
+    functions = {"generate": "generate"}
+    observers = frozenset(functions)
+    def step(self, state, action): return state
+
+TICKETS = replace(unique_ids.UNIQUE_IDS, name="tickets", model=Tickets)
+
+class Client(Client):
+    def get(self, key):
+        if HEALED and self.node == "n2":
+            raise TimeoutError
+"""
 
 
 def forty_operations(run):
@@ -190,6 +207,14 @@ def test_a_node_is_asked_again_in_a_workload_without_reads(run, broken_s, final_
     fields = {"workload": "unique-ids", "follow_leader": True}
     outcome = run(fails=fails, final_s=final_s, more=GIVES_IDS, **fields)
     assert outcome.exit_code == exit_code, outcome.results["checkers"]["evidence"]
+
+
+def test_a_final_write_of_a_users_model_is_not_repeated(run):
+    fields = {"workload": "tickets", "follow_leader": True}
+    outcome = run(final_s=2, more=GIVES_IDS + OWN_MODEL, **fields)
+    history = outcome.run.read_history()
+    final = [one for one in history.operations if history.phases.of(one.call) == "final"]
+    assert [one.invoke.node for one in final].count("n2") == 1
 
 
 def test_an_open_port_and_a_refusal_both_show_a_link():
