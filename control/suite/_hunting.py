@@ -3,11 +3,11 @@
 import os
 import shlex
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import count
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 import yaml
@@ -20,11 +20,11 @@ from labrys.control.hunt.trial import Hunted
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.causes import stored_causes
 from labrys.control.judging._failures.names import named_reason
-from labrys.control.spec.spec import Spec, stream
+from labrys.control.spec.spec import stream
 from labrys.control.store.run_directory import REPORT, RunDirectory, write_atomically
 from labrys.control.suite._command import run_labrys
 from labrys.control.suite._earlier import Past, earlier_nights
-from labrys.control.suite.cells import Cell, value_text
+from labrys.control.suite.cells import Cell, _Hunt, value_text
 from labrys.control.suite.plan import SEED_BELOW, Run
 from labrys.control.suite.record import _replay_command
 from labrys.control.suite.summary import Result
@@ -86,27 +86,21 @@ class Hunting:
     """Runs `labrys hunt` for a suite, and turns what it prints into results."""
 
     def __init__(
-        self,
-        fields: Mapping[str, Any],
-        spec: Spec,
-        folder: Path,
-        runs_dir: Path,
-        jobs: int,
-        interruption: Interruption,
+        self, hunt: _Hunt, folder: Path, runs_dir: Path, jobs: int, interruption: Interruption
     ) -> None:
-        """Write the hunt's `fields` into `folder`, which belongs to the suite.
+        """Write the hunt's fields into `folder`, which belongs to the suite.
 
-        `spec` has the project's defaults too, which may name the system. Raises MachineError.
+        Raises MachineError.
         """
-        self._workload = fields.get("workload", HUNT)
-        self._spec = spec
+        self._workload = hunt.workload or HUNT
+        self._spec = hunt.spec
         self._folder = folder
         self._interruption = interruption
         self._numbers = count(1)
         file = folder / "hunt.yaml"
-        write_atomically(file, yaml.safe_dump({"name": HUNT, **fields}).encode())
+        write_atomically(file, yaml.safe_dump({"name": HUNT, **hunt.fields}).encode())
         self._words = [os.path.relpath(file), "--swarm", f"--runs-dir={runs_dir}"]
-        if backend_of(spec.env).is_simulated:
+        if backend_of(hunt.spec.env).is_simulated:
             self._words.append(f"--jobs={jobs}")
 
     def repeat(self, failed: Sequence[Past]) -> Iterator[Result]:

@@ -10,7 +10,11 @@ from tests.control.suite.suite_files import read, refused
 from tests.control.suite.test_suite_night import runs
 
 from labrys.checkers.verdict import Verdict
+from labrys.control.interruption import Interruption
 from labrys.control.run.attempt import Ended
+from labrys.control.suite._earlier import Past
+from labrys.control.suite._hunting import Hunting
+from labrys.control.suite.cells import read_suite
 from labrys.control.suite.night import Policy
 from labrys.control.suite.plan import Shard, passes
 from labrys.control.suite.record import result_of
@@ -106,3 +110,13 @@ def test_a_hunt_and_a_test_of_the_default_system_report_one_bug(tmp_path, monkey
     (bug,) = suite.summary()["bugs"]
     assert bug["system"] == "raftkv early-ack"
     assert {"hunt"} < {*bug["runs"]}
+
+
+@pytest.mark.integration
+def test_a_hunt_without_findings_is_listed_with_the_default_workload(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "labrys.yaml").write_text("{nodes: 3, time_limit: 3, faults: kill, workload: set}")
+    hunt = read_suite(Suite(tmp_path, "include: [{env: sim}]\nhunt: {}").file)._hunt
+    hunting = Hunting(hunt, tmp_path, tmp_path / "runs", 1, Interruption())
+    (result,) = hunting.repeat([Past(cell="hunt", seed=1, verdict=Verdict.INVALID)])
+    assert (result.verdict, result.workload) == (Verdict.VALID, "set")
