@@ -19,7 +19,7 @@ from labrys.checkers.run._facts.calm import GRADUAL
 from labrys.checkers.run._logs.marks import LOG_TICK_NS
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import node_of
-from labrys.control.report.labels import grudge_text
+from labrys.control.report.labels import _sides_text, grudge_text
 
 _NAMED_MAX: Final = 3
 _PHRASES: Final = {
@@ -98,9 +98,8 @@ class Applied(NamedTuple):
             if nodes and (phrase := _PHRASES.get(f"{self.kind}{mode}")):
                 return phrase.format(nodes)
             return f"{self.kind}{mode} {nodes}{to}".strip()
-        sides = grudge_text(grudge, self.targets)
-        if " | " in sides or len(grudge) == 1:
-            return f"{self.kind} {sides}"
+        if len(grudge) == 1 or _sides_text(grudge, self.targets):
+            return f"{self.kind} {grudge_text(grudge, self.targets)}"
         unheard = ",".join(map(str, grudge.get(node) or ()))
         deaf = f" ({node} does not hear {unheard})" if unheard else ""
         return f"{self.kind} {self.plan.get('shape', 'of some links')}{deaf}"

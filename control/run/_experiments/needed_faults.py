@@ -32,7 +32,7 @@ from labrys.control.nemesis._timing import moves
 from labrys.control.nemesis._timing.moves import Move
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.node_names import NO_ROLE, role_of
-from labrys.control.report.labels import grudge_text
+from labrys.control.report.labels import _sides_text
 from labrys.control.report.page import write_report
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.moments import shown_s
@@ -298,8 +298,8 @@ def _moment_of_fault(run: RunDirectory, key: str | None) -> str:
         names = sorted({one.f for one in [each for each in during if each.is_info] or during})
         is_telling = fault.event is not None and fault.event["event"] != "request"
         event = f" ({_event_text(fault.event or {}, is_brief=True)})" if is_telling else ""
-        sides = grudge_text(fault.plan.get("grudge") or {}, fault.targets)
-        where = f" ({sides})" if fault.kind == "partition" and " | " in sides else ""
+        sides = _sides_text(fault.plan.get("grudge") or {}, fault.targets)
+        where = f" ({sides})" if fault.kind == "partition" and sides else ""
         return where + (f" during {' or '.join(names)}" if names else "") + event
     return ""
 
