@@ -25,6 +25,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from labrys.control.store._provenance.git import checkout_at
 from labrys.node.bugs import BUGS, SUBJECTS
 
 _Measured = dict[str, list[dict[str, Any]]]
@@ -38,6 +39,7 @@ SHRINK_S = 120.0
 HUNTS = 5
 BETWEEN = 10_000
 """Between the first seeds of two hunts."""
+_SOURCE = ("api/", "checkers/", "control/", "node/", "workloads/")
 FLAGS = {
     "trust-page-cache": ("--faults", "disk:lost-flush,power", "--fault-interval", "0.6"),
 }
@@ -133,8 +135,10 @@ def _continue(
 
 
 def _commit() -> str:
-    command = ["git", "rev-parse", "--short=8", "HEAD"]
-    return subprocess.check_output(command, cwd=PLACE, text=True).strip()
+    """Return the commit that is measured, with a mark if labrys itself has uncommitted changes."""
+    checkout = checkout_at(PLACE.resolve().parent, ())
+    is_changed = any(name.startswith(_SOURCE) for name in checkout.changed or ())
+    return (checkout.commit or "unknown")[:8] + ("+changes" if is_changed else "")
 
 
 def read_results(path: Path = RESULTS) -> _Measured:
