@@ -153,14 +153,7 @@ compose: $(VENV)/stamp
 # Builds the base of the node image from Debian's packages, so that the container tests need no
 # registry. Only root can build it; for other users, the first such test pulls a base.
 base-image: $(VENV)/stamp
-	@set -e; \
-	base=$$($(BIN)/python -c 'import labrys.control.environments.docker.node_image as it; print(it.MADE_BASE)'); \
-	if { [ "$$(id -u)" = 0 ] && command -v apt-get && docker info && ! docker image inspect $$base; } >/dev/null 2>&1; then \
-		echo "make: building $$base for the container tests" >&2; \
-		rootfs=$$(mktemp); trap 'rm -f $$rootfs' EXIT; \
-		docker/make-base-image $$rootfs $${base#*:} >/dev/null; \
-		docker import $$rootfs $$base >/dev/null; \
-	fi
+	@$(BIN)/python -m tests.containers.base_image
 
 clean:
 	rm -rf $(VENV) build *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis

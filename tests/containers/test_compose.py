@@ -7,6 +7,7 @@ from secrets import token_hex
 
 import pytest
 from tests.containers.compose_command import needed
+from tests.containers.own_cluster import docker
 from tests.whole_runs import eventually
 
 DOCKER = Path(__file__).parents[2] / "docker"
@@ -32,6 +33,7 @@ def compose(image: str) -> Iterator[Compose]:
     yield call
     gone = call("down", "-v")
     assert gone.returncode == 0, gone.stderr
+    docker("rmi", "-f", "labrys-control:latest", "labrys-node:latest")
 
 
 @pytest.mark.nightly

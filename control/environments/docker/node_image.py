@@ -138,10 +138,13 @@ def _lock_path() -> Path:
     return _PLACE / f"labrys-image.{os.getuid()}.lock"
 
 
+def _existing_base(client: docker.DockerClient) -> str | None:
+    return next((base for base in (MADE_BASE, PULLED_BASE) if _exists(client, base)), None)
+
+
 def _ensure_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say) -> str:
-    for base in (MADE_BASE, PULLED_BASE):
-        if _exists(client, base):
-            return base
+    if base := _existing_base(client):
+        return base
     say(f"image: pulling {PULLED_BASE}")
     try:
         client.images.pull(PULLED_BASE)
@@ -152,6 +155,12 @@ def _ensure_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say
         "image: building a base image from Debian packages instead; this is done only once and "
         "takes about a minute, or longer on a slow connection"
     )
+    _make_base(client, recipe, work, say)
+    return MADE_BASE
+
+
+def _make_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say) -> None:
+    """Build the base image from Debian packages, which needs root but no registry."""
     rootfs = work / "rootfs.tar"
     _make_rootfs(recipe / "make-base-image", rootfs, say)
     say("image: importing the base")
@@ -162,7 +171,6 @@ def _ensure_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say
         raise MachineError(
             f"Docker imported the base system, but the resulting image {MADE_BASE} is missing"
         )
-    return MADE_BASE
 
 
 def _make_rootfs(script: Path, rootfs: Path, say: Say) -> None:
