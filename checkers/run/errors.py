@@ -33,6 +33,8 @@ _BAD_COMPLETION: Final = "bad-completion"
 """The code of an answer that came, but cannot stand in a history."""
 _CLIENT_ENDED: Final = "client-ended"
 """The code of an operation during which the program of the client has ended."""
+_CLIENT_STARTS: Final = "client-starts"
+"""The code of an operation that was not sent, because the client's program was still starting."""
 _EXAMPLE_CHARS_MAX: Final = 200
 _UNREADABLE: Final = frozenset(
     {"JSONDecodeError", "DecodeError", "ValidationError", "ParseError", "UnpicklingError"}

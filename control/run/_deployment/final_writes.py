@@ -10,6 +10,7 @@ a new value, until the time limit of its step.
 """
 
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
 from itertools import count
 from typing import Final
 
@@ -18,15 +19,18 @@ from msgspec.structs import replace
 from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.history import PHASE, History, Operation
 from labrys.checkers.live.long_history import LongHistory
-from labrys.checkers.op import Op
+from labrys.checkers.op import Op, OpType
 from labrys.checkers.run._facts.after_heal import AfterHeal
+from labrys.checkers.run.errors import _CLIENT_STARTS, error_code
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
 from labrys.workloads import generator
 from labrys.workloads._final.writes import Writes
-from labrys.workloads.generator import Source
+from labrys.workloads.generator import Generator, Pending, Source, Step
+from labrys.workloads.generator.context import Context
+from labrys.workloads.generator.core import DONE, PENDING, assign
 
 _FIRST_PAUSE_S: Final = 0.05
 _PAUSE_MAX_S: Final = 2.0
@@ -73,9 +77,9 @@ class FinalWrites:
             if round_ and not after.writable and writes.new_key not in (None, *first):
                 first.append(writes.new_key)  # perhaps only the old key refuses writes
                 nodes = self._nodes
-            ops = [replace(writes.write(first[-1]), node=node) for node in nodes]
+            ops = [_write_at(node, partial(writes.write, first[-1])) for node in nodes]
             owing = [node for node in after.owing_cas if node in after.writable]
-            ops += [replace(cas, node=node) for node in owing if (cas := writes.cas(first[-1]))]
+            ops += filter(None, (_write_at(node, partial(writes.cas, first[-1])) for node in owing))
             return generator.on_threads([0], ops) if ops else None  # one after the other
 
         def to_old_keys(round_: int) -> Source:
@@ -85,9 +89,9 @@ class FinalWrites:
             # The leader may have changed, so each key tries all nodes in turn. The store may be
             # overloaded, so one worker does it.
             node = self._nodes[round_ % len(self._nodes)]
-            ops = [replace(writes.write(key), node=node) for key in after.read_only_keys()]
-            in_turn = generator.on_threads([0], ops)
-            return generator.time_limit(self._within_s, in_turn) if ops else None
+            again = [_write_at(node, partial(writes.write, key)) for key in after.read_only_keys()]
+            in_turn = generator.on_threads([0], again)
+            return generator.time_limit(self._within_s, in_turn) if again else None
 
         self._write(through_nodes)
         if self._is_stopped or not after.writable:
@@ -130,6 +134,35 @@ class FinalWrites:
         summary = self._interpreter.run(source, without=self._without, _router=self._router)
         self._is_stopped = summary.is_stopped
         return self._router.ended
+
+
+class _Write(Generator, frozen=True):
+    """One write, which is repeated with a new value while the client's program is starting.
+
+    The next round would not help, because each round starts its clients anew.
+    """
+
+    write: Op
+    draw: Callable[[], Op | None]
+    is_open: bool = False
+
+    def op(self, ctx: Context) -> Step | None:
+        if self.is_open or type(op := assign(ctx, self.write)) is Pending:
+            return PENDING, self
+        return op, replace(self, is_open=True)
+
+    def update(self, ctx: Context, event: Op) -> Generator:
+        if not self.is_open or not event.is_client or event.type is OpType.INVOKE:
+            return self
+        if event.type is OpType.FAIL and error_code(event) == _CLIENT_STARTS:
+            return _write_at(self.write.node, self.draw) or DONE
+        return DONE
+
+
+def _write_at(node: str | None, draw: Callable[[], Op | None]) -> _Write | None:
+    """Return a write to this node, if `draw` makes one."""
+    write = draw()
+    return None if write is None else _Write(replace(write, node=node), draw)
 
 
 class _Directing(Router):

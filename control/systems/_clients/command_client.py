@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.run.errors import _BAD_COMPLETION, _CLIENT_ENDED
+from labrys.checkers.run.errors import _BAD_COMPLETION, _CLIENT_ENDED, _CLIENT_STARTS
 from labrys.control.errors import ClusterError
 from labrys.control.systems._clients.line_process import LineProcess
 from labrys.control.systems.process_system import Access, ProcessSystem
@@ -69,7 +69,7 @@ class CommandClient:
         """See `Messenger`."""
         process = self._await_init(self._access.left_s() / 2)
         if self._init_due_s is not None:
-            raise UnavailableError("client-starts", "it has not answered init yet", reconnects=True)
+            raise UnavailableError(_CLIENT_STARTS, "it has not answered init yet", reconnects=True)
         self._send(process, body)
         answer = self._answer(process, self._access.left_s() + _GRACE_S)
         if answer is None:

@@ -34,6 +34,9 @@ class Troubled(mydb_rust.MyDb):
     harmless_errors = ["client-ended"]
     def client_command(self, node):  # it starts slowly, and ends before its tenth answer
         return ["sh", "-c", "sleep 2; sed -u 10q | ./mydb_client; echo enough >&2; exit 7"]
+
+class Slow(mydb_rust.MyDb):
+    def client_command(self, node): return ["sh", "-c", "sleep 8; exec ./mydb_client"]
 """  # noqa: E501 - a user's file
 
 
@@ -91,6 +94,13 @@ def test_slow_starts_and_deaths_are_simulated_and_come_again(project, tmp_path):
     assert "identical to" in again.stdout, again.stdout + again.stderr
 
 
+@pytest.mark.usefixtures("simulated")
+def test_the_final_writes_wait_for_a_client_that_starts_slowly(project, tmp_path):
+    words = ("--env", "sim", "--nodes", "1", *SMALL, "--time-limit", "12")
+    run = ended(tmp_path, 0, f"{project}/more.py:Slow", *words)
+    assert run.results()["checkers"]["evidence"]["data"]["writes"]["holds"] is True
+
+
 @pytest.mark.nightly
 @pytest.mark.usefixtures("simulated")
 def test_the_commands_of_the_page_end_as_it_says(project, tmp_path, monkeypatch):
@@ -131,7 +141,7 @@ def test_the_fixture_waits_for_a_slow_start(project, tmp_path, env, request):
     )
     (project / "slow.py").write_text(
         "import mydb_rust\nclass Slow(mydb_rust.MyDb):\n"
-        "    def client_command(self, node): return ['sh', '-c', 'sleep 2; exec ./mydb_client']\n"
+        "    def client_command(self, node): return ['sh', '-c', 'sleep 3; exec ./mydb_client']\n"
     )
     done = subprocess.run(
         [sys.executable, "-m", "pytest"], cwd=tmp_path, capture_output=True, text=True, check=False
