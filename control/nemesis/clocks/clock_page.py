@@ -26,6 +26,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 from labrys.control.nemesis.clocks import clock_vdso
 from labrys.control.nemesis.clocks.clock_vdso import HEAD, MAGIC, place_of_slot
@@ -42,6 +43,13 @@ _STROBE_LEAST_NS = 500_000_000
 this process runs only now and then."""
 _NEAR_NS = 20_000
 """Two readings of the kernel's clock this close together are precise enough for the one between."""
+_CLOCKS = {"wall_ns": time.CLOCK_REALTIME, "monotonic_ns": time.CLOCK_MONOTONIC}
+
+
+class _Reading(NamedTuple):
+    at_ns: int
+    """The kernel's time at the reading."""
+    ahead_ns: int
 
 
 def make(path: str) -> None:
@@ -112,13 +120,9 @@ def _change_and_watch(path: str, code: str, wanted: dict[str, float]) -> dict[st
             least_ns, most_ns = min(least_ns, wall_ns), max(most_ns, wall_ns)
             if most_ns - least_ns >= 0.9 * abs(wanted["strobe_ns"]):
                 break
-    rates = {"wall_ns": 1.0, "monotonic_ns": 1.0}
+    rates = dict.fromkeys(_CLOCKS, 1.0)
     if wanted.get("wall_drift") or wanted.get("mono_drift"):
-        for _ in _until(true_ns, _WATCH_NS):
-            pass
-        last = _offsets(true_ns)
-        passed_ns = last["true_ns"] - after["true_ns"]
-        rates = {name: 1 + (last[name] - after[name]) / passed_ns for name in rates}
+        rates = _rates(true_ns)
     return {
         "before": before,
         "after": after,
@@ -131,27 +135,35 @@ def _change_and_watch(path: str, code: str, wanted: dict[str, float]) -> dict[st
 
 
 def _offsets(true_ns: Callable[[int], int]) -> dict[str, int]:
-    """Return how far the clocks are ahead of the kernel's, and the time of the reading."""
-    return {
-        "true_ns": true_ns(time.CLOCK_MONOTONIC),
-        "wall_ns": _ahead(true_ns, time.CLOCK_REALTIME),
-        "monotonic_ns": _ahead(true_ns, time.CLOCK_MONOTONIC),
-    }
+    """Return how far the clocks are ahead of the kernel's."""
+    return {name: _read(true_ns, clock).ahead_ns for name, clock in _CLOCKS.items()}
 
 
-def _ahead(true_ns: Callable[[int], int], clock: int) -> int:
+def _rates(true_ns: Callable[[int], int]) -> dict[str, float]:
+    """Measure how fast the clocks run, relative to the kernel's."""
+    firsts = {name: _read(true_ns, clock) for name, clock in _CLOCKS.items()}
+    for _ in _until(true_ns, _WATCH_NS):
+        pass
+    rates = {}
+    for name, first in firsts.items():
+        last = _read(true_ns, _CLOCKS[name])
+        rates[name] = 1 + (last.ahead_ns - first.ahead_ns) / (last.at_ns - first.at_ns)
+    return rates
+
+
+def _read(true_ns: Callable[[int], int], clock: int) -> _Reading:
     """Return the best of several tries: this process may be preempted between two readings."""
-    best_ns, ahead_ns = 1 << 62, 0
+    best_ns, best = 1 << 62, _Reading(0, 0)
     for _ in range(20):
         begun_ns = true_ns(clock)
         read_ns = time.clock_gettime_ns(clock)
         ended_ns = true_ns(clock)
         if ended_ns - begun_ns < best_ns:
-            best_ns = ended_ns - begun_ns
-            ahead_ns = read_ns - (begun_ns + ended_ns) // 2
+            best_ns, at_ns = ended_ns - begun_ns, (begun_ns + ended_ns) // 2
+            best = _Reading(at_ns, read_ns - at_ns)
         if best_ns < _NEAR_NS:
             break
-    return ahead_ns
+    return best
 
 
 def _until(true_ns: Callable[[int], int], limit_ns: int) -> Iterator[None]:

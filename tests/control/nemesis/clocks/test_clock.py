@@ -3,7 +3,9 @@
 import json
 import os
 import platform
+import random
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -241,3 +243,21 @@ system = Sleepers(env, leader="n3")
 {SCENARIO}
 """
     assert_bites_and_heals([json.loads(line) for line in run_inside(tmp_path, code).splitlines()])
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_rates_are_measured_correctly_by_a_process_that_is_preempted(seed, monkeypatch):
+    rng, now_ns = random.Random(seed), 0
+
+    def true_ns(clock):
+        nonlocal now_ns
+        now_ns += 20_000_000 if rng.random() < 0.2 else 100
+        return now_ns
+
+    at_half_speed = SimpleNamespace(
+        CLOCK_MONOTONIC=1, clock_gettime_ns=lambda clock: true_ns(clock) // 2, sleep=lambda s: None
+    )
+    monkeypatch.setattr(clock_page, "time", at_half_speed)
+    assert clock_page._rates(true_ns) == pytest.approx(
+        {"wall_ns": 0.5, "monotonic_ns": 0.5}, abs=0.001
+    )
