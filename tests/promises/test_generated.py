@@ -68,7 +68,7 @@ def test_a_correct_service_is_valid_under_the_default_faults(service, tmp_path):
 def test_the_default_hunt_finds_a_bug(service, bug, tmp_path):
     needs_simulation_of(service)
     system = ("--system", str(FOLDER / f"{service}.py"), "--system-option", f"bug={bug}")
-    words = ("--seed", "1", "--seeds", "20", "--jobs", "1", "--runs-dir", str(tmp_path))
+    words = ("--seed", "1", "--jobs", "1", "--runs-dir", str(tmp_path))
     done = labrys("hunt", *system, *words, timeout_s=2400)
     assert done.returncode == 1, done.stdout + done.stderr
 
