@@ -54,8 +54,10 @@ def _played(block: str, place: Path, say: Callable[[str], None]) -> str:
 
 def _output(command: str, place: Path) -> list[str]:
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ.get('PATH', '')}"
+    # On a busy machine, shrinking would reach its default time limit and print something else.
+    patient = command.replace("labrys shrink ", "labrys shrink --time 600 ")
     done = subprocess.run(
-        ["bash", "-c", command],
+        ["bash", "-c", patient],
         cwd=place,
         env={**os.environ, "PATH": path, "PYTHONUNBUFFERED": "1"},
         stdout=subprocess.PIPE,

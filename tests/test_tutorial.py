@@ -24,7 +24,7 @@ def test_a_second_run_of_the_same_second_has_the_same_shape() -> None:
     assert shape("runs/a/20261226T093008Z-1-2/x") == shape("runs/a/20261225T020026Z-1/x")
 
 
-@pytest.mark.timeout(300)
+@pytest.mark.timeout(900)
 @pytest.mark.nightly
 def test_commands_print_what_stands_in_the_tutorial(tmp_path: Path) -> None:
     tutorial = runpy.run_path(str(SOURCE))

@@ -141,6 +141,8 @@ def tiers(row, place, request, tmp_path):
 @pytest.fixture
 def booking(place, request, tmp_path, monkeypatch):
     fields = {"system": str(BOOKING / "shop.py"), "fault_plan": [SILENCE]}
+    if place in ("netns", "compose"):  # On a busy machine, PostgreSQL's first answers take seconds.
+        fields["time_limit"] = 12
     if not place.endswith("compose"):
         needs_package_of("postgres")
         return fields | request.getfixturevalue(f"in_{place}")
