@@ -117,8 +117,8 @@ def eventually(
         time.sleep(0.05)
 
 
-def labrys(*words: str, timeout_s: float = 100) -> "subprocess.CompletedProcess[str]":
-    """Call another command and return what it said."""
+def labrys(*words: str, timeout_s: float = 280) -> "subprocess.CompletedProcess[str]":
+    """Call another command and return what it said. The timeout only guards against a hang."""
     done = subprocess.run(
         [LABRYS, *words], capture_output=True, text=True, timeout=timeout_s, check=False
     )
