@@ -51,7 +51,7 @@ def run_service(
         command = [sys.executable, "-c", _WITHOUT_SEARCH, "test", *words]
         done = subprocess.run(command, capture_output=True, text=True, timeout=280)
     else:
-        done = labrys("test", *words, timeout_s=280)
+        done = labrys("test", *words)
     path, output = (folder / "runs" / "latest").resolve(), done.stdout + done.stderr
     assert (path / "results.json").exists(), output
     return Run(path, json.loads((path / "results.json").read_text())["verdict"], output)

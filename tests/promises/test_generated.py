@@ -42,7 +42,7 @@ def test_a_stored_run_is_checked_again_with_the_same_sentence(failed):
 
 def test_shrinking_keeps_only_the_calls_that_the_bug_needs(failed, tmp_path):
     words = ("--runs-dir", str(tmp_path), "--tries", "1", "--jobs", "1", "--time", "250")
-    shrunk = json.loads(labrys("shrink", str(failed.path), *words, "--json", timeout_s=280).stdout)
+    shrunk = json.loads(labrys("shrink", str(failed.path), *words, "--json").stdout)
     spec = yaml.safe_load(Path(shrunk["spec"]).read_text())
     assert [each["f"] for each in spec["operations"]] == ["add", "place", "cancel"]
     assert [each["kind"] for each in spec["fault_plan"]] == ["kill"]

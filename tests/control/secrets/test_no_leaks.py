@@ -59,7 +59,7 @@ def files_with(word, folder):
 
 
 def without_leak(*words, code):
-    done = labrys(*words, timeout_s=280)
+    done = labrys(*words)
     assert done.returncode == code, done.stdout + done.stderr
     assert "DUMMY" not in done.stdout + done.stderr
     assert files_with(b"DUMMY", "runs") == []

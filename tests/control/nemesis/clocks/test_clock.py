@@ -159,7 +159,7 @@ def test_undo_goes_to_all_nodes_even_if_one_does_not_answer() -> None:
 
 
 def _seen(*, processes: int = 1, **found: Any) -> dict[str, Any]:
-    right = {"wall_ns": 0, "monotonic_ns": 0, "true_ns": 0}
+    right = {"wall_ns": 0, "monotonic_ns": 0}
     rates = {"wall_rate": 1.0, "monotonic_rate": 1.0, "strobe_ns": 0, "processes": processes}
     return {"before": right, "after": right | found, **rates, **found}
 
