@@ -75,6 +75,19 @@ class Client(Client):
         self.get(key)
         return next(IDS)
 """
+ECHOES = """\
+    offers = {"request"}
+
+STARTING = {"n2"}
+
+class Client(Client):
+    def request(self, body):
+        if self.node in STARTING:
+            STARTING.clear()
+            raise DefiniteError("starting")
+        self.get("echo")
+        return {**body, "type": "echo_ok"}
+"""
 OWN_MODEL = """
 from msgspec.structs import replace
 from labrys.checkers.models.model import Model
@@ -207,6 +220,12 @@ def test_a_node_is_asked_again_in_a_workload_without_reads(run, broken_s, final_
     fields = {"workload": "unique-ids", "follow_leader": True}
     outcome = run(fails=fails, final_s=final_s, more=GIVES_IDS, **fields)
     assert outcome.exit_code == exit_code, outcome.results["checkers"]["evidence"]
+
+
+def test_a_node_is_asked_again_for_its_echo(run):
+    fails = "self.node == 'n2' and time.monotonic() < HEALED[0] + 1"
+    outcome = run(fails=fails, more=ECHOES, workload="maelstrom-echo", follow_leader=True)
+    assert outcome.exit_code == 0, outcome.results["checkers"]["evidence"]
 
 
 def test_a_final_write_of_a_users_model_is_not_repeated(run):
