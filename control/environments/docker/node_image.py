@@ -106,12 +106,19 @@ def _fingerprint(recipe: Path) -> str:
 
 
 def _make(client: docker.DockerClient, recipe: Path, tag: str, say: Say) -> None:
-    with _one_at_a_time(say), TemporaryDirectory(prefix=_WORK_PREFIX, dir=_PLACE) as work:
+    with _work_folder(say) as work:
         if not _exists(client, tag):
             started = time.monotonic()
-            base = _ensure_base(client, recipe, Path(work), say)
-            _build(client, recipe, base, tag, Path(work), say)
+            base = _ensure_base(client, recipe, work, say)
+            _build(client, recipe, base, tag, work, say)
             say(f"image: {tag} is ready after {time.monotonic() - started:.0f} s")
+
+
+@contextmanager
+def _work_folder(say: Say) -> Iterator[Path]:
+    """Take the build lock and create a folder that `remove_stale_work` finds after a kill."""
+    with _one_at_a_time(say), TemporaryDirectory(prefix=_WORK_PREFIX, dir=_PLACE) as work:
+        yield Path(work)
 
 
 def _exists(client: docker.DockerClient, tag: str) -> bool:
