@@ -4,6 +4,7 @@ Each function builds an image in an empty folder, yields its tag and then remove
 """
 
 import shutil
+import subprocess
 from collections.abc import Iterator
 from importlib.metadata import distribution
 from pathlib import Path
@@ -47,12 +48,23 @@ def python(folder: Path) -> Iterator[str]:
 
 def built_from(base: str) -> list[str]:
     """Return the images that the simulation has built on top of another."""
-
-    def layers(name: str) -> set[str]:
-        return {*docker("inspect", "-f", '{{join .RootFS.Layers " "}}', name).split()}
-
     names = docker("images", "--format", "{{.Repository}}:{{.Tag}}", "labrys-built").split()
-    return [name for name in names if layers(name) >= layers(base)]
+    return [name for name in names if _layers(name) >= _layers(base)]
+
+
+def remove_all_builds(name: str) -> None:
+    """Remove an image, if it exists, and the untagged copies that Compose left in earlier runs."""
+    if layers := _layers(name):
+        untagged = docker("images", "-q", "--filter", "dangling=true").split()
+        copies = [each for each in untagged if _layers(each) == layers]
+        # Another test may be using a copy. It then removes that copy itself.
+        subprocess.run(["docker", "rmi", name, *copies], capture_output=True)
+
+
+def _layers(name: str) -> set[str]:
+    """Return the layers of an image. There are none if another test has removed it."""
+    words = ["docker", "inspect", "-f", '{{join .RootFS.Layers " "}}', name]
+    return {*subprocess.run(words, capture_output=True, text=True).stdout.split()}
 
 
 def image_of(folder: Path, *lines: str) -> Iterator[str]:

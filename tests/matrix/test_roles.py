@@ -10,7 +10,6 @@ from typing import NamedTuple
 
 import pytest
 from tests.containers import compose_command, images
-from tests.containers.own_cluster import docker
 from tests.control.systems.needs import needs_package_of
 from tests.matrix import starts, table
 
@@ -170,4 +169,5 @@ def postgres_image(tmp_path_factory):
 def python_image(tmp_path_factory):
     for tag in images.python(tmp_path_factory.mktemp("python")):
         yield tag
-        docker("rmi", "-f", "booking-app", *images.built_from(tag))  # which compose has built
+        for built in ("booking-app", *images.built_from(tag)):
+            images.remove_all_builds(built)
