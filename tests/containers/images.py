@@ -48,21 +48,24 @@ def python(folder: Path) -> Iterator[str]:
 
 def built_from(base: str) -> list[str]:
     """Return the images that the simulation has built on top of another."""
+    layers = _layers(base)
+    assert layers, f"there is no image {base}"
     names = docker("images", "--format", "{{.Repository}}:{{.Tag}}", "labrys-built").split()
-    return [name for name in names if _layers(name) >= _layers(base)]
+    return [name for name in names if _layers(name) >= layers]
 
 
-def remove_all_builds(name: str) -> None:
-    """Remove an image, if it exists, and the untagged copies that Compose left in earlier runs."""
-    if layers := _layers(name):
-        untagged = docker("images", "-q", "--filter", "dangling=true").split()
-        copies = [each for each in untagged if _layers(each) == layers]
-        # Another test may be using a copy. It then removes that copy itself.
-        subprocess.run(["docker", "rmi", name, *copies], capture_output=True)
+def remove_untagged_copies(name: str) -> None:
+    """Remove the untagged copies of an image that Compose built in earlier runs."""
+    layers = _layers(name)
+    filters = ("--filter", "dangling=true", "--filter", "label=com.docker.compose.project")
+    for untagged in docker("images", "-q", *filters).split():
+        if _layers(untagged) == layers:
+            # Another test may be using a copy. It then removes that copy itself.
+            subprocess.run(["docker", "rmi", untagged], capture_output=True)
 
 
 def _layers(name: str) -> set[str]:
-    """Return the layers of an image. There are none if another test has removed it."""
+    """Return the layers of an image. There are none if it does not exist."""
     words = ["docker", "inspect", "-f", '{{join .RootFS.Layers " "}}', name]
     return {*subprocess.run(words, capture_output=True, text=True).stdout.split()}
 

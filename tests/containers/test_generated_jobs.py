@@ -9,7 +9,7 @@ from secrets import token_hex
 
 import pytest
 from tests.ci_runner import BIN, Runner
-from tests.containers.images import remove_all_builds
+from tests.containers.images import remove_untagged_copies
 from tests.containers.own_cluster import command, docker
 
 from labrys.control.systems import example
@@ -23,7 +23,8 @@ SHORT = "{workload: register, faults: pause, time_limit: 4, fault_interval: 1, r
 def tag() -> Iterator[str]:
     name = f"labrys-test-job:{token_hex(4)}"
     yield name
-    remove_all_builds(name)
+    remove_untagged_copies(name)
+    subprocess.run(["docker", "rmi", name], capture_output=True)
 
 
 @pytest.fixture

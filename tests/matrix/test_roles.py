@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import pytest
 from tests.containers import compose_command, images
+from tests.containers.own_cluster import docker
 from tests.control.systems.needs import needs_package_of
 from tests.matrix import starts, table
 
@@ -169,5 +170,5 @@ def postgres_image(tmp_path_factory):
 def python_image(tmp_path_factory):
     for tag in images.python(tmp_path_factory.mktemp("python")):
         yield tag
-        for built in ("booking-app", *images.built_from(tag)):
-            images.remove_all_builds(built)
+        images.remove_untagged_copies("booking-app")
+        docker("rmi", "-f", "booking-app", *images.built_from(tag))  # which compose has built
