@@ -32,7 +32,7 @@ programs:
       tune:
         - [engine.py, "LOG_BYTES = 32 * 1024", "LOG_BYTES = 40 * 1024"]
   published:
-    files: [published/programs/*.py, published/aside/programs/*.py]
+    files: [published/programs/*.py]
     harmless:
       log:
         - [serving.py, "                    try:\n", "                    print(name, flush=True)\n                    try:\n"]
@@ -150,26 +150,26 @@ bugs:
       - [locked_files.py, "def _write(key: str, value: Any) -> None:\n", "def _write(key, value, guard=threading.Lock()):\n    with guard:\n        _replace(key, value)\n\n\ndef _replace(key, value):\n"]
   - name: sqlitedict-early-autocommit
     program: published
-    system: p02.py
+    system: sqlite_dict.py
     cause: The process is killed after it has acknowledged a write that its background thread has not committed.
     faults: [kill, restart]
     bug:
-      - [p02.py, '"1.7.0"', '"1.6.0"']
+      - [sqlite_dict.py, '"1.7.0"', '"1.6.0"']
     harmless:
       rename:
-        - [p02_service.py, values.sqlite, store.db]
+        - [sqlite_dict_service.py, values.sqlite, store.db]
     partial_fix: # The service waits for the commit of a new key, but not for that of an update.
-      - [p02_service.py, "    values[key] = value\n", "    is_new = key not in values\n    values[key] = value\n    if is_new:\n        values.commit()\n"]
+      - [sqlite_dict_service.py, "    values[key] = value\n", "    is_new = key not in values\n    values[key] = value\n    if is_new:\n        values.commit()\n"]
   - name: pickledb-overwrites-file
     program: published
-    system: p12.py
+    system: pickle_store.py
     cause: The process is killed while it overwrites its file.
     faults: [kill, restart]
     bug:
-      - [p12.py, '"1.1.1"', '"0.9.2"']
+      - [pickle_store.py, '"1.1.1"', '"0.9.2"']
     harmless:
       rename:
-        - [p12_service.py, values.json, store.db]
+        - [pickle_store_service.py, values.json, store.db]
     partial_fix: # An empty file no longer stops the start, but its data is still lost.
-      - [p12_service.py, "import sys\n", "import os\nimport sys\n"]
-      - [p12_service.py, "if hasattr(pickledb, \"load\"):", "if os.path.exists(path) and not os.path.getsize(path):\n    os.remove(path)\nif hasattr(pickledb, \"load\"):"]
+      - [pickle_store_service.py, "import sys\n", "import os\nimport sys\n"]
+      - [pickle_store_service.py, "if hasattr(pickledb, \"load\"):", "if os.path.exists(path) and not os.path.getsize(path):\n    os.remove(path)\nif hasattr(pickledb, \"load\"):"]

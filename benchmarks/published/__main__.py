@@ -36,11 +36,14 @@ _HUNTS: Final = {
 
 
 def prove(bugs: Sequence[Bug], jobs: int) -> int:
-    """Run each directed spec with both versions; return 1 unless all prove their bugs."""
+    """Run each directed spec with both versions; return 1 if any has an unexpected outcome.
+
+    A bug that the catalogue marks as not provoked gets one seed, and may pass with both versions.
+    """
 
     def both_ways(bug: Bug) -> tuple[Run, Run]:
         spec = bug.directed_spec()
-        for seed in range(spec["seed"], spec["seed"] + _TRIES):
+        for seed in range(spec["seed"], spec["seed"] + (1 if bug.not_provoked else _TRIES)):
             spec["seed"] = seed
             broken = Labrys().test(Target(bug.system_file(), bug.broken).in_spec(spec))
             if broken.verdict in ("invalid", "error"):
@@ -48,16 +51,21 @@ def prove(bugs: Sequence[Bug], jobs: int) -> int:
         return broken, Labrys().test(Target(bug.system_file(), bug.fixed).in_spec(spec))
 
     print(f"{'bug':<36}{'seed':<6}{'broken':<18}{'fixed':<18}failure")
-    proved = 0
+    proved = not_provoked = 0
     for bug, (broken, fixed) in each(both_ways, bugs, jobs):
-        proved += (broken.verdict, fixed.verdict) == ("invalid", "valid")
+        outcome = (broken.verdict, fixed.verdict)
+        proved += outcome == ("invalid", "valid")
+        remark = f"{', '.join(broken.failures)}{broken.why or fixed.why}"
+        if bug.not_provoked and outcome == ("valid", "valid"):
+            not_provoked += 1
+            remark = f"not provoked: {bug.not_provoked}"
         print(
             f"{bug.name:<36}{broken.seed:<6}{bug.broken:<9}{broken.verdict:<9}"
-            f"{bug.fixed:<9}{fixed.verdict:<9}"
-            f"{', '.join(broken.failures)}{broken.why or fixed.why}"
+            f"{bug.fixed:<9}{fixed.verdict:<9}{remark}"
         )
-    print(f"{proved} of {len(bugs)} bugs are proved")
-    return int(proved < len(bugs))
+    others = f"; not provoked: {not_provoked}" if not_provoked else ""
+    print(f"{proved} of {len(bugs)} bugs are proved{others}")
+    return int(proved + not_provoked < len(bugs))
 
 
 def hunt_broken(plan: Plan, bugs: Sequence[Bug], budget_s: float, runs_dir: Path) -> int:

@@ -12,13 +12,15 @@ from labrys.control.systems.packages import cache
 HERE: Final = Path(__file__).parent
 DEBIAN: Final = "debian"
 """Stands for the version that Debian has, which a system runs without the option `version`."""
+TUNING_COUNT: Final = 20
+"""The bugs up to this number are for tuning, and the later ones are set aside."""
 
 
 class Bug(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One entry of a catalogue."""
 
     number: int
-    """Its place in the order in which the bugs were proved."""
+    """Its place in the order in which the bugs were collected."""
     name: str
     program: str
     category: Literal["storage", "replication", "job queue", "connection pool", "lock", "server"]
@@ -28,14 +30,16 @@ class Bug(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     summary: str
     system: str
     """The name of its system file in `programs/`."""
+    not_provoked: str = ""
+    """Why its directed spec does not show the bug. It is empty if the spec proves the bug."""
 
     @property
     def is_aside(self) -> bool:
         """Whether it is set aside, and so must not guide a change to labrys."""
-        return self.number % 5 in (2, 4)
+        return self.number > TUNING_COUNT
 
     def directed_spec(self) -> dict[str, Any]:
-        """Return the spec that proves it. The file names of a set-aside bug reveal nothing."""
+        """Return the spec that aims at it. The file names of a set-aside bug reveal nothing."""
         path = f"aside/specs/{self.number:02}" if self.is_aside else f"specs/{self.name}"
         return yaml.safe_load((HERE / f"{path}.yaml").read_text())
 

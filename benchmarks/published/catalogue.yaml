@@ -1,4 +1,4 @@
-# The bugs for tuning. README.md explains the numbers that are missing.
+# The bugs for tuning.
 - number: 1
   name: pysyncobj-forgets-term
   program: pysyncobj
@@ -8,6 +8,15 @@
   reference: PySyncObj issue 201 and pull request 202
   summary: A restarted node begins at term 0, so a node with an older log can overwrite committed writes.
   system: replicated_dict.py
+- number: 2
+  name: sqlitedict-early-autocommit
+  program: sqlitedict
+  category: storage
+  broken: 1.6.0
+  fixed: 1.7.0
+  reference: sqlitedict commit 39e2020
+  summary: With autocommit, a write returns before the background thread has executed it, so a kill loses it.
+  system: sqlite_dict.py
 - number: 3
   name: redis-py-cancelled-request
   program: redis-py
@@ -17,6 +26,15 @@
   reference: redis-py issue 2624 (CVE-2023-28858)
   summary: A cancelled request returns its connection to the pool, and the next request reads its response.
   system: redis_client.py
+- number: 4
+  name: portalocker-unlinks-late
+  program: portalocker
+  category: lock
+  broken: 3.2.0
+  fixed: 4.0.0
+  reference: portalocker issue 115, in the changelog of 4.0.0
+  summary: TemporaryFileLock unlocks its file before it removes it, so two holders can lock different files of one name.
+  system: temporary_lock.py
 - number: 5
   name: httpcore-pool-timeout
   program: httpcore
@@ -35,6 +53,15 @@
   reference: the changelog of RQ 1.8.0
   summary: A worker that waits for a job exits when Redis restarts.
   system: rq_jobs.py
+- number: 7
+  name: huey-file-lock-race
+  program: huey
+  category: lock
+  broken: 3.0.1
+  fixed: 3.0.2
+  reference: the changelog of huey 3.0.2
+  summary: The file storage checks for a lock and takes it in two steps, so two tasks can hold it.
+  system: task_locks.py
 - number: 8
   name: etcd-responds-before-log
   program: etcd
@@ -44,6 +71,15 @@
   reference: etcd pull request 14423, in the changelog of 3.4.21; Debian 12 has 3.4.23
   summary: A single server responds to a write before it has flushed its log, so a crash loses the write.
   system: etcd_alone.py
+- number: 9
+  name: dramatiq-threads-die
+  program: dramatiq
+  category: job queue
+  broken: 1.5.0
+  fixed: 1.6.0
+  reference: Dramatiq issue 207, in the changelog of 1.6.0
+  summary: A worker thread dies if Redis is down when it acknowledges a job, until the worker has no threads left.
+  system: dramatiq_jobs.py
 - number: 10
   name: redis-manifest-not-flushed
   program: redis-server
@@ -62,6 +98,15 @@
   reference: redis-py pull request 2997
   summary: If connecting fails, the blocking asyncio pool waits for a lock that it holds itself, and never gets the connection back.
   system: redis_client.py
+- number: 12
+  name: pickledb-overwrites-file
+  program: pickledb
+  category: storage
+  broken: 0.9.2
+  fixed: 1.1.1
+  reference: pickleDB commit c80d1c7; the releases since 1.0 replace the file atomically
+  summary: The file is overwritten in place, so a kill during a save leaves a database that cannot be loaded.
+  system: pickle_store.py
 - number: 13
   name: filelock-shared-by-threads
   program: filelock
@@ -71,6 +116,15 @@
   reference: the changelog of filelock 3.11.0
   summary: Threads that share a lock object count as one reentrant holder, so the lock does not exclude them.
   system: file_lock.py
+- number: 14
+  name: persist-queue-forgets-taken
+  program: persist-queue
+  category: job queue
+  broken: 0.4.0
+  fixed: 0.4.1
+  reference: persist-queue pull request 61
+  summary: A job that was taken but not acknowledged before a crash is never delivered again.
+  system: ack_queue.py
 - number: 15
   name: psycopg-pool-gives-up
   program: psycopg-pool
@@ -89,6 +143,15 @@
   reference: arq pull request 362, in the changelog of 0.25
   summary: The status of a job is read with three commands, so a job that ends between them is reported as not found.
   system: arq_jobs.py
+- number: 17
+  name: postgres-serializable-insert
+  program: postgresql
+  category: storage
+  broken: "12.3"
+  fixed: "13.2"
+  reference: Jepsen's analysis of PostgreSQL 12.3; fixed in 12.4, which conda-forge lacks
+  summary: Serializable transactions miss a conflict on a row that was just inserted and updated, and so commit a write skew.
+  system: postgres_release.py
 - number: 18
   name: etcd-snapshot-after-log
   program: etcd
@@ -98,6 +161,15 @@
   reference: etcd issue 10219, in the changelog of 3.4.8
   summary: A follower logs the commit index of a snapshot before it stores the snapshot, and cannot start after a crash in between.
   system: etcd_cluster.py
+- number: 19
+  name: waitress-closes-selected
+  program: waitress
+  category: server
+  broken: 2.1.1
+  fixed: 2.1.2
+  reference: the changelog of Waitress 2.1.2
+  summary: A worker thread closes the socket of a client that has left just before the main thread selects on it, which ends the server.
+  system: wsgi_store.py
 - number: 20
   name: zodb-stale-cache
   program: ZODB

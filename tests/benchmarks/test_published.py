@@ -5,10 +5,12 @@ No test here downloads a program, and none names a set-aside bug, even when it f
 
 import sys
 
+import msgspec
 import pytest
 import yaml
-from benchmarks._measuring.rig import Hunt, Run
+from benchmarks._measuring.rig import Hunt, Labrys, Run
 from benchmarks.published import _catalogue
+from benchmarks.published.__main__ import prove
 from benchmarks.published._catalogue import HERE, catalogue, copy_aside_programs
 from benchmarks.published._hunts import search
 
@@ -18,10 +20,10 @@ TUNING, ASIDE = catalogue(aside=False), catalogue(aside=True)
 BUGS = {bug.number: bug for bug in (*TUNING, *ASIDE)}
 
 
-def test_numbers_2_and_4_of_every_five_are_set_aside():
-    numbers = range(1, len(TUNING) + len(ASIDE) + 1)
-    assert [bug.number for bug in ASIDE] == [one for one in numbers if one % 5 in (2, 4)]
-    assert [bug.number for bug in TUNING] == [one for one in numbers if one % 5 not in (2, 4)]
+def test_the_bugs_with_the_highest_numbers_are_set_aside():
+    numbers = [bug.number for bug in (*TUNING, *ASIDE)]
+    assert numbers == [*range(1, len(numbers) + 1)]
+    assert [number for number, bug in BUGS.items() if bug.is_aside] == numbers[len(TUNING) :]
 
 
 def test_each_bug_has_its_own_name_and_two_versions():
@@ -48,6 +50,29 @@ def test_the_system_file_and_the_spec_load_without_the_program(number, tmp_path,
     spec = {**BUGS[number].directed_spec(), "env": "sim", "system": str(BUGS[number].system_file())}
     (tmp_path / "spec.yaml").write_text(yaml.safe_dump(spec))
     assert resolve(read_spec(tmp_path / "spec.yaml")).system == spec["system"]
+
+
+@pytest.mark.parametrize(
+    ("reason", "broken", "fixed", "exit_code", "printed"),
+    [
+        ("", "invalid", "valid", 0, "1 of 1 bugs are proved\n"),
+        ("", "valid", "valid", 1, "0 of 1 bugs are proved\n"),
+        ("It is rare.", "valid", "valid", 0, "not provoked: It is rare.\n"),
+        ("It is rare.", "invalid", "valid", 0, "1 of 1 bugs are proved\n"),
+        ("It is rare.", "error", "valid", 1, "0 of 1 bugs are proved\n"),
+        ("It is rare.", "valid", "invalid", 1, "0 of 1 bugs are proved\n"),
+    ],
+)
+def test_only_a_bug_that_is_marked_as_not_provoked_may_pass_with_both_versions(
+    reason, broken, fixed, exit_code, printed, monkeypatch, capsys
+):
+    bug = msgspec.structs.replace(TUNING[0], not_provoked=reason)
+    verdicts = {bug.broken: broken, bug.fixed: fixed}
+    monkeypatch.setattr(
+        Labrys, "test", lambda _, spec: Run(1, verdicts[spec["system_options"]["version"]])
+    )
+    assert prove([bug], jobs=1) == exit_code
+    assert printed in capsys.readouterr().out
 
 
 class Scripted:

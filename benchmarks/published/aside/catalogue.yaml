@@ -1,73 +1,93 @@
 # The bugs that are set aside. Do not read this folder while you change the hunt.
-- number: 2
-  name: sqlitedict-early-autocommit
-  program: sqlitedict
+- number: 21
+  name: duckdb-appends-to-torn-log
+  program: duckdb
   category: storage
-  broken: 1.6.0
-  fixed: 1.7.0
-  reference: sqlitedict commit 39e2020
-  summary: With autocommit, a write returns before the background thread has executed it, so a kill loses it.
-  system: p02.py
-- number: 4
-  name: portalocker-unlinks-late
-  program: portalocker
-  category: lock
-  broken: 3.2.0
-  fixed: 4.0.0
-  reference: portalocker issue 115, in the changelog of 4.0.0
-  summary: TemporaryFileLock unlocks its file before it removes it, so two holders can lock different files of one name.
-  system: p04.py
-- number: 7
-  name: huey-file-lock-race
-  program: huey
-  category: lock
-  broken: 3.0.1
-  fixed: 3.0.2
-  reference: the changelog of huey 3.0.2
-  summary: The file storage checks for a lock and takes it in two steps, so two tasks can hold it.
-  system: p07.py
-- number: 9
-  name: dramatiq-threads-die
-  program: dramatiq
-  category: job queue
-  broken: 1.5.0
-  fixed: 1.6.0
-  reference: Dramatiq issue 207, in the changelog of 1.6.0
-  summary: A worker thread dies if Redis is down when it acknowledges a job, until the worker has no threads left.
-  system: p09.py
-- number: 12
-  name: pickledb-overwrites-file
-  program: pickledb
-  category: storage
-  broken: 0.9.2
-  fixed: 1.1.1
-  reference: pickleDB commit c80d1c7; the releases since 1.0 replace the file atomically
-  summary: The file is overwritten in place, so a kill during a save leaves a database that cannot be loaded.
-  system: p12.py
-- number: 14
-  name: persist-queue-forgets-taken
-  program: persist-queue
-  category: job queue
-  broken: 0.4.0
-  fixed: 0.4.1
-  reference: persist-queue pull request 61
-  summary: A job that was taken but not acknowledged before a crash is never delivered again.
-  system: p14.py
-- number: 17
-  name: postgres-serializable-insert
+  broken: 1.1.3
+  fixed: 1.2.0
+  reference: DuckDB pull request 14785
+  summary: After it replays a torn log, DuckDB appends behind the torn entry, so the next restart discards the later writes or fails.
+  system: p21.py
+- number: 22
+  name: nats-consumer-skips-messages
+  program: nats-server
+  category: replication
+  broken: 2.10.25
+  fixed: 2.10.26
+  reference: nats-server pull request 6469, which is commit 66cfd5004 of 2.10.26
+  summary: A new consumer leader that gets an acknowledgement for a delivery of the old leader skips ahead, and never delivers the earlier messages again.
+  system: p22.py
+  not_provoked: An acknowledgement must outlive an election, and an earlier delivery must also be lost. Three short runs with kills or partitions showed no failure.
+- number: 23
+  name: postgres-merge-loses-update
   program: postgresql
   category: storage
-  broken: "12.3"
-  fixed: "13.2"
-  reference: Jepsen's analysis of PostgreSQL 12.3; fixed in 12.4, which conda-forge lacks
-  summary: Serializable transactions miss a conflict on a row that was just inserted and updated, and so commit a write skew.
-  system: p17.py
-- number: 19
-  name: waitress-closes-selected
-  program: waitress
+  broken: "17.6"
+  fixed: "17.7"
+  reference: PostgreSQL commit 6ede13d1b5, "Fix concurrent update issue in MERGE" in the release notes of 15.15, which came out with 17.7
+  summary: If a row has several concurrent updates, MERGE can retry with an old version of the row and lose the other updates.
+  system: p23.py
+- number: 24
+  name: sqlite-wal-reset
+  program: sqlite
+  category: storage
+  broken: 3.51.2.0
+  fixed: 3.51.3.0
+  reference: the WAL-reset bug, fixed in SQLite 3.51.3; SQLite's regression test is test/walrestart.test
+  summary: A checkpoint misses that another connection has just reset the log, so a later checkpoint skips committed pages.
+  system: p24.py
+  not_provoked: Three connections must meet within a window of one system call. About 13,000 operations with delayed threads showed no failure.
+- number: 25
+  name: turso-loses-first-log
+  program: turso
+  category: storage
+  broken: 0.7.2
+  fixed: 0.8.0
+  reference: Turso pull request 8103
+  summary: The first page of a new database is not flushed, so a power failure before the first checkpoint loses every commit.
+  system: p25.py
+- number: 26
+  name: etcd-defrag-reuses-file
+  program: etcd
+  category: storage
+  broken: 3.4.3
+  fixed: 3.4.7
+  reference: etcd pull request 11613, in the changelog of 3.4.4
+  summary: A defragmentation reuses the temporary file that an interrupted one left behind, which brings deleted records back.
+  system: p26.py
+- number: 27
+  name: aiohttp-connector-deadlock
+  program: aiohttp
+  category: connection pool
+  broken: 3.10.10
+  fixed: 3.10.11
+  reference: aiohttp issue 9670, in the changelog of 3.10.11
+  summary: A request that is cancelled just after it was given a free connection does not wake the next one, so requests keep timing out.
+  system: p27.py
+- number: 28
+  name: anyio-stream-drops-item
+  program: anyio
+  category: job queue
+  broken: 4.3.0
+  fixed: 4.4.0
+  reference: AnyIO issue 728, in the changelog of 4.4.0
+  summary: A memory stream hands an item to a receiver whose cancellation is pending, and the item is lost.
+  system: p28.py
+- number: 29
+  name: aiorwlock-cancelled-waiter
+  program: aiorwlock
+  category: lock
+  broken: 1.5.0
+  fixed: 1.5.1
+  reference: the changelog of aiorwlock 1.5.1
+  summary: A waiter that is cancelled lowers the count of holders although it never held the lock, so the lock deadlocks.
+  system: p29.py
+- number: 30
+  name: aiohttp-file-replaced
+  program: aiohttp
   category: server
-  broken: 2.1.1
-  fixed: 2.1.2
-  reference: the changelog of Waitress 2.1.2
-  summary: A worker thread closes the socket of a client that has left just before the main thread selects on it, which ends the server.
-  system: p19.py
+  broken: 3.11.9
+  fixed: 3.11.10
+  reference: aiohttp issue 10101, in the changelog of 3.11.10
+  summary: A file response takes the size before it opens the file, so a file that is replaced in between is sent with the wrong length.
+  system: p30.py

@@ -25,7 +25,7 @@ class Arq(Library):
     option_defaults: ClassVar = {"version": "0.25.0"}
     # An arq worker exits when it loses its connection, and relies on being restarted.
     survives_faults = faults_except(
-        "kill", "restart", "restart-storm", "oom", "reset", "power", "disk", "corrupt"
+        "kill", "restart", "restart-storm", "oom", "reset", "silence", "power", "disk", "corrupt"
     )
 
     def command(self, node: str) -> list[str]:

@@ -9,7 +9,7 @@ from labrys.system import Access
 
 
 class AckQueue(Library):
-    program = Path(__file__).with_name("p14_service.py")
+    program = Path(__file__).with_name("ack_queue_service.py")
     pypi_package = "persist-queue"
     option_defaults: ClassVar = {"version": "0.4.1"}
     only_nodes = 1

@@ -1,4 +1,4 @@
-"""A store whose files are guarded by temporary lock files of portalocker."""
+"""A store whose files are guarded by huey's task locks, in huey's file storage."""
 
 from pathlib import Path
 from typing import ClassVar
@@ -8,10 +8,10 @@ from library import Library, Store
 from labrys.system import Access
 
 
-class TemporaryLock(Library):
-    program = Path(__file__).with_name("p04_service.py")
-    pypi_package = "portalocker"
-    option_defaults: ClassVar = {"version": "4.0.0"}
+class TaskLocks(Library):
+    program = Path(__file__).with_name("task_locks_service.py")
+    pypi_package = "huey"
+    option_defaults: ClassVar = {"version": "3.0.2"}
     offers = frozenset({"get", "add", "append"})
     only_nodes = 1
 

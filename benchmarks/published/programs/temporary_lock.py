@@ -1,4 +1,4 @@
-"""A key-value store on SQLite, served by Waitress."""
+"""A store whose files are guarded by temporary lock files of portalocker."""
 
 from pathlib import Path
 from typing import ClassVar
@@ -8,11 +8,11 @@ from library import Library, Store
 from labrys.system import Access
 
 
-class WsgiStore(Library):
-    program = Path(__file__).with_name("p19_service.py")
-    pypi_package = "waitress"
-    option_defaults: ClassVar = {"version": "2.1.2"}
-    offers = frozenset({"get", "put"})
+class TemporaryLock(Library):
+    program = Path(__file__).with_name("temporary_lock_service.py")
+    pypi_package = "portalocker"
+    option_defaults: ClassVar = {"version": "4.0.0"}
+    offers = frozenset({"get", "add", "append"})
     only_nodes = 1
 
     def command(self, node: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""A store whose files are guarded by huey's task locks, in huey's file storage."""
+"""A key-value store on SQLite, served by Waitress."""
 
 from pathlib import Path
 from typing import ClassVar
@@ -8,11 +8,11 @@ from library import Library, Store
 from labrys.system import Access
 
 
-class TaskLocks(Library):
-    program = Path(__file__).with_name("p07_service.py")
-    pypi_package = "huey"
-    option_defaults: ClassVar = {"version": "3.0.2"}
-    offers = frozenset({"get", "add", "append"})
+class WsgiStore(Library):
+    program = Path(__file__).with_name("wsgi_store_service.py")
+    pypi_package = "waitress"
+    option_defaults: ClassVar = {"version": "2.1.2"}
+    offers = frozenset({"get", "put"})
     only_nodes = 1
 
     def command(self, node: str) -> list[str]:

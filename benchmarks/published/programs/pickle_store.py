@@ -1,4 +1,4 @@
-"""A key-value store on sqlitedict with autocommit."""
+"""A key-value store on pickleDB, which saves its file after each write."""
 
 from pathlib import Path
 from typing import ClassVar
@@ -8,13 +8,14 @@ from library import Library, Store, faults_except
 from labrys.system import Access
 
 
-class SqliteDictStore(Library):
-    program = Path(__file__).with_name("p02_service.py")
-    pypi_package = "sqlitedict"
-    option_defaults: ClassVar = {"version": "1.7.0"}
+class PickleStore(Library):
+    program = Path(__file__).with_name("pickle_store_service.py")
+    pypi_package = "pickledb"
+    dependencies = ("orjson==3.10.7", "aiofiles==24.1.0")
+    option_defaults: ClassVar = {"version": "1.1.1"}
     offers = frozenset({"get", "put"})
     only_nodes = 1
-    # sqlitedict turns off SQLite's flushes, so it is not meant for power failures.
+    # pickleDB never flushes its file, so it is not meant for power failures or failing disks.
     survives_faults = faults_except("power", "disk", "corrupt")
 
     def command(self, node: str) -> list[str]:

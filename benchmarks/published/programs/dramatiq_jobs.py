@@ -17,7 +17,7 @@ class Dramatiq(Library):
     )
     app = Role(port=8000, health_path="/health")
 
-    program = Path(__file__).with_name("p09_service.py")
+    program = Path(__file__).with_name("dramatiq_jobs_service.py")
     pypi_package = "dramatiq"
     dependencies = ("redis==3.5.3",)
     option_defaults: ClassVar = {"version": "1.6.0"}

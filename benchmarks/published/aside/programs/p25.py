@@ -1,0 +1,26 @@
+"""A key-value store on Turso."""
+
+from pathlib import Path
+from typing import ClassVar
+
+from library import Library, Store
+
+from labrys.system import Access
+
+
+class TursoStore(Library):
+    program = Path(__file__).with_name("p25_service.py")
+    pypi_package = "pyturso"
+    dependencies = ("typing-extensions==4.12.2",)
+    option_defaults: ClassVar = {"version": "0.8.0"}
+    offers = frozenset({"get", "put", "append", "add"})
+    only_nodes = 1
+
+    def command(self, node: str) -> list[str]:
+        return self.service(node, self.data_dir(node))
+
+    def data_dir(self, node: str) -> str:
+        return f"{self.home(node)}/data"
+
+    def client(self, node: str, access: Access) -> Store:
+        return Store(self.url(node), access.timeout_s)
