@@ -14,7 +14,7 @@ _EVENTS_MAX: Final = 200_000
 """So many events are held at most. A key that was not used for the longest time goes first."""
 _MOVES_MAX: Final = 100_000
 """Work on one key each time: a history that is hard to judge is left to the check at the end."""
-_TURN_EVENTS: Final = 2_000
+_TURN_EVENTS: Final = 100
 """`judge_in_turn` looks after so many events at the earliest."""
 
 

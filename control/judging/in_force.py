@@ -19,12 +19,14 @@ from labrys.checkers.run._facts.calm import GRADUAL
 from labrys.checkers.run._logs.marks import LOG_TICK_NS
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import node_of
+from labrys.control.nemesis._routine.age import UNTIL_TIMER
 from labrys.control.report.labels import _sides_text, grudge_text
 
 _NAMED_MAX: Final = 3
 _PHRASES: Final = {
     "membership:remove": "{} removed from the cluster",
     "restart-storm": "{} restarting repeatedly",
+    "silence": "silent connection of {}",
     "power": "power failure on {}",
     "restart:together": "graceful stop of {}",
     "restart:rolling": "rolling restart of {}",
@@ -87,6 +89,8 @@ class Applied(NamedTuple):
     def _what(self, node: str | None) -> str:
         """Return it as `partition n1 | n2,n3` or `disk:full n2`; `node` is the one concerned."""
         grudge = self.plan.get("grudge")
+        if UNTIL_TIMER in self.plan:
+            return f"{self.kind} (time passes until a timer fires)"
         if "hours" in self.plan:
             return f"{self.kind} ({self.plan['hours']:g} hours pass)"
         if not isinstance(grudge, dict):
@@ -260,8 +264,10 @@ def _before_failing(
 ) -> str | None:
     """Name the fault after which nodes never served again, or else the last one that hit them."""
     stops = _stops(faults, nodes, FOREVER)
+    stops += [fault for fault in faults if fault.kind == "silence" and not fault.is_unseen]
     if not stops:
         return None
+    stops.sort(key=lambda fault: fault.start_ns)
     served = (one.invoke.time for one in history.operations if one.is_ok and node_of(one) in nodes)
     served_ns = max(served, default=FOREVER)
     fault = next((one for one in stops if one.end_ns > served_ns), stops[-1])

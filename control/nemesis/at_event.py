@@ -1,10 +1,10 @@
 """Faults with target nodes that can wait for an event, such as a request in flight."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from labrys.control.environments.base import Environment
-from labrys.control.nemesis._timing.events import CALL, TIME, EventOptions
+from labrys.control.nemesis._timing.events import CALL, EventOptions
 from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.systems.base import System
@@ -23,11 +23,6 @@ class EventFault(WaitingFault, AimedFault):
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target, and the event if there is one."""
         return super().plan(turn, seed) | self._draw_event(turn, seed)
-
-    def _free_events(self, nodes: Collection[str]) -> list[str]:
-        """Return the events that occur on these nodes, unless the options name some."""
-        seen = (event for event, watch in self._watches.items() if any(map(watch.occurs_on, nodes)))
-        return [] if self._options.at else [TIME, *seen]
 
     def _last_calls_s(self) -> Mapping[str, float]:
         """Return when each node last sent a request to another node, if labrys can see that."""

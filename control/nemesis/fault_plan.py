@@ -11,8 +11,10 @@ from labrys.checkers.history import HEAL, MAIN, PHASE
 from labrys.checkers.op import NEMESIS, Op
 from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
+from labrys.control.nemesis._routine.age import UNTIL_TIMER
 from labrys.control.nemesis._targeting.target_words import roles_of
 from labrys.control.nemesis._timing import events
+from labrys.control.nemesis._timing.background import BACKGROUND
 from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.targets import WITH_LEADER, WITHOUT_LEADER
@@ -29,8 +31,10 @@ _OF_DISKS: Final = ("expire_s", "names", "lie", "writeback_ms")
 """The options of `power` that set up the disks for the whole run."""
 _OPTIONAL: Final = frozenset(
     {"role", "also", "towards", "others", "flush_set_up", *_OF_DISKS, "move", READ_ONLY}
+    | {BACKGROUND, events.DURING, UNTIL_TIMER, "steps_max"}
 )
-"""The fields that a plan has only for some words of its options, or as a part of a move."""
+"""The fields that a plan has only for some words of its options, or as a part of a move or an
+episode."""
 
 
 class PlannedFault(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):

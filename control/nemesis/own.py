@@ -12,6 +12,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import _note_fault
 from labrys.control.errors import ClusterError, UsageError
+from labrys.control.nemesis._timing.background import BACKGROUND
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.package import FaultPackage, Outcome, Planned, each
 from labrys.control.systems._programs.fault_limits import READ_ONLY, FaultInContainers
@@ -90,7 +91,8 @@ class OwnFault(AimedFault):
             self._can_undo = True
         self._targets = planned.targets
         done, errors = each(planned.targets, inject)
-        self._applied = done.keys()
+        # A command in the background is meant to be interrupted, and then it fails.
+        self._applied = planned.targets if planned.plan.get(BACKGROUND) else done.keys()
         return Outcome(done=dict.fromkeys(done, "applied"), errors=errors)
 
     def _note_change(self, node: str, was: State) -> None:

@@ -50,6 +50,9 @@ class Options(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     weight: int = 1
     """How often this kind is chosen, relative to the others, when not all kinds are active in every
     round."""
+    optional: bool = False
+    """Whether the run can be valid even if this kind of fault never had an effect, provided that
+    another kind had one. With `at`: whether it can be valid even if the event never occurred."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for invalid values; `nodes` is None while they are unknown."""
@@ -151,6 +154,8 @@ class FaultPackage(ABC):
         self.weight = options.weight
         self.interval_s = options.interval_s
         self.hold_s = options.hold_s
+        self._is_optional = options.optional and not getattr(options, "at", None)
+        """Whether a run can do without its effect."""
         self.down = DownNodes()
         """The nodes that faults keep down. The nemesis shares one between all its kinds."""
 

@@ -111,6 +111,11 @@ class Forked:
         ended = self._died(answer) if isinstance(answer, Died) else answer
         return msgspec.structs.replace(ended, seconds=round(time.monotonic() - self._began_s, 3))
 
+    def _directory(self) -> Path | None:
+        """Return the directory of the run, once it has one."""
+        runs = (self._runs_dir / str(self._spec.name)).glob(f"*Z-{self._spec.seed}*")
+        return max(runs, default=None)
+
     def _died(self, died: Died[Spec]) -> Ended:
         why = f"the process of the run died: {died}"
         left = _unfinished(self._runs_dir, self._spec)

@@ -2,6 +2,7 @@
 
 import calendar
 import gc
+import math
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -116,6 +117,10 @@ class BaseStage:
             world.sleep(step_s := min(_IDLE_STEP_S, seconds - waited_s))
             waited_s += step_s
         return waited_s
+
+    def _retransmits_for_s(self) -> float:
+        """See `Stage`."""
+        return math.inf
 
     def _note_write(self, *, has_succeeded: bool) -> None:
         """See `Stage`."""

@@ -19,6 +19,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
+from labrys.control._terminal.status import status
 from labrys.control.errors import MachineError
 from labrys.control.forking import _kill_tree
 from labrys.control.systems._programs.cached_folder import fill_once, folder_name
@@ -163,7 +164,10 @@ def _kept(
     folder = cache().absolute() / kind / folder_name(names, made_for)
 
     def fill(lock: int) -> None:
-        with TemporaryDirectory(prefix=".getting-", dir=folder.parent) as work:
+        with (
+            status(f"downloading {', '.join(names)}"),
+            TemporaryDirectory(prefix=".getting-", dir=folder.parent) as work,
+        ):
             get(_Download(names, folder, Path(work), lock, otherwise))
 
     try:

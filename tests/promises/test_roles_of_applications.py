@@ -7,6 +7,8 @@ from tests import needs
 from tests.promises.test_recipes import RECIPES, run
 
 import labrys
+from labrys.checkers.fault import FaultStage
+from labrys.control.nemesis.ledger import read_ledger
 
 pytestmark = pytest.mark.integration
 
@@ -148,4 +150,7 @@ def test_an_application_that_starts_before_its_database_is_started_again(tmp_pat
     words = ("--env", env, "--faults", "kill:all", "--fault-rounds", "2", "--rate", "20")
     results, output = run(tmp_path, tmp_path / "shop.py", *words)
     assert results["verdict"] == "valid", output
-    assert (tmp_path / "latest/nodes/app/log").read_text().count("ended by itself") == 2
+    ledger = read_ledger(tmp_path / "latest/faults.jsonl")
+    kills = {event.id for event in ledger if event.stage is FaultStage.APPLIED}
+    exits = (tmp_path / "latest/nodes/app/log").read_text().count("ended by itself")
+    assert 2 <= exits <= len(kills)  # The recovery may be killed too.

@@ -6,8 +6,11 @@ from collections.abc import Callable, Sequence, Set
 from enum import Enum
 from typing import Any
 
+import msgspec
+
 from labrys.checkers._promises.promise import PromiseError, shown
 from labrys.checkers._promises.results import as_json
+from labrys.workloads._promises.examples import Examples, is_strategy
 
 
 class unique:
@@ -64,17 +67,16 @@ def checked(name: str, values: Any) -> Values:
         return values
     if values is other_key:
         return other_key()
-    if hasattr(values, "example") and not callable(values):
-        raise PromiseError(
-            f"{name}: Hypothesis strategies are not supported; give a list or a function"
-        )
+    if is_strategy(values):
+        values = Examples(name, values, _assert_storable)
     if isinstance(values, Set):
         values = sorted(values, key=repr)
     is_list = isinstance(values, Sequence) and not isinstance(values, str | bytes) and values
     if not is_list and (inspect.isclass(values) or not callable(values)):
         raise PromiseError(
             f"{name}={shown(values)}: give a list or a range that is not empty, unique(), "
-            "result_of(), other_key(), or a function that takes a random.Random"
+            "result_of(), other_key(), a Hypothesis strategy, or a function that takes a "
+            "random.Random"
         )
     try:
         samples = [draw(values, random.Random(0), 1) for _ in range(2)]
@@ -98,6 +100,15 @@ def draw(values: Drawn, rng: random.Random, number: int) -> Any:
     if isinstance(values, unique):
         return values._value(number)
     return values(rng) if callable(values) else rng.choice(values)
+
+
+def _assert_storable(value: Any) -> None:
+    """A strategy can also give text that has no UTF-8."""
+    _assert_plain(value)
+    try:
+        msgspec.json.encode(value)
+    except (UnicodeError, OverflowError):
+        raise TypeError(f"{value!a} cannot be stored") from None
 
 
 def _assert_plain(value: Any) -> None:

@@ -47,6 +47,8 @@ class PromiseOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """How long after the recovery an `@eventually` may still fail."""
     unique_from: Annotated[int, msgspec.Meta(ge=0, le=10**9)] = 1
     """The first number for `unique`."""
+    grow_to: Annotated[int, msgspec.Meta(ge=0, le=10**6)] = 0
+    """One object gets this many successful calls of a single operation."""
 
 
 class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
@@ -74,6 +76,10 @@ class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
     def client_of(self, options: PromiseOptions, connection: Any) -> PromiseClient:
         """See `Workload`."""
         return PromiseClient(self.promise, connection)
+
+    def main_phase(self, options: PromiseOptions) -> MainPhase:
+        """Return the planner behind `generator`."""
+        return _main_phase(self.promise, self.marks, options)
 
     def as_list(
         self, planned: Sequence[PlannedOperation], operations: Iterable[Operation]
@@ -151,8 +157,7 @@ def workload_of(
         promise = rehearsed(promise, marks, client)
 
     def main_phase(options: PromiseOptions, concurrency: int) -> Generator:
-        per_key, first = options.ops_per_key, options.unique_from
-        return Planning(MainPhase(promise, marks, per_key, concurrency, first))
+        return Planning(_main_phase(promise, marks, options))
 
     def final_phase(options: PromiseOptions, concurrency: int, recorded: Iterable[Op]) -> Generator:
         within_s, first = options.eventually_within_s, options.unique_from + _FINAL_NUMBERS
@@ -179,6 +184,10 @@ def workload_of(
         promise=promise,
         states_patience="eventually_within_s" in defaults,
     )
+
+
+def _main_phase(promise: Promise, marks: Mapping[str, Mark], options: PromiseOptions) -> MainPhase:
+    return MainPhase(promise, marks, options.ops_per_key, options.unique_from, options.grow_to)
 
 
 def _name_of(client: type) -> str:

@@ -22,7 +22,7 @@ from labrys.checkers.run._logs.marks import (
     without_time,
 )
 
-_CUTS: Final = frozenset({"partition", "flap", "loss", "reset"})
+_CUTS: Final = frozenset({"partition", "flap", "loss", "reset", "silence"})
 _RESTARTS: Final = frozenset({"kill", "power", "restart"})
 _SLACK_NS: Final = 10**9
 """How much later than the ledger or the history says a process may start or serve."""

@@ -170,6 +170,7 @@ SIM_RAFTKV: Final = replace(
             "the simulated clients of raftkv do not use the network; use --env netns or docker"
         ),
         "fragment": "the simulated raftkv exchanges whole messages instead of TCP data",
+        "silence": "the simulated raftkv has no TCP connections; use --env netns or docker",
         "upgrade": "the simulated raftkv has only one version",
         "age": "the simulated raftkv does not run its timers by the clocks of its nodes",
     },

@@ -3,10 +3,11 @@
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
+from labrys.checkers._promises.promise import Kind
 from labrys.checkers.text import counted
 from labrys.control.hunt._search.covered import Covered
 from labrys.control.hunt._search.file_operations import FileOperations
-from labrys.control.hunt._strategies.subject import AGE, Has, Subject
+from labrys.control.hunt._strategies.subject import AGE, RESTART, Has, Subject, users_kinds
 from labrys.control.hunt._strategies.table import seeds_until_each
 from labrys.control.nemesis._timing import events
 from labrys.control.node_names import NO_ROLE
@@ -17,6 +18,14 @@ _NAMED_MAX: Final = 3
 _OUTCOMES: Final = {"ok": "ok", "fail": "failed", "info": "unknown"}
 _MAIN_KINDS: Final = ("kill", "pause", "partition", "power", "disk", "answers", "restart")
 """The kinds of faults whose absence is worth a line. `--json` shows all that took effect."""
+_ACTIVITIES: Final = {
+    events.JOB: ("jobs", "a job"),
+    events.RECOVERY: ("recoveries", "a recovery"),
+    events.STOP: ("stops", "a graceful stop"),
+    events.COMMAND: ("commands", "a fault of your own"),
+    events.TIMER: ("timers", "the job of a timer"),
+}
+"""The title of each activity's line, and its words in a sentence."""
 
 
 class Gap(NamedTuple):
@@ -32,7 +41,11 @@ def lines(covered: Covered, files: FileOperations, gaps: list[Gap]) -> Iterator[
     rows = {
         "strategies": ", ".join(f"{name} {n}" for name, n in _by_count(covered.strategies)),
         "faults": _faults(covered) or "none",
-        "places": _places(covered, files),
+        "requests": _places({**covered.places, events.MAINTENANCE: files.maintenance}),
+        **{
+            _ACTIVITIES[activity][0]: _places({"": places})
+            for activity, places in covered.activities.items()
+        },
         "operations": _operations(covered),
         "expired": "".join(covered.expired),
     }
@@ -51,9 +64,33 @@ def gaps_of(covered: Covered, files: FileOperations, subject: Subject | None) ->
     return found if subject is None else [*_hunt_gaps(covered, files, subject), *found]
 
 
+def idle_kinds(covered: Covered, subject: Subject) -> list[str]:
+    """Return the usual kinds of faults that a hunt may inject, but that have never taken effect."""
+    allowed = subject.kinds()
+    return [kind for kind in _MAIN_KINDS if kind in allowed and kind not in covered.faults]
+
+
+def _activity_gaps(covered: Covered, subject: Subject) -> Iterator[Gap]:
+    """Yield the activities that have taken place, but that no fault has interrupted."""
+    faults, promise = covered.faults, subject.scenario.declared.promise
+    took_place = {
+        events.JOB: faults and promise is not None and promise.of_kind(Kind.EVENTUALLY),
+        events.RECOVERY: faults.keys() & {"kill", "power", RESTART},
+        events.STOP: RESTART in faults,
+        events.COMMAND: faults.keys() & {*users_kinds(subject.spec)},
+        events.TIMER: covered.fired_timers,
+    }
+    hit = {activity for activity, places in covered.activities.items() if any(places.values())}
+    untested = (each for each in took_place if took_place[each] and each not in hit)
+    if missed := [_ACTIVITIES[each][1] for each in untested]:
+        cure = "allow the fault kill" if "kill" not in subject.kinds() else "run more seeds"
+        if Has.DISK not in subject.has:
+            cure += ", or define data_dir so that labrys sees its file operations"
+        yield Gap(f"a fault during {', '.join(missed)}", cure)
+
+
 def _hunt_gaps(covered: Covered, files: FileOperations, subject: Subject) -> Iterator[Gap]:
-    has, allowed = subject.has, subject.kinds()
-    first = subject.spec.seed or 0
+    has, first = subject.has, subject.spec.seed or 0
     missed = {
         n: seeds
         for n, seeds in seeds_until_each(subject, first).items()
@@ -63,8 +100,9 @@ def _hunt_gaps(covered: Covered, files: FileOperations, subject: Subject) -> Ite
         yield Gap(
             f"the strategies {', '.join(missed)}", f"run {counted(max(missed.values()), 'seed')}"
         )
-    if idle := [kind for kind in _MAIN_KINDS if kind in allowed and kind not in covered.faults]:
+    if idle := idle_kinds(covered, subject):
         yield Gap(f"an effect of {', '.join(idle)}", f"run more seeds, or pass --faults {idle[0]}")
+    yield from _activity_gaps(covered, subject)
     if "faults" in subject.asked_for:
         yield Gap("other faults", "leave out --faults")
     elif Has.DISK not in has:
@@ -117,16 +155,16 @@ def _operations(covered: Covered) -> str:
     return "; ".join(parts)
 
 
-def _places(covered: Covered, files: FileOperations) -> str:
-    places = {**covered.places, events.MAINTENANCE: files.maintenance}
+def _places(places: Mapping[str, Mapping[str, int]]) -> str:
     counts = {
         event: (sum(map(bool, its.values())), len(its)) for event, its in places.items() if its
     }
     if not counts:
         return ""
     hit, passed = map(sum, zip(*counts.values(), strict=True))
-    text = f"{hit} of {passed} hit ({hit / passed:.0%}): "
-    text += ", ".join(f"{event} {n} of {total}" for event, (n, total) in counts.items())
+    text = f"{hit} of {counted(passed, 'place')} hit"
+    parts = [f"{event} {n} of {total}" for event, (n, total) in counts.items() if event]
+    text += f": {', '.join(parts)}" if parts else ""
     missed = [place for its in places.values() for place, faults in its.items() if not faults]
     more = "; ..." * (len(missed) > _NAMED_MAX)
     return f"{text}; not hit: {'; '.join(missed[:_NAMED_MAX])}{more}" if missed else text

@@ -16,6 +16,8 @@ from labrys.control.systems._programs.fault_limits import READ_ONLY
 _COUNTED_EVENTS: Final = (events.FILE, events.CALL, events.REPLY)
 _PLACES_MAX: Final = 2000
 """The limit for each event in a whole hunt."""
+_ANY_TIME: Final = "at a random time"
+"""The only place of an activity that has no events."""
 
 _Counts = dict[str, dict[str, int]]
 
@@ -28,7 +30,7 @@ class Covered(msgspec.Struct, frozen=True):
     faults: _Counts = {}
     """By kind and role: how many faults took effect."""
     places: _Counts = {}
-    """By event and place: how many faults were injected there. 0 if it was only passed."""
+    """In requests, by event and place: how many faults hit it; 0 if it was only passed."""
     operations: _Counts = {}
     """By function and outcome."""
     timers: dict[str, float] = {}
@@ -41,6 +43,8 @@ class Covered(msgspec.Struct, frozen=True):
     """The size of the largest value that the system has acknowledged."""
     confined: dict[str, str] = {}
     """By each kind of read-only fault that was tried: one of its errors, if it had any."""
+    activities: _Counts = {}
+    """The same as `places` for everything but requests, by activity and place."""
 
     @classmethod
     def of_run(
@@ -60,22 +64,23 @@ class Covered(msgspec.Struct, frozen=True):
             [f"{expiry['summary']}; {expiry['hint']}"] if expiry else [],
             results["checkers"].get("exercise", {}).get("data", {}).get("largest_value_bytes", 0),
             _confined_faults(ledger),
+            _activities(ledger),
         )
 
     def plus(self, other: "Covered") -> "Covered":
         """Return the coverage of both together, whichever of them came first."""
-        places = _sum([self.places, other.places])
         roles = sorted({*self.timers, *other.timers})
         return Covered(
             dict(sorted((Counter(self.strategies) + Counter(other.strategies)).items())),
             _sum([self.faults, other.faults]),
-            {event: dict([*its.items()][:_PLACES_MAX]) for event, its in places.items()},
+            _limited(_sum([self.places, other.places])),
             _sum([self.operations, other.operations]),
             {role: max(self.timers.get(role, 0), other.timers.get(role, 0)) for role in roles},
             sorted({*self.fired_timers, *other.fired_timers}),
             sorted([*self.expired, *other.expired])[:1],
             max(self.largest_value_bytes, other.largest_value_bytes),
             dict(sorted([*self.confined.items(), *other.confined.items()])),
+            _limited(_sum([self.activities, other.activities])),
         )
 
 
@@ -94,12 +99,40 @@ def _effective_faults(ledger: Sequence[FaultEvent]) -> _Counts:
 
 
 def _places(ledger: Sequence[FaultEvent]) -> _Counts:
-    found: list[_Counts] = []
-    for at in (event.at for event in ledger if event.at.get("event") in _COUNTED_EVENTS):
-        found.append({at["event"]: dict.fromkeys(at.get("passed", ()), 0)})
-        if "place" in at:
-            found.append({at["event"]: {name_of(at["event"], at["node"], at["place"]): 1}})
-    return {event: places for event, places in _sum(found).items() if places}
+    others = _during(ledger)
+    waits = (event.at for event in ledger if event.id not in others)
+    found = _sum(
+        {at["event"]: _places_of(at)} for at in waits if at.get("event") in _COUNTED_EVENTS
+    )
+    return {event: places for event, places in found.items() if places}
+
+
+def _activities(ledger: Sequence[FaultEvent]) -> _Counts:
+    planned, found = _during(ledger), list[_Counts]()
+    for event in ledger:
+        if event.stage is FaultStage.APPLIED and (fault := planned.get(event.id)):
+            activity = fault.plan[events.DURING]
+            at_any_time = {name_of(events.FILE, node, _ANY_TIME): 1 for node in fault.targets}
+            found.append({activity: _places_of(event.at) if event.at else at_any_time})
+    return {activity: places for activity, places in _sum(found).items() if places}
+
+
+def _during(ledger: Sequence[FaultEvent]) -> dict[int, FaultEvent]:
+    """Return the faults that were aimed at another activity than a request, by id."""
+    return {
+        event.id: event
+        for event in ledger
+        if event.plan.get(events.DURING, events.REQUEST) != events.REQUEST
+    }
+
+
+def _places_of(at: Mapping[str, Any]) -> dict[str, int]:
+    hit = {name_of(at["event"], at["node"], at["place"]): 1} if "place" in at else {}
+    return dict.fromkeys(at.get("passed", ()), 0) | hit
+
+
+def _limited(counts: _Counts) -> _Counts:
+    return {name: dict([*its.items()][:_PLACES_MAX]) for name, its in counts.items()}
 
 
 def _sum(tables: Iterable[Mapping[str, Mapping[str, int]]]) -> _Counts:

@@ -7,12 +7,13 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
+from labrys.checkers._promises.promise import Kind
 from labrys.control.hunt._search import stated_promises
 from labrys.control.hunt._strategies.subject import Subject
 from labrys.control.nemesis.package import deal
 from labrys.control.spec.spec import stream
 from labrys.control.systems.aim import Aim
-from labrys.workloads._promises.workload import PromiseOptions, PromiseWorkload
+from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.transactions import TransactionOptions
 
 _T = TypeVar("_T")
@@ -111,13 +112,13 @@ class Draw:
             "system_options": of_system,
         }
 
-    def with_new_objects(self, fields: Fields, ops_per_key: int) -> Fields:
-        """Let a workload of marked methods replace its objects sooner, if the user allows."""
+    def with_growth(self, fields: Fields, writes: int) -> Fields:
+        """Let one object of marked methods grow, unless the user has chosen its size."""
         workload = self.subject.scenario.workload
-        if not isinstance(workload, PromiseWorkload):
+        if not (writes and isinstance(workload, PromiseWorkload)) or workload.options().grow_to:
             return fields
-        is_default = workload.options().ops_per_key == PromiseOptions().ops_per_key
-        drawn = {"ops_per_key": ops_per_key} if is_default else {}
+        can_grow = workload.promise.of_kind(Kind.OPERATION)
+        drawn = {"grow_to": writes} if can_grow else {}
         return fields | {"workload_options": drawn | fields["workload_options"]}
 
     def _chosen(self, among: Choices) -> Fields:

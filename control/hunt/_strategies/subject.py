@@ -6,6 +6,7 @@ from functools import cached_property
 from typing import Any, Final
 
 from labrys.control.environments._backends.table import AUTO, SIM, backend_for, backend_of
+from labrys.control.nemesis._connections.silence import Silence
 from labrys.control.nemesis._timing import events, pivots
 from labrys.control.nemesis.nemesis import _KINDS, ALL, packages_for, possible
 from labrys.control.nemesis.network.answers import Answers
@@ -17,7 +18,7 @@ from labrys.control.spec._scenario.timing import APPLICATION, CLUSTER, is_under_
 from labrys.control.spec.spec import Spec, _native_fields
 from labrys.control.systems._hosting.system import KillProcess, host_of
 from labrys.control.systems._programs.start_command import starts_python
-from labrys.control.systems._roles.stack import Stack, classes_of
+from labrys.control.systems._roles.stack import classes_of, dependencies_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import is_file
 
@@ -102,21 +103,12 @@ class Subject:
             Has.SIMULATOR: backend.is_simulated,
             Has.PEERS: replicated,
             Has.STEPS: backend.is_simulated and backend.has_network and shows_steps,
-            Has.DEPENDENCY: self.called_roles,
+            Has.DEPENDENCY: dependencies_of(system),
             Has.DISK: with_data,
             Has.WATCHED_DISK: is_watched and with_data,
             Has.SINGLE_DISK: is_watched and with_data - replicated,
         }
         return Has(sum(fact.value for fact, is_true in facts.items() if is_true))
-
-    @cached_property
-    def called_roles(self) -> list[str]:
-        """The roles that have a port, but do not serve the clients."""
-        system = self.scenario.system
-        if not issubclass(system, Stack):
-            return []
-        others = {system.serving, *system.without_port}
-        return [name for name, role in system.roles.items() if not (role.once or name in others)]
 
     def spared(self, kind: str) -> frozenset[str]:
         """Return the roles that a kind of fault has to leave alone."""
@@ -155,9 +147,10 @@ class Subject:
         return [kind for kind in self._kinds if packages[kind].nodes_min <= (nodes or self.nodes)]
 
     def failures(self, nodes: int | None = None) -> list[str]:
-        """Return the allowed kinds without routine events, unless only those are allowed."""
+        """Return the allowed kinds that are failures and come to an end, if there are any."""
         kinds = self.kinds(nodes)
-        return [kind for kind in kinds if kind in _KINDS and kind not in ROUTINE] or kinds
+        others = (*ROUTINE, Silence.kind)
+        return [kind for kind in kinds if kind in _KINDS and kind not in others] or kinds
 
     @cached_property
     def unnamed_kinds(self) -> list[str]:
@@ -180,7 +173,9 @@ def wanted_kinds(spec: Spec) -> list[str]:
     packages = packages_for(spec.system)
     own = [kind for kind in packages if kind not in _KINDS]
     answers = [Answers.kind] if Scenario.of(spec).backend.has_network else []
-    kinds = dict.fromkeys([*ALL, *answers, *ROUTINE, *own])
+    # On real nodes, a correct program's own timeout can outlast the wait for its recovery.
+    silence = [Silence.kind] if answers and can_confine(spec) else []
+    kinds = dict.fromkeys([*ALL, *answers, *silence, *ROUTINE, *own])
     left_out = () if can_confine(spec) else users_kinds(spec)
     return [kind for kind in kinds if kind in packages and kind not in left_out]
 

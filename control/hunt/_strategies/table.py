@@ -13,14 +13,9 @@ from collections.abc import Callable, Collection, Mapping
 from itertools import count, islice, repeat
 from typing import Final, NamedTuple
 
-from labrys.control.hunt._strategies import maintenance, moves, rounds, short_faults, steady
+from labrys.control.hunt._strategies import episodes, maintenance, moves, rounds, steady
 from labrys.control.hunt._strategies.draw import Draw, Fields
-from labrys.control.hunt._strategies.subject import (
-    AGE,
-    UNDER_LOAD,
-    Has,
-    Subject,
-)
+from labrys.control.hunt._strategies.subject import UNDER_LOAD, Has, Subject
 from labrys.control.spec._scenario.timing import (
     APPLICATION,
     CLUSTER,
@@ -73,46 +68,8 @@ _NOT_LOADED: Final = (*_NOT_SHORT, "fault_timing", "fault_rounds", "time_limit",
 
 MOVES: Final = Strategy("moves", moves.draw, moves.fits, _NOT_MOVES, moves.workloads)
 CRASHES: Final = Strategy("crashes", moves.crashes, moves.can_crash, _NOT_MOVES, moves.workloads)
-REQUESTS: Final = Strategy(
-    "requests", short_faults.requests, Subject.kinds, _NOT_SHORT, short_faults.workloads
-)
-RACES: Final = Strategy(
-    "races", short_faults.races, lambda subject: True, _NOT_SHORT, short_faults.workloads
-)
-ROUTINE: Final = Strategy(
-    "routine",
-    short_faults.routine,
-    short_faults.routine_kinds,
-    _NOT_SHORT,
-    short_faults.routine_workloads,
-)
-TIME: Final = Strategy(
-    "time",
-    short_faults.time,
-    lambda subject: AGE in subject.kinds(),
-    (*_NOT_SHORT, "time_limit"),
-    short_faults.workloads,
-)
-OVERLOAD: Final = Strategy(
-    "overload",
-    short_faults.overload,
-    short_faults.overload_kinds,
-    (*_NOT_SHORT, "availability", "time_limit"),
-    short_faults.overload_workloads,
-)
-OUTAGE: Final = Strategy(
-    "outage",
-    short_faults.outage,
-    short_faults.can_have_outage,
-    (*_NOT_SHORT, "availability", "progress_within", "time_limit", "fault_rounds"),
-    short_faults.overload_workloads,
-)
-DISK_ERRORS: Final = Strategy(
-    "disk errors",
-    short_faults.disk_errors,
-    lambda subject: "disk" in subject.kinds(),
-    _NOT_SHORT,
-    short_faults.workloads,
+EPISODES: Final = Strategy(
+    "episodes", episodes.draw, lambda subject: True, _NOT_SHORT, episodes.workloads
 )
 MAINTENANCE: Final = Strategy(
     "maintenance", maintenance.draw, maintenance.kinds, _NOT_LOADED, maintenance.workloads
@@ -132,21 +89,13 @@ TABLE: Final = (
     Row(MOVES, 3.0, 5.0, _QUICK | Has.SIMULATOR | Has.PEERS, unless=Has.STEPS),
     Row(ROUNDS, 0.5, 2.0, _QUICK | Has.PEERS, unless=Has.STEPS),
     Row(ROUNDS, 1.1, 1.6, _QUICK | Has.STEPS),
-    Row(ROUNDS, 9.0, 9.0, _QUICK, unless=Has.PEERS),
-    Row(REQUESTS, 0.8, 3.5, _QUICK, unless=Has.AIMS | Has.STEPS),
-    Row(REQUESTS, 4.2, 4.0, _QUICK | Has.STEPS, unless=Has.AIMS),
-    Row(RACES, 1.5, 5.0, _QUICK, unless=Has.AIMS),
-    Row(OVERLOAD, 1.7, 7.0, _QUICK | Has.DEPENDENCY),
-    Row(OVERLOAD, 3.6, 10.0, _QUICK, unless=Has.AIMS | Has.DEPENDENCY),
-    Row(ROUTINE, 1.9, 8.0, _QUICK, unless=Has.AIMS),
-    Row(OUTAGE, 2.1, 20.0, _QUICK | Has.SIMULATOR | Has.DEPENDENCY),
-    Row(MAINTENANCE, 2.0, 5.0, Has.SINGLE_DISK, unless=Has.DEPENDENCY),
+    Row(ROUNDS, 9.0, 18.0, _QUICK, unless=Has.PEERS),
+    Row(EPISODES, 0.2, 1.0, _QUICK, unless=Has.AIMS | Has.STEPS),
+    Row(EPISODES, 1.5, 2.0, _QUICK | Has.STEPS, unless=Has.AIMS),
+    Row(MAINTENANCE, 1.5, 5.0, Has.SINGLE_DISK, unless=Has.DEPENDENCY),
     Row(MAINTENANCE, 8.5, 12.0, Has.WATCHED_DISK),
-    Row(TIME, 3.2, 14.0, _QUICK, unless=Has.AIMS),
-    Row(CRASHES, 2.8, 3.5, _QUICK | Has.SINGLE_DISK, unless=Has.DEPENDENCY),
-    Row(CRASHES, 4.6, 7.0, _QUICK | Has.SINGLE_DISK | Has.DEPENDENCY),
-    Row(DISK_ERRORS, 5.2, 10.0, _QUICK | Has.DISK, unless=Has.AIMS),
-    Row(STEADY, 9.2, 8.0),
+    Row(CRASHES, 2.5, 3.5, _QUICK | Has.SINGLE_DISK, unless=Has.DEPENDENCY),
+    Row(STEADY, 9.2, 12.0),
     Row(STEADY, 0.9, 1.2, Has.AIMS),
 )
 """A strategy comes later or less often where it costs more or mostly tests a dependency."""

@@ -1,7 +1,6 @@
 """The seeds of a hunt on real nodes: each run has a process, and is never killed."""
 
 import itertools
-import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -10,6 +9,7 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.verdict import Verdict
+from labrys.control.hunt._workers.watch import Watch
 from labrys.control.hunt.trial import FINDINGS, Hunted, RunAll, Trial
 from labrys.control.interruption import Interruption
 from labrys.control.run.attempt import Ended, Forked, wait_forked
@@ -20,7 +20,7 @@ _POLL_S: Final = 0.2
 
 @contextmanager
 def real_pool(
-    jobs: int, trial: Trial, runs_dir: Path, interruption: Interruption, stop: threading.Event
+    jobs: int, trial: Trial, runs_dir: Path, interruption: Interruption, stop: Watch
 ) -> Iterator[RunAll]:
     """Yield a function that runs `jobs` seeds at a time.
 
@@ -28,6 +28,9 @@ def real_pool(
     `stop` has ended count only if they are invalid.
     """
     under_way: dict[Forked, int] = {}
+    stop.runs_under_way = lambda: {
+        seed: path for run, seed in under_way.items() if (path := run._directory())
+    }
 
     def run_all(seeds: Sequence[int]) -> Iterator[Hunted]:
         to_do = iter(seeds)

@@ -25,6 +25,11 @@ def remove_runs(begun: Path, *, but: Path | None = None) -> None:
             run.remove()
 
 
+def linked_runs(begun: Path) -> dict[int, Path]:
+    """Return the directories of the runs that are linked under the numbers of their seeds."""
+    return {int(link.name): link.readlink() for link in begun.iterdir()}
+
+
 def taken(link: Path) -> RunDirectory | None:
     """Return the run of a link, if there is one; it stays from now on."""
     run = RunDirectory(link.readlink()) if link.exists() else None

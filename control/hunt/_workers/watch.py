@@ -3,11 +3,13 @@
 import math
 import threading
 import time
-from shutil import get_terminal_size
+from collections.abc import Callable, Mapping
+from pathlib import Path
 
-import click
-
+from labrys.control._terminal.status import show_status
+from labrys.control.hunt._workers import under_way
 from labrys.control.hunt.tally import Tally
+from labrys.control.hunt.trial import Hunted
 
 
 class Watch(threading.Event):
@@ -27,6 +29,11 @@ class Watch(threading.Event):
         self._budget_s = budget_s or math.inf
         self._every_s = every_s
         self._shown_s = -math.inf
+        self.runs_under_way: Callable[[], Mapping[int, Path]] = dict
+        """Returns their directories by seed, if the pool knows them."""
+        self.unconfirmed: Callable[[], list[Hunted]] = list
+        """Returns the findings that the pool is still running a second time."""
+        self.on_finding: Callable[[Hunted], None] = lambda hunted: None
 
     @property
     def is_out_of_time(self) -> bool:
@@ -35,13 +42,16 @@ class Watch(threading.Event):
 
     def is_set(self) -> bool:
         """Return whether to stop, and show the progress if that is due."""
+        for hunted in self.unconfirmed():
+            self.on_finding(hunted)
         if self._every_s and time.monotonic() - self._shown_s > self._every_s:
             self._shown_s = time.monotonic()
-            line = self._tally.line()
-            click.echo(f"\r{line[: get_terminal_size().columns - 1]}\x1b[K", nl=False, err=True)
+            seeds = sorted(self.runs_under_way().items())[:1]
+            doing = "".join(f"; {under_way.in_words(*each)}" for each in seeds)
+            show_status(self._tally.line().removesuffix("; no result yet") + doing)
         return super().is_set() or self._asked.is_set() or self.is_out_of_time
 
     def clear_line(self) -> None:
         """Remove the progress, so that something else can be printed."""
         if self._every_s:
-            click.echo("\r\x1b[K", nl=False, err=True)
+            show_status("")

@@ -41,6 +41,21 @@ def excuse_silent_nodes(results: Results, facts: Facts) -> Results:
     return results | {FaultCoverage.name: CheckResult(Verdict.VALID, summary, data=coverage.data)}
 
 
+def excuse_optional_faults(results: Results, facts: Facts) -> Results:
+    """Do not ask for the effect of a kind of fault that is `optional`, if another one had any."""
+    coverage, given = results.get(FaultCoverage.name), facts.spec.fault_options
+    if coverage is None or coverage.cause is not Cause.FAULT_WITHOUT_EFFECT:
+        return results
+    idle = [finding.data["kind"] for finding in coverage.findings]
+    others = [kind for kind, counts in coverage.data["kinds"].items() if counts["bit"]]
+    options = [(given[kind] if isinstance(given, Mapping) else None) or {} for kind in idle]
+    are_optional = all(as_boolean(each.get("optional")) and not asked(each) for each in options)
+    if not (idle and others and are_optional):
+        return results
+    summary = f"took effect: {', '.join(others)}; optional and without effect: {', '.join(idle)}"
+    return results | {FaultCoverage.name: CheckResult(Verdict.VALID, summary, data=coverage.data)}
+
+
 def _is_between_nodes(kind: str) -> bool:
     return kind in _KINDS and issubclass(_KINDS[kind], RuleFault) and kind != Answers.kind
 

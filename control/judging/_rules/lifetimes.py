@@ -13,6 +13,7 @@ from typing import Final
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FINAL, FOREVER, History, Operation
+from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.wording import ended
 from labrys.control.judging._rules.remarks import remarks_in
 from labrys.control.nemesis._routine.age import Age
@@ -35,7 +36,10 @@ def _stated_s(scenario: Scenario) -> float | None:
 
 
 def may_expire(scenario: Scenario) -> bool:
-    """Whether a test plans to last long enough for data to expire, and may not end early."""
+    """Whether a test plans to last long enough for data to expire, and may not end early.
+
+    The fault `age` does not count, because a run can end early until that fault begins.
+    """
     stated_s = _stated_s(scenario)
     if stated_s is not None:
         return stated_s < math.inf
@@ -43,7 +47,12 @@ def may_expire(scenario: Scenario) -> bool:
     kill = spec.faults.get(Kill.kind) if isinstance(spec.faults, dict) else None
     planned = (fault.hold_s or 0 for fault in spec.fault_plan if fault.kind == Kill.kind)
     longest_s: float = max([(kill or {}).get("hold_s") or 0, *planned])
-    return Age.kind in spec.fault_kinds or longest_s >= _LONG_OUTAGE_S
+    return longest_s >= _LONG_OUTAGE_S
+
+
+def starts_expiry(scenario: Scenario, op: Op) -> bool:
+    """Whether data may rightly expire from this operation on."""
+    return op.process == NEMESIS and op.f == Age.start_f and _stated_s(scenario) is None
 
 
 def can_expire(scenario: Scenario, faults: Sequence[FaultEvent]) -> bool:

@@ -49,6 +49,7 @@ VERDICT_RULES: Final[tuple[Rule, ...]] = (
     waits.accept_slow_recovery,  # evidence and stats: unknown to valid
     waits.doubt_interrupted_wait,  # promises: invalid to unknown
     coverage.excuse_silent_nodes,  # coverage: unknown to valid
+    coverage.excuse_optional_faults,  # coverage: unknown to valid
     coverage.require_events,  # coverage: valid to unknown
     regression.accept_regression,  # checkers that saw too little: unknown to valid
     regression.require_places,  # coverage: valid to unknown

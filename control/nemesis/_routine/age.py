@@ -9,7 +9,11 @@ from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.package import FaultPackage, Options, Outcome, Planned
 from labrys.control.systems._roles.stack import classes_of
+from labrys.workloads._promises.steering import Steering
 
+UNTIL_TIMER: Final = "until_timer_s"
+"""In a plan: time passes only until the next timer of a node that has at least this long to go."""
+STEPS_MAX: Final = 20_000
 _HOURS_MAX: Final = 24 * 400
 
 
@@ -18,10 +22,14 @@ class AgeOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only=True)
 
     hours: tuple[float | str, ...] = (26.0,)
     """How many hours pass; each fault draws one value."""
+    steps_max: int = STEPS_MAX
+    """Skipping ends early after this many steps, which limits the CPU time of one fault."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
-        """Raise UsageError for an invalid number of hours."""
+        """Raise UsageError for an invalid number of hours or steps."""
         super().check(nodes)
+        if self.steps_max < 1:
+            raise UsageError(f"steps_max: must be at least 1, not {self.steps_max}")
         try:
             are_valid = self.hours and all(0 < float(each) <= _HOURS_MAX for each in self.hours)
         except ValueError:
@@ -71,11 +79,16 @@ class Age(FaultPackage):
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return how much time passes."""
-        return {"hours": float(random.Random(f"{seed}/{turn}").choice(self._options.hours))}
+        plan = {"hours": float(random.Random(f"{seed}/{turn}").choice(self._options.hours))}
+        steps_max = self._options.steps_max
+        return plan if steps_max == STEPS_MAX else plan | {"steps_max": steps_max}
 
     def settle(self, plan: Mapping[str, Any]) -> Planned:
         """Time passes for all nodes."""
         return Planned(targets=self.env.nodes, plan=dict(plan))
+
+    def steer(self, steering: Steering) -> None:
+        """Use this to ask the workload for fresh objects, and for their reads."""
 
     def see(self, op: Op, *, is_write: bool) -> None:
         """Learn that a client's operation has begun or ended."""

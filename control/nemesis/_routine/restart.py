@@ -116,7 +116,7 @@ class Restart(Kill):
             "before": before,
             "exit_code": code,
             "stop_s": round(system.monotonic_s() - began_s, 3),
-            "grace_ran_out": code == KILLED,
+            "grace_ran_out": code == KILLED and not self.down.is_kept(node, self.kind),
         }
 
     def _restart(self, node: str) -> dict[str, Any]:

@@ -29,6 +29,9 @@ OF_ONE_THREAD: Final = (FILE, MAINTENANCE, STALL, CALL, REPLY)
 """The events at which a single thread or connection can be stalled."""
 OF_FILES: Final = (FILE, SEND, UNFLUSHED, STALL, MAINTENANCE)
 """The events that need to know the data folder."""
+DURING: Final = "during"
+"""In a plan: the activity that the fault is to interrupt, which may also be `REQUEST`."""
+JOB, RECOVERY, STOP, COMMAND, TIMER = "job", "recovery", "stop", "command", "timer"
 _OF_MAINTENANCE: Final = ("within_writes", "prefer")
 _OF_EVENT: Final = ("within_s", "matching", "after_s", *_OF_MAINTENANCE)
 PLAN_FIELDS: Final = ("at", *_OF_EVENT, "draw", "optional", "thread")
@@ -56,8 +59,6 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     after_s: float | None = None
     """With `at: [request]`: the delay between the start of the request and the fault (default: a
     random fraction of the time that such requests take)."""
-    optional: bool = False
-    """Whether the run can be valid even if an event in `at` never occurred."""
     within_writes: int | None = None
     """With `at: [maintenance]`: the maximum number of acknowledged writes that a fault waits for.
     The run ends when this many writes have produced no new crash point. By default, it ends at the
@@ -74,7 +75,7 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
             raise UsageError(f"at: give at least one of {', '.join(EVENTS)}")
         for event in self.at or ():
             check_choice("event", event, EVENTS, where="at")
-        for name in ("within_s", "matching", "optional"):
+        for name in ("within_s", "matching"):
             if getattr(self, name) and not asked({"at": self.at}):
                 raise UsageError(
                     f"{name}: has no effect without an event that triggers the fault; add one, "
@@ -106,7 +107,7 @@ class EventOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_onl
 def options_among(options: Options) -> EventOptions:
     """Return those options of a fault that describe its event."""
     names = {*EventOptions.__struct_fields__} - {*AimedOptions.__struct_fields__}
-    names &= {*options.__struct_fields__}
+    names = {*names, "optional"} & {*options.__struct_fields__}
     return EventOptions(**{name: getattr(options, name) for name in names})
 
 

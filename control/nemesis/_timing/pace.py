@@ -25,6 +25,7 @@ from labrys.checkers.run.stats import OK_MIN
 from labrys.control.nemesis._timing import events as _events
 from labrys.control.nemesis._timing.progress import Progress
 from labrys.control.nemesis.package import FaultPackage
+from labrys.workloads._promises.steering import Steering
 from labrys.workloads.generator import (
     MARKS,
     NEVER,
@@ -35,7 +36,7 @@ from labrys.workloads.generator import (
     mark,
     template,
 )
-from labrys.workloads.generator.context import Context
+from labrys.workloads.generator.context import Context, mask_of
 
 SECOND_NS: Final = 1_000_000_000
 _PATIENCE: Final = 3
@@ -53,7 +54,7 @@ _DRAWS: Final = 8
 _OUTAGE: Final = 4
 """After so many operations in a row without an answer, only `_LOOKS` begin per election time."""
 _LOOKS: Final = 5
-_LULL_RATE: Final = 4.0
+_LULL_RATE: Final = 1.0
 _SILENCE_NS: Final = _LONG_WAIT_NS // 2
 """Once writes have failed for this long without a fault, the next fault waits for an answer."""
 
@@ -65,7 +66,13 @@ class Pace:
     """What is known of the cluster, and the steps that scripts are made of."""
 
     def __init__(
-        self, progress: Progress, rng: random.Random, rate: float, *, keeps_rate: bool = False
+        self,
+        progress: Progress,
+        rng: random.Random,
+        rate: float,
+        *,
+        keeps_rate: bool = False,
+        steering: Steering | None = None,
     ) -> None:
         """`rate`: how many operations begin in a second, while they are worth it; always with
         `keeps_rate`, which is for runs in which the length of outages is judged."""
@@ -73,6 +80,7 @@ class Pace:
         self.rng = rng
         self.rate = rate
         self.keeps_rate = keeps_rate
+        self.steering = steering or Steering()
         self.now_ns = 0
         self.in_force: list[FaultPackage] = []
         self.awaits_failover = True
@@ -85,8 +93,10 @@ class Pace:
         """Whether the nemesis only waits for a node, so that a few operations are enough."""
         self.burst = 0
         """The number of operations to start at once."""
-        self.has_only_bursts = False
-        """Whether hardly any other operations begin."""
+        self.volley = 1
+        """The number of operations that begin together whenever one is due."""
+        self.clients_max: int | None = None
+        """Only this many clients get operations, unless the workload needs the others."""
         self.is_dead = False
         """Whether the cluster was given up, which ends the rounds."""
         self._gap = 0.0
@@ -102,7 +112,8 @@ class Pace:
         if op.is_client:
             self.progress.see(op)
             if op.type is OpType.INVOKE:
-                self.burst = max(0, self.burst - 1)
+                volley = 1 if self.keeps_rate or self.is_lull() else self.volley
+                self.burst = (self.burst or volley) - 1
                 self._gap = self.rng.random() * 2
         elif op.f not in MARKS:
             self._completion = op
@@ -116,12 +127,12 @@ class Pace:
         progress = self.progress
         rate_max = min(self.rate_max, _LULL_RATE) if self.is_lull() else self.rate_max
         rate = self.rate if self.keeps_rate else min(self.rate, rate_max)
+        if not (rate or self.burst):
+            return NEVER
         gap_ns = 0 if self.burst else int(self._gap * SECOND_NS / rate)
         has_enough = self.writes_max is not None and len(progress.writes) >= self.writes_max
         may_slow_down = not (self.burst or self.keeps_rate)
-        if may_slow_down and self.has_only_bursts:
-            gap_ns = SECOND_NS
-        elif may_slow_down and (has_enough or progress.unanswered >= _OUTAGE):
+        if may_slow_down and (has_enough or progress.unanswered >= _OUTAGE):
             outage_ns = progress.begun_ns - progress.answered_ns
             gap_ns = max(gap_ns, min(max(self.election_ns, outage_ns) // _LOOKS, SECOND_NS))
         step_ns = self._completion.time + _STEP_NS // 2 if self._completion else 0
@@ -133,7 +144,7 @@ class Pace:
         """Wait until the cluster has shown how it works without a fault."""
         progress = self.progress
         yield from self.wait(lambda: bool(progress.writes), patience_ns)
-        yield from self._await_life()
+        yield from self.await_life()
         first_ns = progress.writes[0] if progress.writes else self.now_ns
         self._elections_ns.append(first_ns - progress.started_ns)
         # How nodes answer without a fault tells a follower from a broken node; see `AfterHeal`.
@@ -150,7 +161,7 @@ class Pace:
 
     def strike(self, package: FaultPackage, plan: Mapping[str, Any]) -> Steps:
         """Apply a fault, in place of the last one of its kind."""
-        yield from self._await_life()
+        yield from self.await_life()
         yield from self.undo([package]) if package in self.in_force else self.sleep(_STEP_NS)
         self.in_force.append(package)
         yield from self._do(package, template(package.start_f, plan))
@@ -180,7 +191,7 @@ class Pace:
         """Do nothing for so long."""
         return self.wait(lambda: False, length_ns)
 
-    def _await_life(self) -> Steps:
+    def await_life(self) -> Steps:
         """Give a cluster that fails without a fault all the time that it may need, or give it up.
 
         Further faults would show nothing, and would keep a slow cluster from ever recovering.
@@ -191,7 +202,9 @@ class Pace:
         if progress.dead_after_s is None or self.in_force or not is_silent:
             return
         until_ns = since_ns + round(progress.dead_after_s * SECOND_NS)
+        rate_max, self.rate_max = self.rate_max, self.rate_max or _LULL_RATE
         yield from self.wait(lambda: not progress.failed_writes, until_ns - self.now_ns)
+        self.rate_max = rate_max
         if progress.failed_writes >= OK_MIN:
             self.is_dead = True
             yield mark(PHASE, DEAD)
@@ -281,10 +294,19 @@ class InRounds(Generator, frozen=True):
             until = fault.until
         if ctx.time < (due_ns := self.pace.clients_due_ns()):
             return Pending(min(until, due_ns)), self
-        op, clients = self.clients.op(ctx) or (Pending(), self.clients)
+        op, clients = self._client_op(ctx)
         if type(op) is Pending:
             op = Pending(min(until, op.until))
         return op, InRounds(clients, self.pace, self.script)
+
+    def _client_op(self, ctx: Context) -> Step:
+        clients, count = self.clients, self.pace.clients_max
+        if count is not None and count < ctx.clients:
+            few = msgspec.structs.replace(ctx, free=ctx.free & mask_of(range(count)))
+            op, clients = clients.op(few) or (Pending(), clients)
+            if type(op) is not Pending or op.until != NEVER or self.pace.progress.in_flight:
+                return op, clients
+        return clients.op(ctx) or (Pending(), clients)
 
     def update(self, ctx: Context, event: Op) -> Generator:
         """Show the op to both."""

@@ -20,6 +20,7 @@ from labrys.control.disks.places import CAN_TEAR
 from labrys.control.disks.volume import ALWAYS_TEAR
 from labrys.control.errors import UsageError
 from labrys.control.nemesis._timing import events as _events
+from labrys.control.nemesis._timing.aiming import free_events
 from labrys.control.nemesis._timing.events import ACK, FILE, LOG, SEND, TIME, UNFLUSHED
 from labrys.control.nemesis._timing.pace import SECOND_NS, Pace, Steps
 from labrys.control.nemesis._timing.rounds import EXTRA_ROUNDS
@@ -220,7 +221,7 @@ class Pivots:
         pace = self._pace
         package = self._rng.choice(self._crashes)
         plan = self._at(self._plan(package), nodes)
-        if visible := package._free_events(package.env.nodes):
+        if visible := free_events(package, package.env.nodes):
             plan = _events.without_event(plan)
             if event not in visible:
                 event = self._rng.choice((LOG, TIME)) if is_early else ACK

@@ -77,6 +77,7 @@ class WaitingFault(FaultPackage):
             plan.get("within_writes"),
             plan.get("prefer"),
             self._hits_only_servers,
+            plan.get(events.DURING),
         )
         began_s, self._waiting = self.system.monotonic_s(), watch
         try:

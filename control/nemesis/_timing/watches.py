@@ -46,6 +46,8 @@ class Wish(NamedTuple):
     prefer: str | None = None
     only_as_server: bool = False
     """Whether a request or a response counts only if a target is the server."""
+    during: str | None = None
+    """The activity that the fault is to interrupt, if it happens only once."""
 
     def matches(self, place: str) -> bool:
         """Whether an event at this place may be the one."""

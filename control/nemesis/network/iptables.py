@@ -17,7 +17,8 @@ from typing import Final, NamedTuple
 from labrys.control.environments.base import Environment, check, on_nodes, rule_addresses
 from labrys.control.errors import ClusterError, InternalError, MachineError
 from labrys.control.nemesis.helper import Helper
-from labrys.control.nemesis.network import delayer, flapper
+from labrys.control.nemesis.network import delayer, flapper, net
+from labrys.control.nemesis.network._silent_chain import SilentChain
 from labrys.control.nemesis.network.chain import Chain
 from labrys.control.nemesis.network.net import Counters, Delay, Drop, Flap, Limit, Lose, Mute, Rule
 
@@ -37,6 +38,7 @@ PLACES: Final = {
     Drop.kind: Place("partitions", "LABRYS"),
     Lose.kind: Place("lost packets", "LABRYS-LOSS"),
     Mute.kind: Place("lost answers", "LABRYS-ANSWERS", "OUTPUT"),
+    net._Silence.kind: Place("silent connections", "LABRYS-SILENCE"),
     Flap.kind: Place("flapping links", "LABRYS-FLAP", "INPUT", "flapper"),
     Delay.kind: Place("delayed packets", "LABRYS-DELAY", "INPUT", "delayer", 213),
     Limit.kind: Place("slow links", "LABRYS-LINE", "PREROUTING", "line", 214),
@@ -56,10 +58,13 @@ class IptablesNet:
             for trial in (Delay(delay_ms=1), Limit(kbit_s=1024))
         }
         self._switch = _Switch(env, PLACES[Flap.kind])
-        self._by_kind: dict[str, _Filter | Queue | _Switch] = {
+        place = PLACES[net._Silence.kind]
+        self._silent = SilentChain(env, Chain(env, place.chain, place.what))
+        self._by_kind: dict[str, _Filter | Queue | _Switch | SilentChain] = {
             **filters,
             **self._queues,
             Flap.kind: self._switch,
+            net._Silence.kind: self._silent,
         }
 
     def prepare(self, kind: str) -> dict[str, str]:
@@ -87,6 +92,8 @@ class IptablesNet:
                 self._queues[rule.kind].start(node, delayer_arguments(rule))
             case Flap():
                 self._switch.start(node, rule)
+            case net._Silence():
+                self._silent.silence(node, rule.seed)
             case _:
                 raise InternalError(f"iptables has no rule for {rule.kind}")
 

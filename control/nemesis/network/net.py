@@ -98,7 +98,17 @@ class _Fragment(Struct, frozen=True):
     to_clients: bool = True
 
 
-Rule = Drop | Lose | Delay | Limit | Flap | Mute | _Double | _Shuffle | _Fragment
+class _Silence(Struct, frozen=True):
+    """One connection to a peer loses all its packets, in both directions, even after `clear`.
+
+    Counts `connections`, by peer.
+    """
+
+    kind: ClassVar[str] = "silence"
+    seed: str
+
+
+Rule = Drop | Lose | Delay | Limit | Flap | Mute | _Double | _Shuffle | _Fragment | _Silence
 
 
 @runtime_checkable

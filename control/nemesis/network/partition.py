@@ -74,8 +74,6 @@ class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only
     """A regular expression for the place of the event, as for `kill`."""
     after_s: float | None = None
     """With `at: [request]`: the delay after the start of the request, as for `kill`."""
-    optional: bool = False
-    """Whether the run can be valid even if an event in `at` never occurred."""
 
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for a shape that does not exist."""

@@ -3,7 +3,7 @@
 If they succeed, the final writes follow. A client with marked methods first gets `marked_checks`.
 """
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Final
 
@@ -29,6 +29,7 @@ from labrys.workloads._promises.planner import Planning
 from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.generator import Generator, Source
 from labrys.workloads.keyed_workload import FINAL_RETRY_S
+from labrys.workloads.registry import WORKLOADS
 
 _LAST_TRY_S: Final = 0.5
 """Reads that are repeated up to a time limit may end this much before it."""
@@ -116,7 +117,7 @@ class FinalReads:
                 break
             lacks = after.unread(), after.silent().keys()
             if after.unread() and not isinstance(self._workload, PromiseWorkload):
-                calls.play(self._reads())
+                calls.play(self._reads(after.unread()))
             after = self._ask_silent_nodes(calls)
             if lacks == (after.unread(), after.silent().keys()):
                 break
@@ -162,8 +163,13 @@ class FinalReads:
         )
         return None if final.perform(writes) else after
 
-    def _reads(self) -> Source:
-        readers, recorded = self._scenario.final_readers, self._recorded().ops
+    def _reads(self, keys: Collection[str | None] = ()) -> Source:
+        """Return the final reads. Reading all keys again could use up a rate limit every time."""
+        readers = self._scenario.final_readers
+        recorded: Iterable[Op] = self._recorded().ops
+        wanted = {*keys}
+        if wanted and None not in wanted and WORKLOADS.get(self._spec.workload) is self._workload:
+            recorded = [op for op in recorded if op.key in wanted]
         return self._workload.final_generator(self._scenario.options, readers, recorded)
 
     def _is_served_without_client(self, nodes: Sequence[str]) -> bool:

@@ -9,7 +9,7 @@ The final reads come first, so that a write cannot hide a loss. A write that fai
 a new value, until the time limit of its step, and in the simulator for longer; see `patience`.
 """
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial
 from itertools import count
 from typing import Final
@@ -38,6 +38,10 @@ _FIRST_PAUSE_S: Final = 0.05
 _PAUSE_MAX_S: Final = 2.0
 _ROUNDS_MIN: Final = 3
 """A write is tried at least this often, even if each try takes up the whole time limit."""
+_PROBES: Final = 32
+"""After a round in which no write has succeeded, the keys take turns in groups of this size."""
+_ATTEMPT_S: Final = 2.0
+"""How long reads are repeated after each pause of a long wait."""
 _KEYS_PER_READER: Final = 16
 """Step 2 needs no read at every node, so it uses few workers."""
 
@@ -93,7 +97,10 @@ class FinalWrites:
             # The leader may have changed, so each key tries all nodes in turn. The store may be
             # overloaded, so one worker does it.
             node = self._nodes[round_ % len(self._nodes)]
-            again = [_write_at(node, partial(writes.write, key)) for key in after.read_only_keys()]
+            keys = [*after.read_only_keys()]
+            if len(keys) > _PROBES and not any(one.is_ok for one in self._router.ended):
+                keys = (keys * 2)[round_ * _PROBES % len(keys) :][:_PROBES]
+            again = [_write_at(node, partial(writes.write, key)) for key in keys]
             in_turn = generator.on_threads([0], again)
             return generator.time_limit(self._within_s, in_turn) if again else None
 
@@ -159,7 +166,31 @@ class FinalWrites:
             recorded = self._recorded().ops
             reads = scenario.workload.final_generator(scenario.options, concurrency, recorded)
         limited = generator.time_limit(self._within_s, generator.clients(reads))
-        self._play([generator.mark(PHASE, REREADS), limited])
+        ended = self._play([generator.mark(PHASE, REREADS), limited])
+        if writes.is_built_in and not all(one.is_ok for one in ended):
+            self._outlast_reads(writes, keys, ended)
+
+    def _outlast_reads(
+        self, writes: Writes, keys: Sequence[str | None], ended: Sequence[Operation]
+    ) -> None:
+        """Let time pass until the keys can be read that have failed so far, as at a rate limit."""
+        unread, patience = dict.fromkeys(keys), self._aside.patience
+
+        def take(operations: Iterable[Operation]) -> bool:
+            before = len(unread)
+            for one in operations:
+                if one.is_ok:
+                    unread.pop(one.key, None)
+            return len(unread) < before
+
+        def attempt(is_last: bool) -> bool:
+            reads = generator.clients(writes.reads([*unread], len(self._nodes)))
+            return take(self._play(generator.time_limit(_ATTEMPT_S, reads)))
+
+        take(ended)
+        while unread and None not in unread and not self._is_stopped:
+            if not (patience and patience.outlast(Awaited.RECOVERY, attempt)):
+                return
 
     def _play(self, source: Source) -> list[Operation]:
         self._router.ended = []

@@ -14,6 +14,7 @@ from labrys.control.environments.process import State
 from labrys.control.errors import _NotHealthyError
 from labrys.control.judging._rules.remarks import Awaited, Ending, Remark, Wait, duration_text
 from labrys.control.nemesis._routine.age import Age
+from labrys.control.nemesis._timing.pivots import NODES_MIN
 from labrys.control.run._deployment.supervision import Supervision
 from labrys.control.run.stage import Stage
 from labrys.control.spec._scenario.scenario import Scenario
@@ -43,12 +44,16 @@ _LIMITS: Final = {
 LATE_S: Final = 420.0
 """Outlasts a timeout of five minutes and the polling that notices it. This much time passes without
 skipping before anything is blamed, because a program may count its ticks."""
+_BEFORE_TCP_S: Final = 60.0
+"""The time for the last try before a silent connection breaks by itself."""
 _MARGIN_S: Final = 0.001
 _PAUSE_MIN_S: Final = 5.0
 _PAUSE_SHARE: Final = 0.25
 """Each pause is this part of the time so far, which is also the error of a reported time."""
 _UNSKIPPED_EVENTS: Final = 200
 """A pause is simulated exactly until it has cost this many events. The rest of it is skipped."""
+_IDLE_EVENTS: Final = 2000
+"""If time must not be skipped, the wait ends when one pause costs this many events."""
 
 
 class Patience:
@@ -120,10 +125,18 @@ class Patience:
         limit, began_s = _LIMITS[awaited], self.now_s
         if awaited is not Awaited.WORK:  # A backlog of work gets more time with each finished job.
             began_s = self._began_s[awaited]
-        is_over = self._repeat(lambda: attempt(False), began_s, limit.allowed_s - LATE_S)
-        if not (is_over or self._give_up()):
-            self.idle(LATE_S, math.inf)
-            is_over = attempt(True)
+        if awaited is Awaited.RECOVERY:
+            # A service that only comes back when TCP gives up has hung.
+            ends_s = self.now_s - began_s + self._stage._retransmits_for_s() - _BEFORE_TCP_S
+            limit = limit._replace(allowed_s=min(limit.allowed_s, max(ends_s, LATE_S)))
+        if awaited is Awaited.RECOVERY and self._has_quorum_role:
+            is_over = self._repeat_without_skipping(attempt, began_s, limit.allowed_s)
+            limit = limit if is_over else _Limit(self.now_s - began_s, 0)
+        else:
+            is_over = self._repeat(lambda: attempt(False), began_s, limit.allowed_s - LATE_S)
+            if not (is_over or self._give_up()):
+                self.idle(LATE_S, math.inf)
+                is_over = attempt(True)
         ending = Ending.IN_TIME
         if not is_over:
             is_late = glance is not None and self._repeat(glance, began_s, limit.watched_s)
@@ -202,6 +215,25 @@ class Patience:
             self.pass_time(max(_PAUSE_MIN_S, min(waited_s * _PAUSE_SHARE, limit_s - waited_s)))
             if has_ended():
                 return True
+        return False
+
+    @property
+    def _has_quorum_role(self) -> bool:
+        """Whether skipped time could start an election, which cures many a hang."""
+        return any(len(part.nodes) >= NODES_MIN for part in parts_of(self._stage.system))
+
+    def _repeat_without_skipping(
+        self, attempt: Callable[[bool], bool], began_s: float, limit_s: float
+    ) -> bool:
+        """Wait for `LATE_S`, and then up to the limit for as long as that costs little."""
+        while not self._give_up():
+            waited_s = self.now_s - began_s
+            pause_s = max(_PAUSE_MIN_S, min(waited_s * _PAUSE_SHARE, limit_s - waited_s))
+            events_max = math.inf if waited_s < LATE_S else _IDLE_EVENTS
+            passed_s = self._stage._idle(pause_s, events_max)
+            is_last = passed_s < pause_s or waited_s + pause_s >= limit_s
+            if (is_over := attempt(is_last)) or is_last:
+                return is_over
         return False
 
     def _outlast_unhealthy(

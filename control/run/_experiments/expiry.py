@@ -52,8 +52,11 @@ _SLACK: Final = 5
 old objects need not run at the same moments as in a run with restarts."""
 _YOUNG_TWIN_NS: Final = 3 * SECOND_NS
 """The young twin of an old object is created this long before the failure."""
+_SAMPLE: Final = 16
+"""If many objects of a run fail that no excuse can save, this many of the oldest are tried first.
+The others are only tried if one of those has expired."""
 _POLLS_NS: Final = tuple(SECOND_NS * 6**power for power in range(7))
-"""A condition is tried this long after the last write of its object."""
+"""A condition is tried once or twice this long after the last write of its object."""
 
 _Failures = Mapping[str | None, Operation]
 
@@ -110,6 +113,13 @@ class _Experiment:
         suspects = {key: one for key, one in failures.items() if self._may_have_expired(one)}
         if len(suspects) < len(failures):  # The run has failed anyway, so only its report can gain.
             suspects = {key: one for key, one in suspects.items() if self._age_ns(one) > MINUTE_NS}
+            oldest = sorted(suspects, key=self._born_ns)[:_SAMPLE]
+            is_many = len(suspects) > 2 * _SAMPLE
+            if is_many and not self._excused({key: suspects[key] for key in oldest}):
+                return {}
+        return self._excused(suspects)
+
+    def _excused(self, suspects: dict[str | None, Operation]) -> dict[str | None, int]:
         for key, one in suspects.items():
             self._put_in_order(self._by_key[key], one)
         if suspects:
@@ -259,7 +269,8 @@ class _Experiment:
         earlier = (one for one in own if one.is_ok and one.call < failure.call)
         writes = [one for one in earlier if methods[one.f].kind in WRITES]
         written_ns = on_clocks_ns((writes or own[:1])[-1].invoke.time)
-        polls = (written_ns + after_ns for after_ns in _POLLS_NS)
+        # At round times, so that all objects share the pauses, which are what a control run costs.
+        polls = ((written_ns // after_ns + 2) * after_ns for after_ns in _POLLS_NS)
         return [
             Timed(at_ns, failure) for at_ns in polls if at_ns < on_clocks_ns(failure.invoke.time)
         ]

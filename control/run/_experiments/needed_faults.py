@@ -70,6 +70,7 @@ _NOUNS: Final = {
     "disk": "a disk fault",
     "clock": "a clock fault",
     "reset": "a connection reset",
+    "silence": "a silent connection",
     "answers": "a lost or late response",
     "partition": "a partition",
     "age": "the passing of time",
@@ -101,6 +102,12 @@ def needs_of(results: Mapping[str, Any], failure: Failure) -> Needs | None:
     """Return what experiments have found out about a failure of a run, if anything."""
     stored = failures_of(results)[failure].data.get("needs")
     return None if stored is None else msgspec.convert(stored, Needs)
+
+
+def needs_in_words(results: Mapping[str, Any], name: str) -> str:
+    """Return the sentence that `prove_cause` has added to the headline of a failure, if any."""
+    named = (each for failure, each in failures_of(results).items() if failure.name == name)
+    return next((str(finding.data.get("needs_in_words", "")) for finding in named), "")
 
 
 def work_allowed(work: int, kinds: int) -> int:
@@ -377,7 +384,8 @@ def _amend(
             head, newline, rest = finding.message.partition("\n")
             head = head.removesuffix(finding.data.get("faults", "")).rstrip()
             stored["message"] = f"{head} {masked(sentence)}{newline}{rest}"
-            stored["data"] = {**finding.data, "needs": msgspec.to_builtins(needs)}
+            proof = {"needs": msgspec.to_builtins(needs), "needs_in_words": masked(sentence)}
+            stored["data"] = {**finding.data, **proof}
     run.write_results(results)
     with suppress(Exception):  # an error in the report never changes a verdict
         write_report(run.path)

@@ -19,6 +19,7 @@ from itertools import chain
 from typing import Any, Final
 
 from labrys.checkers.run._logs.marks import TIME_SKIP
+from labrys.control.nemesis._routine.age import STEPS_MAX
 from labrys.control.nemesis._routine.supervising import Supervising
 from labrys.control.sim._aging.pace import STEP_SHARE, Pace
 from labrys.control.sim._aging.stops import LEAD_NS, Stop, Stops
@@ -41,9 +42,8 @@ _SETTLE_MAX_NS: Final = 30 * MS_NS
 _RELEASES_MAX: Final = 16
 """If a step passes more deadlines, neighbouring ones are released together."""
 _EVENTS_MAX: Final = 200_000
-_STEPS_MAX: Final = 20_000
-"""Skipping ends at either limit. They bound the CPU time for programs that catch up on every missed
-tick, or whose timeouts keep the steps short."""
+"""Skipping ends here, or at its limit of steps. They bound the CPU time for programs that catch up
+on every missed tick, or whose timeouts keep the steps short."""
 _POLL_S: Final = 0.02
 _DRAIN_MAX_NS: Final = 5 * SECOND_NS
 _UNDER_LOAD_NS: Final = 100 * MS_NS
@@ -54,7 +54,7 @@ _READS_WITHIN_NS: Final = 3 * SECOND_NS
 _FRESH_OPERATIONS: Final = 3
 _OPERATIONS_MAX: Final = 60
 """Some workloads never use a new object, so the wait for one ends after this many operations."""
-_STOPS_WITHIN_NS: Final = 90 * SECOND_NS
+_STOPS_WITHIN_NS: Final = 180 * SECOND_NS
 """After this much time in the history, the rest is skipped without further stops."""
 
 
@@ -67,12 +67,14 @@ class Passage:
         traffic: Traffic,
         hold_clients: Callable[[bool], None],
         supervisor: Supervising | None,
+        steps_max: int = STEPS_MAX,
     ) -> None:
         """`supervisor` starts the nodes that exit meanwhile."""
         self._env, self._world = env, env.world
         self._traffic = traffic
         self._hold_clients = hold_clients
         self._supervisor = supervisor
+        self._steps_max = steps_max
         self._running = self._running_nodes()
         self._began_ns = self._world.now_ns
         self._skipped_ns = self._steps = self._events = self._visits = 0
@@ -88,7 +90,7 @@ class Passage:
 
     @property
     def _can_go_on(self) -> bool:
-        return self._events < _EVENTS_MAX and self._steps < _STEPS_MAX
+        return self._events < _EVENTS_MAX and self._steps < self._steps_max
 
     def run(self, length_ns: int) -> dict[str, Any]:
         """Let this much time pass, and return the evidence."""
@@ -98,11 +100,38 @@ class Passage:
             self._await_fresh_writes(self._now_ns + LEAD_NS)
         finally:
             self._note_stall(is_stalled=False)
+        return self._facts(was_cut_short=self._now_ns < length_ns)
+
+    def run_to_timer(self, least_ns: int, most_ns: int) -> dict[str, Any]:
+        """Skip to just before the first timer of a node that is due within these bounds.
+
+        In the evidence, `timer` has the node and the time that is left, if there is such a timer.
+        """
+        try:
+            with self._hop():
+                waits = [
+                    (wait_ns, name)
+                    for name, wait_ns in self._pace.waits_ns()
+                    if name in self._env.machines and least_ns <= wait_ns <= most_ns
+                ]
+                wait_ns, node = min(waits, default=(0, None))
+                due_ns = self._now_ns + wait_ns
+                while self._now_ns < (until_ns := due_ns - _UNDER_LOAD_NS) and self._can_go_on:
+                    self._step(until_ns, max(_STEP_MIN_NS, self._now_ns // _IDLE_STEPS))
+        finally:
+            self._note_stall(is_stalled=False)
+        left_ns = due_ns - self._now_ns
+        facts = self._facts(was_cut_short=left_ns > _UNDER_LOAD_NS)
+        if node is not None and 0 < left_ns <= _UNDER_LOAD_NS:
+            facts["timer"] = {"node": node, "left_s": left_ns / SECOND_NS}
+        return facts
+
+    def _facts(self, *, was_cut_short: bool) -> dict[str, Any]:
         return {
             "skipped_s": round(self._skipped_ns / SECOND_NS, 3),
             "steps": self._steps,
             "stops": self._visits,
-            "was_cut_short": self._now_ns < length_ns,
+            "was_cut_short": was_cut_short,
             "wall_ns": (self._world._date_ms or EPOCH_MS) * MS_NS,
             "hops": self._hops,
         }
@@ -154,7 +183,7 @@ class Passage:
                 self._step(until_ns, _FINE_STEP_NS)
         traffic.reset_counts()
         self._wait(lambda: False, stop.until_ns + _JOB_NS)
-        traffic.fresh_reads = 0
+        traffic.ask_for_reads()
         self._wait(
             lambda: self._is_enough(traffic.fresh_reads * 2), self._now_ns + _READS_WITHIN_NS
         )

@@ -1,12 +1,14 @@
 """What the clients do between two skips of time."""
 
 from labrys.checkers.op import Op, OpType
+from labrys.workloads._promises.steering import Steering
 
 
 class Traffic:
     """Counts operations. An object is fresh if it was first used after the last long skip."""
 
     def __init__(self) -> None:
+        self.steering = Steering()
         self.in_flight = 0
         self.ended = 0
         """The number of operations that have ended since the counts were reset."""
@@ -36,7 +38,13 @@ class Traffic:
 
     def forget_fresh(self) -> None:
         """Regard all objects so far as old."""
+        self.steering.renew()
         self._fresh, self._written = set(), set()
+
+    def ask_for_reads(self) -> None:
+        """Count the reads of the fresh objects from now on."""
+        self.fresh_reads = 0
+        self.steering.check()
 
     def reset_counts(self) -> None:
         """Begin to count again."""

@@ -20,6 +20,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.nemesis._timing import events, moves, pivots
 from labrys.control.nemesis._timing.drawn_moves import move_with
 from labrys.control.nemesis._timing.moves import KILL, PARTITION, PAUSE, POWER, STEP, Move
+from labrys.control.nemesis._timing.polling import poll_health
 from labrys.control.nemesis._timing.rounds import EXTRA_ROUNDS
 from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.nemesis import Nemesis
@@ -32,6 +33,7 @@ from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import Moves
+from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads.generator import mark
 from labrys.workloads.generator.context import Context
 
@@ -53,6 +55,7 @@ class Player:
         self,
         scenario: Scenario,
         env: Environment,
+        system: ProcessSystem,
         nemesis: Nemesis,
         wiring: Wiring,
         *,
@@ -67,7 +70,7 @@ class Player:
         assert isinstance(scenario.timing, Moves)
         self._scenario, self._nemesis, self._record = scenario, nemesis, wiring.record
         self._is_stopped, self._is_supervised = is_stopped, is_supervised
-        self._env = simulated(env)
+        self._env, self._system = simulated(env), system
         self._world = world = self._env.world
         self._members = scenario.timing.members
         self._machines = {node: self._env.machines[node] for node in self._members}
@@ -219,7 +222,7 @@ class Player:
             self._has_been_stuck |= move.also is None
             if has_to_serve:  # Liveness reports this stall; the next one need not last as long.
                 self._spared.clear()
-            return self._reunite()
+            return self._reunite(had_to_serve=has_to_serve)
         if load.writes:
             self._holders = self._majority
             self._spared.update(self._minority)
@@ -237,7 +240,7 @@ class Player:
             self._asking.read_last(nodes, () if KILL in move.away else away)
         return True
 
-    def _reunite(self) -> bool:
+    def _reunite(self, *, had_to_serve: bool) -> bool:
         """Undo all faults, since the majority takes no write. It may need all nodes for that."""
         self._undo(*self._in_force)
         self._majority = [*self._members]
@@ -245,7 +248,14 @@ class Player:
         self._load.begin_move()
         self._watcher.begin(Move(), self._majority, self._load.latency_ns)
         nodes, patience_ns = self._askable, self._asking.long_wait_ns
-        return self._asking.until_written(Move(), nodes, first=nodes, patience_ns=patience_ns)
+        is_serving = self._asking.until_written(Move(), nodes, first=nodes, patience_ns=patience_ns)
+        return is_serving and not (had_to_serve and self._has_unhealthy_node())
+
+    def _has_unhealthy_node(self) -> bool:
+        """Whether a node stays unhealthy without any fault. Further moves could hide that."""
+        system, within_s = self._system, self._asking.long_wait_ns / SECOND_NS
+        intact = (node for node in self._members if node not in system.damaged)
+        return any(poll_health(system, node, within_s) for node in intact)
 
     # ---- faults ----
 

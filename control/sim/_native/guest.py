@@ -83,6 +83,9 @@ class NativeGuest:
         kind: Callable[..., NativeProcess],
     ) -> None:
         """Start a program as this kind of process, unless one runs."""
+        if self._has_delays and machine.name != CLIENTS and machine.process is None:
+            self._failing_since_ns = machine.world.now_ns - _STARVED_NS  # A start needs no delays.
+            self.note_write(machine.world.now_ns, has_succeeded=False)
         schedule = _OF_CLIENTS if machine.name == CLIENTS else self._schedule_of_starts
 
         def make(*args: Any) -> NativeProcess:

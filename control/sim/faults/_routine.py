@@ -4,7 +4,7 @@ from typing import Final
 
 from labrys.checkers.op import Op
 from labrys.control.environments.base import Environment
-from labrys.control.nemesis._routine.age import Age, AgeOptions
+from labrys.control.nemesis._routine.age import STEPS_MAX, UNTIL_TIMER, Age, AgeOptions
 from labrys.control.nemesis._routine.restart import Restart
 from labrys.control.nemesis._timing.watches import Watch
 from labrys.control.nemesis.package import Outcome, Planned
@@ -14,6 +14,7 @@ from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.faults._shared import watches
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.systems.base import System
+from labrys.workloads._promises.steering import Steering
 
 _HOUR_NS: Final = 3600 * SECOND_NS
 
@@ -35,6 +36,10 @@ class SimAge(Age):
         super().__init__(env, system, options)
         self._traffic = Traffic()
 
+    def steer(self, steering: Steering) -> None:
+        """See `Age`."""
+        self._traffic.steering = steering
+
     def see(self, op: Op, *, is_write: bool) -> None:
         """See `Age`."""
         self._traffic.see(op, is_write=is_write)
@@ -46,10 +51,15 @@ class SimAge(Age):
         def hold_clients(is_held: bool) -> None:
             self.holds_clients = is_held
 
-        passage = Passage(env, self._traffic, hold_clients, self.down.supervisor)
-        facts = passage.run(round(planned.plan["hours"] * _HOUR_NS))
+        steps_max = planned.plan.get("steps_max", STEPS_MAX)
+        passage = Passage(env, self._traffic, hold_clients, self.down.supervisor, steps_max)
+        length_ns = round(planned.plan["hours"] * _HOUR_NS)
+        if UNTIL_TIMER in planned.plan:
+            facts = passage.run_to_timer(round(planned.plan[UNTIL_TIMER] * SECOND_NS), length_ns)
+        else:
+            facts = passage.run(length_ns)
         facts["is_volatile"] = not Restart._is_survived_by(type(self.system))
         words = f"{facts['skipped_s'] / 3600:.3g} hours passed"
         if facts["was_cut_short"]:
-            words += "; more would have cost too much, because the program catches up on its ticks"
+            words += "; more would have cost too much, because the program's timers need many steps"
         return Outcome(dict.fromkeys(env.nodes, words), {"clocks": facts}, bit=bool(facts["hops"]))

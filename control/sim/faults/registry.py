@@ -7,6 +7,7 @@ membership) or real files (corrupt) are the same classes. The others are subclas
 from collections.abc import Mapping
 from typing import Final
 
+from labrys.control.nemesis._connections.silence import Silence
 from labrys.control.nemesis._sizes.fragment import Fragment
 from labrys.control.nemesis.cluster.leadership import Leadership
 from labrys.control.nemesis.cluster.membership import Membership
@@ -60,6 +61,7 @@ SIM_FAULTS: Final[Mapping[str, type[FaultPackage]]] = {
         SimRestart,
         SimAge,
         Fragment,
+        Silence,
     )
 }
 """By kind: the faults that can be simulated."""

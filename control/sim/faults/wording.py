@@ -11,6 +11,7 @@ _OF_NETWORK: Final = {
     "loss": ("losing and retransmitting packets", "ending the packet loss"),
     "delay": ("delaying packets", "removing the delay"),
     "bandwidth": ("queueing packets on a link with limited bandwidth", "removing the limit"),
+    "silence": ("dropping the packets of one connection", "nothing: it stays silent"),
     "answers": ("holding back responses to clients", "delivering the responses"),
 }
 

@@ -4,17 +4,18 @@ Latencies and faults are those of `labrys.control.sim.network`. Clients are outs
 but lost answers and fragments.
 """
 
+import math
 import os
 from collections import Counter, defaultdict, deque
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from errno import ECONNABORTED, ECONNRESET, ETIMEDOUT
 from functools import cached_property, partial
-from itertools import pairwise
+from itertools import pairwise, starmap
 from random import Random
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from labrys.control.nemesis.network.net import Counters, Rule, _Fragment
+from labrys.control.nemesis.network.net import Counters, Rule, _Fragment, _Silence
 from labrys.control.sim.kernel._held_ports import HeldPort, TimeWait
 from labrys.control.sim.kernel._programs.exchanges import Exchanges
 from labrys.control.sim.kernel._timeouts import Timeouts
@@ -37,6 +38,8 @@ SYN_TRIES_MAX: Final = 7
 """After so many tries, a second apart, a connection cannot be made."""
 TRIES_MAX: Final = 60
 """After so many transmissions a connection breaks."""
+_SILENT_NS: Final = 924 * SECOND_NS
+"""How long Linux retransmits on a silent connection, with the default of `tcp_retries2`."""
 _SEGMENT_BYTES: Final = 1448
 """How much data fits into a packet."""
 _BURST_BYTES: Final = 45 * _SEGMENT_BYTES
@@ -118,19 +121,58 @@ class OwnNetwork(BaseNetwork):
         """By node."""
         return Counter()
 
+    @cached_property
+    def _silenced(self) -> "list[Connection]":
+        return []
+
+    @cached_property
+    def _silenced_peers(self) -> dict[str, str]:
+        """By node: the peer of the silent connection that `clear` has not reported yet."""
+        return {}
+
     def impair(self, node: str, rule: Rule) -> None:
         """See `BaseNetwork`."""
         super().impair(node, rule)
         if isinstance(rule, _Fragment):
             self._fragmenting[node] = rule
             self._resize_send_buffers()
+        elif isinstance(rule, _Silence):
+            self._silence(node, Random(rule.seed))
 
     def clear(self, node: str, kind: str) -> Counters:
         """See `BaseNetwork`."""
+        if kind == _Silence.kind and node in self._silenced_peers:
+            return {"connections": {self._silenced_peers.pop(node): 1}}
         if kind != _Fragment.kind or not self._fragmenting.pop(node, None):
             return super().clear(node, kind)
         self._resize_send_buffers()
         return {"packets": self._split_counts.pop(node, 0)}
+
+    def _silence(self, node: str, rng: Random) -> None:
+        """Silence one connection that is kept open between requests, and is idle now."""
+        kept = [
+            (connection, peer)
+            for connection, peer in self._connections_of(node)
+            if connection._responses and connection._is_answered and not connection._is_silent
+            if all(map(connection._is_open, connection.ends))
+        ]
+        if kept:
+            connection, self._silenced_peers[node] = rng.choice(kept)
+            connection._silence()
+            self._silenced.append(connection)
+
+    def _retransmits_for_ns(self) -> float:
+        """Return how soon Linux will give up on a silent connection that a program still uses."""
+        due = (at_ns for each in self._silenced for at_ns in each._default_timeouts_ns())
+        return min(due, default=math.inf) - self.world.now_ns
+
+    def _connections_of(self, node: str) -> "Iterator[tuple[Connection, str]]":
+        """Yield each working connection between a node and a peer, with that peer."""
+        machine = next(each for each in self.by_host.values() if each.name == node)
+        for connection in machine.sockets.connections.values() if machine.sockets else ():
+            peers = {sockets.name for sockets, _ in connection.ends} - {node, *self._outsiders}
+            if peers and not connection.is_broken:
+                yield connection, peers.pop()
 
     def _resize_send_buffers(self) -> None:
         for machine in self.by_host.values():
@@ -198,14 +240,10 @@ class OwnNetwork(BaseNetwork):
 
     def reset(self, node: str) -> dict[str, int]:
         """See `BaseNetwork`."""
-        machine = next(each for each in self.by_host.values() if each.name == node)
         died: dict[str, int] = {}
-        for connection in machine.sockets.connections.values() if machine.sockets else ():
-            peers = {sockets.name for sockets, _ in connection.ends} - {node, *self._outsiders}
-            if peers and not connection.is_broken:
-                peer = peers.pop()
-                died[peer] = died.get(peer, 0) + 1
-                connection.break_off(ECONNRESET, aborted_at=node)
+        for connection, peer in self._connections_of(node):
+            died[peer] = died.get(peer, 0) + 1
+            connection.break_off(ECONNRESET, aborted_at=node)
         return died
 
 
@@ -217,6 +255,7 @@ class Direction:
     """
 
     _is_detained = False
+    _is_silent = False
 
     def __init__(
         self,
@@ -322,7 +361,27 @@ class Direction:
             self._unsent.clear()
             self._muted_tries = 0
 
+    def _silence(self) -> None:
+        """Lose everything from now on."""
+        was_waiting = self._timer is not None
+        self._acknowledge()
+        self._is_silent = True
+        if was_waiting:
+            self._give_up_in(self._patience_ns or _SILENT_NS)
+
+    def _give_up_in(self, left_ns: int) -> None:
+        world = self._network.world
+        self._acknowledge()
+        self._timer = world.timer(world.now_ns + max(left_ns, 0), self._give_up)
+
     def _come(self, what: tuple[Any, ...]) -> None:
+        if self._is_silent:
+            self._dropped.append(what)
+            if (tracer := self._network.world._tracer) is not None:
+                tracer.dropped(self)
+            if self._timer is None and what[0] != "room":  # Linux does not retransmit that.
+                self._give_up_in(self._patience_ns or _SILENT_NS)
+            return
         if self._dropped or self._tries or self._network.is_lost(*self._ends):
             self._dropped.append(what)
             if (tracer := self._network.world._tracer) is not None:
@@ -413,6 +472,7 @@ class Connection:
     """Whether the caller has sent nothing since the last response, even within one machine."""
     _responses = 0
     """How many requests were answered."""
+    _is_silent = False
 
     def __init__(
         self, network: OwnNetwork, near: End, far: End, _port: HeldPort | None = None
@@ -439,6 +499,18 @@ class Connection:
         self.is_broken = True
         for sockets, link in self.ends:
             sockets.add_event("broken", link, ECONNABORTED if sockets.name == aborted_at else error)
+
+    def _silence(self) -> None:
+        self._is_silent = True
+        for side in self._sides.values():
+            side.outward._silence()
+
+    def _default_timeouts_ns(self) -> Iterator[int]:
+        """Yield when Linux gives up at each open end that has no timeout of its own."""
+        for end, side in self._sides.items():
+            timer = side.outward._timer
+            if self._is_open(end) and timer and timer.call and not side.outward._patience_ns:
+                yield timer.at_ns
 
     # ---- for `Sockets` ------------------------------------------------------------------------
 
@@ -595,13 +667,15 @@ class Connection:
     def _give_up(self, end: End) -> None:
         side = self._sides[end]
         has_room = any(word == "room" for word, *_ in side.outward._dropped)
-        if has_room or side.has_unread:
+        if (has_room or side.has_unread) and not self._is_silent:
             self._fail(side.peer, ETIMEDOUT)  # it may wait for room, and has asked in vain
         self._fail(end, ETIMEDOUT)
 
     def _skip(self, end: End, length_ns: int) -> None:
-        """Let the keepalive timer of one end see time that was skipped."""
+        """Let the timers of one end see time that was skipped."""
         side = self._sides[end]
+        if self._is_silent and (timer := side.outward._timer) and timer.call:
+            side.outward._give_up_in(timer.at_ns - self._world.now_ns - length_ns)
         side.heard_ns -= length_ns
         if side.next_probe is not None and side.next_probe.call is not None:
             self._plan_probe(end, max(0, side.next_probe.at_ns - self._world.now_ns - length_ns))
@@ -627,7 +701,7 @@ class Connection:
             self._plan_probe(end, timeouts.idle_ns)
         elif timeouts.are_over(side.probes, silent_ns):
             self._give_up(end)
-        elif self._network.is_lost(here, there) or self._network.is_lost(there, here):
+        elif self._is_silent or any(starmap(self._network.is_lost, ((here, there), (there, here)))):
             side.probes += 1
             self._plan_probe(end, timeouts.interval_ns)
         elif self._is_open(side.peer):

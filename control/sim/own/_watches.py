@@ -12,6 +12,7 @@ from typing import Any, Final
 from labrys.checkers.op import Op
 from labrys.control._secrets.masking import masked
 from labrys.control.disks.places import Places, Steps, without_numbers
+from labrys.control.nemesis._timing.activity_places import PlacesOfActivity
 from labrys.control.nemesis._timing.events import (
     ACK,
     CALL,
@@ -20,6 +21,7 @@ from labrys.control.nemesis._timing.events import (
     MAINTENANCE,
     OF_FILES,
     REPLY,
+    REQUEST,
     SEND,
     STALL,
     UNFLUSHED,
@@ -70,8 +72,9 @@ class _Watch(Watch, Observer):
     def __init__(self, world: World, machines: Mapping[str, OwnMachine]) -> None:
         self._world = world
         self._machines = machines
-        self._places_by_roles: defaultdict[frozenset[str], Places] = defaultdict(self._new_places)
-        self._passed_places = Passed()
+        self._known_places: dict[tuple[str | None, frozenset[str]], Places] = {}
+        """By activity and by the roles of the targets."""
+        self._passed_by_activity: defaultdict[str | None, Passed] = defaultdict(Passed)
 
     def _new_places(self) -> Places:
         return Places()
@@ -80,7 +83,13 @@ class _Watch(Watch, Observer):
         self._wish, self._rng, self._began_ns = wish, random.Random(wish.seed), self._world.now_ns
         self._news = Signal()
         self._seen: Sighting | None = None
-        self._places = self._places_by_roles[frozenset(map(role_of, wish.nodes))]
+        self._places = self._known_places.setdefault(
+            (wish.during, frozenset(map(role_of, wish.nodes))),
+            self._new_places()
+            if wish.during is None
+            else PlacesOfActivity(repeats=wish.during == REQUEST),
+        )
+        self._passed_places = self._passed_by_activity[wish.during]
         self._places.begin(wish.within_s, wish.matching, wish.seed)
         self._processes = [each for node in wish.nodes if (each := self._machines[node].process)]
         for process in self._processes:
@@ -269,7 +278,8 @@ class _Reply(_AtExchange):
         return node in self._exchanges.servers or node in self._exchanges.called_ns
 
     def _place(self, exchange: Exchange) -> str | None:
-        if not exchange.is_reply:
+        is_of_other_activity = self._wish.during not in (None, REQUEST)
+        if not exchange.is_reply or (is_of_other_activity and exchange.caller == CLIENTS):
             return None
         return f"reply from {_who(exchange.server)} to {_who(exchange.caller)}: {exchange.summary}"
 

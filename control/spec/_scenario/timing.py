@@ -28,6 +28,8 @@ from labrys.control.systems.file_names import short_name
 from labrys.control.systems.registry import find_system
 from labrys.workloads import generator
 from labrys.workloads._exposure.load import load_of
+from labrys.workloads._promises.planner import Planning
+from labrys.workloads._promises.steering import Steering
 from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.generator import Generator, operation_plan
 
@@ -167,7 +169,11 @@ class OneAtATime(FixedTimes):
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
         """See `FixedTimes`."""
-        return _in_rounds(ApplicationRounds, scenario, nemesis, progress)
+        if not isinstance(workload := scenario.workload, PromiseWorkload):
+            return _in_rounds(ApplicationRounds, scenario, nemesis, progress)
+        planner = workload.main_phase(scenario.options)
+        load = generator.clients(Planning(planner))
+        return _in_rounds(ApplicationRounds, scenario, nemesis, progress, load, planner)
 
 
 class Moves(FixedTimes):
@@ -357,12 +363,19 @@ def _in_rounds(
     nemesis: Nemesis,
     progress: Progress,
     load: Generator | None = None,
+    steering: Steering | None = None,
 ) -> Generator:
     spec, clients = scenario.spec, load or workload_operations(scenario)
     has_promise = bool(spec.progress_within or scenario.system.progress_within_s)
-    keeps_rate = has_promise or (spec.fault_rounds is None and load is None)
+    keeps_rate = has_promise or (spec.fault_rounds is None and script is not MaintenanceRounds)
     return nemesis._in_rounds(
-        script, spec.timetable, clients, progress, spec.rate, keeps_rate=keeps_rate
+        script,
+        spec.timetable,
+        clients,
+        progress,
+        spec.rate,
+        keeps_rate=keeps_rate,
+        steering=steering or Steering(),
     )
 
 

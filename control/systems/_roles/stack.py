@@ -256,6 +256,15 @@ def classes_of(system: type[ProcessSystem]) -> Mapping[str, type[ProcessSystem]]
     return {system.serving: system.classes[system.serving], **system.classes}
 
 
+def dependencies_of(system: object) -> list[str]:
+    """Return the roles of a system, or of its class, that have a port but serve no clients."""
+    stack = system if isinstance(system, type) else type(system)
+    if not issubclass(stack, Stack):
+        return []
+    others = {stack.serving, *stack.without_port}
+    return [name for name, role in stack.roles.items() if not (role.once or name in others)]
+
+
 def nodes_needed(system: type[ProcessSystem], nodes: Sequence[str]) -> dict[str, list[str]]:
     """Return, for each node, the nodes of other roles that it may depend on.
 

@@ -89,6 +89,7 @@ class Maelstrom(ProcessSystem):
     _refused_faults: ClassVar = {
         "reset": "Maelstrom messages do not use connections; use --faults loss",
         "fragment": "Maelstrom messages do not use connections",
+        "silence": "Maelstrom messages do not use connections",
         "oom": "Maelstrom nodes have no memory limit; use --faults kill",
     }
     _faults_only_by_name: ClassVar = {

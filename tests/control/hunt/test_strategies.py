@@ -20,8 +20,8 @@ pytestmark = pytest.mark.usefixtures("assumed_kernel")
 SERVICES = Path(__file__).parents[2] / "promises" / "services"
 CARDS = str(SERVICES / "cards.py")
 JOURNAL = str(Path(__file__).parents[1] / "sim/maintenance/journal_system.py")
-EVERYWHERE = {"requests", "races", "routine", "time", "overload", "rounds", "steady"}
-WITH_DISK = {"maintenance", "disk errors"}
+EVERYWHERE = {"episodes", "rounds", "steady"}
+WITH_DISK = {"maintenance"}
 
 
 def strategies(count, first=1, **fields):
@@ -31,18 +31,14 @@ def strategies(count, first=1, **fields):
     return [_strategy_and_test(spec, seed, fields) for seed in range(first, first + count)]
 
 
-def first_of(name, **fields):
-    return next(spec for each, spec in strategies(12, **fields) if each == name)
-
-
 @pytest.mark.parametrize(
     ("fields", "expected", "within"),
     [
         ({"system": CARDS}, EVERYWHERE, 12),
         ({"system": JOURNAL}, EVERYWHERE | WITH_DISK | {"crashes"}, 20),
-        ({"system": MAIL}, EVERYWHERE | WITH_DISK | {"crashes", "outage"}, 22),
+        ({"system": MAIL}, EVERYWHERE | WITH_DISK, 22),
         ({"system": MYDB}, EVERYWHERE | WITH_DISK | {"moves"}, 45),
-        ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves", "outage"}, 50),
+        ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves"}, 50),
         ({"system": "raftkv"}, {"steady"}, 1),
     ],
 )
@@ -54,13 +50,28 @@ def test_a_system_soon_gets_every_strategy_whose_needs_it_meets(fields, expected
         assert max(reached.values()) <= limit
 
 
-@pytest.mark.parametrize("system", [CARDS, JOURNAL])
-def test_the_first_three_seeds_interrupt_requests_provoke_races_and_deploy(system):
-    (_, requests), (_, races), (_, routine) = drawn = strategies(3, system=system)
-    assert [name for name, _ in drawn] == ["requests", "races", "routine"]
-    assert requests.fault_kinds == ("kill", "pause", "answers")
-    assert races.stall_every
-    assert routine.fault_kinds == ("restart", "fragment")
+@pytest.mark.parametrize("system", [CARDS, JOURNAL, MAIL])
+def test_the_first_seed_has_every_kind_of_fault_races_and_an_overload(system):
+    ((name, spec),) = strategies(1, system=system)
+    allowed = subject.Subject(resolve({"env": "sim", "system": system}), ()).kinds()
+    assert name == "episodes"
+    assert {*spec.fault_kinds} == {*allowed} >= {"kill", "restart", "answers", "age"}
+    assert spec.fault_rounds == sum(its.get("weight", 1) for its in spec.faults.values())
+    assert spec.faults["kill"]["weight"] >= len(spec.roles)
+    assert spec.stall_every
+    assert spec.concurrency >= 32
+
+
+def test_only_the_kinds_that_a_hunt_chooses_itself_may_go_without_an_effect():
+    ((_, chosen),) = strategies(1, system=MAIL)
+    ((_, named),) = strategies(1, system=MAIL, faults=["reset", "kill"])
+    assert chosen.faults["reset"]["optional"]
+    assert "optional" not in chosen.faults["kill"] | named.faults["reset"]
+
+
+def test_an_object_grows_further_in_a_later_seed():
+    sizes = [spec.workload_options.get("grow_to", 0) for _, spec in strategies(6, system=CARDS)]
+    assert 100 < sizes[0] < 2000 < max(sizes)
 
 
 @pytest.mark.parametrize("system", [CARDS, MYDB])
@@ -68,13 +79,12 @@ def test_the_test_of_a_seed_does_not_depend_on_the_first_seed_of_the_hunt(system
     assert seeds(range(1, 6), system=system, seed=1) == seeds(range(5), system=system, seed=2)
 
 
-def test_a_dependency_is_overloaded_and_taken_down_before_its_own_files_are_tested():
-    names = [name for name, _ in strategies(5, system=MAIL)]
-    assert names == ["requests", "races", "overload", "routine", "outage"]
+def test_an_application_gets_episodes_before_the_files_of_its_dependency_are_tested():
+    assert {name for name, _ in strategies(8, system=MAIL)} == {"episodes"}
 
 
-def test_a_store_gets_large_values_in_its_third_seed():
-    (spec,) = seeds([2], system=JOURNAL, seed=1)
+def test_a_store_gets_large_values_in_its_fourth_seed():
+    (spec,) = seeds([3], system=JOURNAL, seed=1)
     assert spec.workload_options["values"] == "large"
 
 
@@ -82,26 +92,10 @@ def test_a_hunt_without_a_seed_begins_with_a_lap():
     assert {table.lap_and_place(table.random_lap_start())[1] for _ in range(5)} == {0}
 
 
-def test_overload_stalls_and_restarts_the_role_that_the_others_call():
-    spec = first_of("overload", system=MAIL)
-    assert {kind: its["targets"] for kind, its in spec.faults.items()} == {
-        "pause": ["store"],
-        "kill": ["store"],
-    }
-    assert spec.faults["pause"]["hold_s"] > 30
-    assert spec.concurrency >= 32
-
-
-def test_overload_does_not_also_delay_threads():
-    overloads = [spec for name, spec in strategies(30, system=MAIL) if name == "overload"]
-    assert len(overloads) > 2
-    assert not any(spec.stall_every for spec in overloads)
-
-
 def test_no_seed_needs_a_disk_or_a_peer_that_the_system_lacks():
     for _, spec in strategies(30, system=CARDS):
         assert not {"power", "disk", "partition"} & {*spec.fault_kinds}
-        assert spec.workload_options.keys() <= {"ops_per_key"}
+        assert spec.workload_options.keys() <= {"grow_to"}
 
 
 GIVEN = [

@@ -5,6 +5,7 @@ import re
 import shlex
 import threading
 import time
+from collections import Counter
 from itertools import pairwise
 from pathlib import Path
 from types import SimpleNamespace
@@ -173,3 +174,32 @@ def test_faults_meet_requests_and_meet_them_again_from_a_list(tmp_path: Path) ->
     pinned = _at_their_places(spec.fault_plan, read_ledger(outcome.run.ledger))
     again = played(resolve(msgspec.to_builtins(with_faults(spec, pinned))), tmp_path)
     assert [(at["place"], at["after_s"]) for at in events_of(again)] == met
+
+
+def in_episodes(kinds: list[Any], rounds: int, clients: int = 8) -> list[Op]:
+    load = gen.clients(gen.repeat(gen.template("write")))
+    pace = Pace(Progress(lambda op: True, 0, clients=clients), random.Random(1), rate=10)
+    timetable = Timetable(5.0, time_limit_s=900, rounds=rounds)
+    both = InRounds(load, pace, ApplicationRounds(kinds, timetable, "1", pace).steps())
+    return simulate(both, clients=clients, system=Application(0.1), seed=1, ops_max=20_000)
+
+
+def test_an_episode_sends_only_a_few_operations() -> None:
+    history = in_episodes(KINDS, 30)
+    assert len(starts(history)) == 30
+    assert sum(op.type is OpType.INVOKE and op.is_client for op in history) < 30 * 15
+
+
+def test_faults_whose_effects_may_last_come_last() -> None:
+    kinds = [kind(name, EVERYTHING) for name in ("clock", "silence", "kill")]
+    order = [op.f for op in starts(in_episodes(kinds, 6))]
+    assert order == ["kill", "kill", "silence", "silence", "clock", "clock"]
+
+
+@pytest.mark.parametrize(("clients", "most_at_once"), [(8, 4), (40, 40)])
+def test_clients_in_reserve_ask_all_at_once_during_a_long_stall(clients, most_at_once) -> None:
+    history = in_episodes([kind("pause", {"targets": "one", "nodes": ["n1"]})], 2, clients)
+    begun = [op.time for op in history if op.type is OpType.INVOKE and op.is_client]
+    during = Counter(time for time in begun if time > starts(history)[0].time)
+    assert most_at_once // 2 <= max(during.values()) <= most_at_once
+    assert (max(holds_s(history)) > 30) == (clients == 40)

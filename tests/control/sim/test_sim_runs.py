@@ -165,7 +165,8 @@ def test_what_cannot_be_simulated_is_refused_by_name(folder: Path) -> None:
 
 def test_every_kind_of_fault_can_be_simulated() -> None:
     assert PACKAGES.keys() == SIM_FAULTS.keys()
-    assert SIM_FAULTS.keys() - SIM_PACKAGES.keys() == {"answers", "fragment", "upgrade", "age"}, (
+    left_out = {"answers", "fragment", "silence", "upgrade", "age"}
+    assert SIM_FAULTS.keys() - SIM_PACKAGES.keys() == left_out, (
         "raftkv has no TCP connections, it has one version, and its timers ignore clocks"
     )
     assert all(package.is_offered("sim") for package in PACKAGES.values())

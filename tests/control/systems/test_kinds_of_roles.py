@@ -120,16 +120,24 @@ def test_a_fault_is_left_out_only_if_all_roles_are_spared(file_with):
 
 
 @pytest.mark.usefixtures("assumed_kernel")
-def test_no_seed_of_a_hunt_names_a_spared_role(file_with):
-    spec = resolve({"system": file_with(*SPARED), "env": "sim"})
-    named = {
-        (kind, target)
+def test_no_seed_of_a_hunt_hits_a_spared_role(file_with):
+    system = file_with(*SPARED)
+    spec = resolve({"system": system, "env": "sim"})
+    drawn = {
+        (kind, tuple(options.get("targets", ())))
         for seed in range(1, 30)
         for kind, options in vary(spec, seed, ()).faults.items()
-        for target in options.get("targets", ())
     }
-    roles = {(kind, target) for kind, target in named if target in ("fake", "fragile", "job")}
-    assert roles == {("answers", "fake"), ("pause", "fragile")}
+    hit = {
+        (kind, node)
+        for kind, targets in drawn
+        if kind in ("kill", "pause", "restart")
+        for node in hit_by(system, {kind: {"targets": [*targets]} if targets else {}})
+    }
+    assert hit == {("kill", "api"), ("restart", "api"), ("pause", "api"), ("pause", "fragile")}
+    named = {(kind, target) for kind, targets in drawn for target in targets}
+    spared = {(kind, target) for kind, target in named if target in ("fake", "fragile", "job")}
+    assert spared <= {("answers", "fake"), ("pause", "fragile")}
 
 
 @pytest.mark.parametrize(

@@ -266,7 +266,9 @@ long await(Condition *condition, void *argument, long until_ns) {
         }
         current->yields = 0;
         note_work();
-        suspend(condition, argument, with_slack(until_ns), true);
+        /* With its slack, a deadline that is held back may be due, and end each wait at once. */
+        bool is_held = unless_held(until_ns) != until_ns;
+        suspend(condition, argument, is_held ? until_ns : with_slack(until_ns), true);
     }
 }
 

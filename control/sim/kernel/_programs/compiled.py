@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable
 from pathlib import Path
 
+from labrys.control._terminal.status import status
 from labrys.control.systems import packages
 
 
@@ -22,7 +23,8 @@ def cached(name: str, inputs: bytes, build: Callable[[], bytes]) -> Path:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not path.exists():
             fresh = path.with_suffix(f".{os.getpid()}")
-            fresh.write_bytes(build())
+            with status(f"compiling the simulator ({name}), which is needed only once"):
+                fresh.write_bytes(build())
             fresh.chmod(0o755)
             fresh.rename(path)
     return path

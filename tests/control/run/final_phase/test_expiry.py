@@ -1,6 +1,7 @@
 """Only a control run excuses a change: objects of the same age, with the same calls, no fault."""
 
 import json
+import re
 
 import pytest
 from tests.control.run.final_phase.ticket_runs import (
@@ -94,6 +95,19 @@ def test_young_objects_may_not_break_an_invariant_of_the_whole_service(tmp_path)
 def test_nothing_excuses_a_job_that_never_runs(tmp_path):
     results = run_tickets(tmp_path, "mails", {"mails_until": 500, "lifetime": 2000}, **AGE)
     assert results["checkers"]["promises"]["findings"][0]["kind"] == "never-held"
+
+
+def test_only_a_few_of_many_stuck_jobs_get_a_control_run(tmp_path):
+    calls = [(n / 10, f"k{n}") for n in range(40)] + [(99, "young")]
+    operations = [
+        {"at_s": s, "worker": 0, "f": "open_ticket", "key": key, "value": {}} for s, key in calls
+    ]
+    results = run_tickets(
+        tmp_path, "mails", {"mails_until": 0}, operations=operations, time_limit=100
+    )
+    assert outcome(results) == ("invalid", False)
+    log = (tmp_path / "runs/latest/run.log").read_text()
+    assert re.findall(r"control run: (\d+) failed", log) == ["16"]
 
 
 @pytest.mark.parametrize(("until_s", "verdict"), [(0, "invalid"), (1000, "valid")])

@@ -1,0 +1,1 @@
+"""What a command shows only on a terminal."""

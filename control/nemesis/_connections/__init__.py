@@ -1,0 +1,1 @@
+"""Faults that hit a single connection."""

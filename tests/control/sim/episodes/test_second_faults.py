@@ -1,0 +1,71 @@
+"""A second fault interrupts a recovery, a graceful stop, a user's command and a timer's job."""
+
+from pathlib import Path
+
+import msgspec
+import pytest
+from tests.control.nemesis.test_application import played
+
+from labrys.control.hunt._search.covered import Covered
+from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.run._experiments.listed import with_listed_steps
+from labrys.control.spec.spec import resolve
+
+pytestmark = [pytest.mark.integration(needs="native"), pytest.mark.always]
+
+TEST = {
+    "env": "sim",
+    "system": str(Path(__file__).with_name("compacting.py")),
+    "workload": "append",
+    "fault_timing": "application",
+    "rate": 10,
+    "concurrency": 2,
+    "seed": 1,
+}
+FIRST_FAULTS = {
+    "recovery": ("kill", {}),
+    "stop": ("restart", {"mode": "together", "background": True}),
+    "command": ("compact", {"background": True}),
+    "timer": ("age", {"hours": 2.0, "until_timer_s": 10.0}),
+}
+ONE = {"targets": "one", "nodes": ["n1"]}
+
+
+def run(folder, occasion, style, **fields):
+    options = {"occasion": occasion, "style": style}
+    return played(resolve({**TEST, "system_options": options, **fields}), folder)
+
+
+@pytest.mark.parametrize(("style", "verdict"), [("in-place", "invalid"), ("atomic", "valid")])
+@pytest.mark.parametrize("occasion", FIRST_FAULTS)
+def test_a_listed_crash_meets_the_activity(tmp_path, occasion, style, verdict):
+    kind, plan = FIRST_FAULTS[occasion]
+    first = {
+        "at_s": 1.0,
+        "hold_s": 0.5,
+        "kind": kind,
+        "plan": plan if kind == "age" else plan | ONE,
+    }
+    place = r"^before write (log|new),.* (create|truncate) \w+$"
+    crash = {**ONE, "at": "file", "matching": place, "within_s": 3.0, "during": occasion}
+    second = {"at_s": 1.5 if kind == "kill" else 1.001, "hold_s": 0.1, "kind": "kill"}
+    faults = [first, second | {"plan": crash}]
+    outcome = run(tmp_path, occasion, style, fault_plan=faults, time_limit=4)
+    assert outcome.results["verdict"] == verdict
+    assert any("place" in event.at for event in read_ledger(outcome.run.ledger))
+
+
+@pytest.mark.parametrize("occasion", FIRST_FAULTS)
+def test_episodes_interrupt_the_activity_and_repeat_from_a_list(tmp_path, occasion):
+    faults = [*dict.fromkeys([FIRST_FAULTS[occasion][0], "kill"])]
+    outcome = run(tmp_path, occasion, "atomic", faults=faults, fault_rounds=8)
+    assert outcome.results["verdict"] == "valid"
+    ledger = read_ledger(outcome.run.ledger)
+    assert any(Covered.of_run(None, outcome.results, ledger).activities[occasion].values())
+    again = played(resolve(msgspec.to_builtins(with_listed_steps(outcome.run))), tmp_path)
+    assert again.results["verdict"] == "valid"
+    places = [
+        [event.at["place"] for event in each if "place" in event.at]
+        for each in (ledger, read_ledger(again.run.ledger))
+    ]
+    assert places[0] == places[1]

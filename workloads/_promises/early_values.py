@@ -1,0 +1,52 @@
+"""The arguments that the main phase sends on purpose, instead of leaving them to chance.
+
+The ends of a long range are where a service takes 0 for "missing", or overflows. Each is sent only
+once, because a user may count on a long range never giving the same value twice. A Hypothesis
+strategy gives its examples in its own order, which begins with the simplest.
+"""
+
+import random
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from labrys.checkers._promises.results import as_json
+from labrys.workloads._promises.examples import Examples
+from labrys.workloads._promises.marks import Mark
+
+_LONG: Final = 8
+"""The ends of a list with more values than this are not left to chance."""
+
+
+class EarlyValues:
+    """What is left of these values in one run."""
+
+    def __init__(self, marks: Mapping[str, Mark]) -> None:
+        self._left = {
+            (method, name): _ends(values)
+            for method, mark in marks.items()
+            for name, values in mark.values.items()
+        }
+
+    def take(self, mark: Mark, rng: random.Random) -> dict[str, Any]:
+        """Return the arguments of the next call that replace drawn ones."""
+        taken = {}
+        for name, values in mark.values.items():
+            left = self._left[mark.method.name, name]
+            if not left and isinstance(values, Examples):
+                left += values.batch(rng.getrandbits(32))
+            # An end that the service refuses must not always hide that of another parameter.
+            if left and (isinstance(values, Examples) or rng.random() < 0.5):
+                taken[name] = as_json(left.pop(0))
+        return taken
+
+    def give_back(self, mark: Mark, taken: Mapping[str, Any]) -> None:
+        """Send these arguments again, because the service did not get to them."""
+        for name, value in taken.items():
+            self._left[mark.method.name, name].append(value)
+
+
+def _ends(values: object) -> list[Any]:
+    if not isinstance(values, Sequence) or not values[_LONG : _LONG + 1]:
+        return []
+    has_zero = isinstance(values, range) and 0 in values[1:-1]
+    return [values[0], values[-1], *([0] if has_zero else [])]

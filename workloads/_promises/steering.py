@@ -1,0 +1,46 @@
+"""What a script of episodes can ask of the workload."""
+
+from enum import Enum, auto
+
+
+class Focus(Enum):
+    """What the next calls are for."""
+
+    WRITES = auto()
+    """A fault is to interrupt them, so most of them write to one object."""
+    READS = auto()
+    """Only their number matters, so most of them read, which leaves nothing more to check."""
+    RACES = auto()
+    """They are the usual mix of reads and writes."""
+    GROWTH = auto()
+    """They let the large object grow."""
+
+
+class Steering:
+    """The base class suits workloads that choose their keys and their reads by themselves."""
+
+    focus: Focus | None = None
+    """Without one, the usual mix and the growth share the workers."""
+    workers: int | None = None
+    """How many workers are in use, if some are kept in reserve."""
+
+    @property
+    def is_checking(self) -> bool:
+        """Whether some reads of the last `check` have no answer yet."""
+        return False
+
+    @property
+    def can_grow(self) -> bool:
+        """Whether an object still has to grow."""
+        return False
+
+    @property
+    def lacks_objects(self) -> bool:
+        """Whether the next calls can only create objects, although there are other writes."""
+        return False
+
+    def renew(self) -> None:
+        """Let the next calls go to new objects."""
+
+    def check(self) -> None:
+        """Let the next calls read the objects that were written since the last check."""
