@@ -2,18 +2,21 @@
 
 import json
 import math
+import re
 import subprocess
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import yaml
 from benchmarks._measuring.commits import install_commit
 from benchmarks._measuring.running import json_lines, run_until
 
 from labrys.control.judging._failures.names import sentences_of
+
+_ANNOUNCED: Final = re.compile(r"^seed \d+  INVALID  ", re.MULTILINE)
 
 
 class Run(NamedTuple):
@@ -82,22 +85,29 @@ class Labrys(NamedTuple):
     ) -> Hunt:
         """Hunt until labrys stops, the budget is used up or, unless `is_endless`, a seed fails.
 
-        Until then, `watch` gets the CPU time so far, several times a second.
+        Until then, `watch` gets the CPU time so far, several times a second. A hunt that prints a
+        finding before it has run that seed a second time is charged only until then.
         """
         command = self._command("hunt", "--seed", str(seed), "--jobs", "1")
         command += ["--runs-dir", str(runs_dir), *words, *(["--findings", "0"] * is_endless)]
 
+        announced_s: float | None = None
+
         def is_over(printed: str, cpu_s: float) -> bool:
+            nonlocal announced_s
             watch(cpu_s)
+            if announced_s is None and _ANNOUNCED.search(Path(folder, "errors").read_text()):
+                announced_s = cpu_s
             has_failed = any(run.verdict == "invalid" for run in _runs(printed))
-            return cpu_s >= budget_s or (has_failed and not is_endless)
+            is_too_late = cpu_s >= budget_s and announced_s is None
+            return is_too_late or (has_failed and not is_endless)
 
         with TemporaryDirectory(prefix="benchmark-") as folder:
             ended = run_until(is_over, command, Path(folder))
         runs = _runs(ended.in_time)
         if not runs and not ended.was_stopped:
             runs = [Run(seed, "error", (), ended.errors.strip())]
-        return Hunt(runs, ended.cpu_s)
+        return Hunt(runs, announced_s or ended.cpu_s)
 
     def shrink(self, run: Path, budget_s: float, folder: Path) -> Shrunk:
         """Shrink a run. When it is stopped at the budget, labrys keeps the smallest test so far."""
