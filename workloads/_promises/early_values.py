@@ -34,7 +34,7 @@ class EarlyValues:
             left = self._left[mark.method.name, name]
             if not left and isinstance(values, Examples):
                 left += values.batch(rng.getrandbits(32))
-            # An end that the service refuses must not always hide that of another parameter.
+            # The ends of several ranges are not always sent together, as one may be refused.
             if left and (isinstance(values, Examples) or rng.random() < 0.5):
                 taken[name] = as_json(left.pop(0))
         return taken

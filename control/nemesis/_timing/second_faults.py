@@ -194,9 +194,9 @@ class SecondFaults:
         return done
 
     def _able(self, kinds: Mapping[str, int], nodes: Sequence[str]) -> list[FaultPackage]:
-        """Return those of these kinds that the test has, and that may hit the activity's nodes.
+        """Return the test's faults of these kinds that may hit the activity's nodes.
 
-        A second fault is brief, so a kind whose options give its length cannot be one.
+        A second fault is brief, so a kind with the option `hold_s` is left out.
         """
         return [
             package
