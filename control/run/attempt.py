@@ -113,8 +113,7 @@ class Forked:
 
     def _directory(self) -> Path | None:
         """Return the directory of the run, once it has one."""
-        runs = (self._runs_dir / str(self._spec.name)).glob(f"*Z-{self._spec.seed}*")
-        return max(runs, default=None)
+        return max(_runs_of(self._runs_dir, self._spec), default=None)
 
     def _died(self, died: Died[Spec]) -> Ended:
         why = f"the process of the run died: {died}"
@@ -236,9 +235,14 @@ def _shortened(told: str) -> str:
     return f"{told[:TOLD_CHARS_MAX]}\n... labrys show has the rest"
 
 
+def _runs_of(runs_dir: Path, spec: Spec) -> list[Path]:
+    """Return the directories of this test and seed, the oldest first."""
+    assert spec.name is not None, "only a resolved spec can be run"
+    return sorted((runs_dir / spec.name).glob(f"*Z-{spec.seed}*"))
+
+
 def _unfinished(runs_dir: Path, spec: Spec) -> Path | None:
     """Return the newest directory of this test and seed without results."""
-    assert spec.name is not None, "only a resolved spec can be run"
-    runs = sorted((runs_dir / spec.name).glob(f"*Z-{spec.seed}*"))
+    runs = _runs_of(runs_dir, spec)
     left = [run for run in runs if not (run / RESULTS).exists() and not RunDirectory(run).goes_on()]
     return left[-1].resolve() if left else None

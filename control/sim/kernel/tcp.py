@@ -10,7 +10,7 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from errno import ECONNABORTED, ECONNRESET, ETIMEDOUT
 from functools import cached_property, partial
-from itertools import pairwise, starmap
+from itertools import pairwise
 from random import Random
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, Protocol
@@ -374,18 +374,19 @@ class Direction:
         self._acknowledge()
         self._timer = world.timer(world.now_ns + max(left_ns, 0), self._give_up)
 
+    def _drop(self, what: tuple[Any, ...]) -> None:
+        self._dropped.append(what)
+        if (tracer := self._network.world._tracer) is not None:
+            tracer.dropped(self)
+
     def _come(self, what: tuple[Any, ...]) -> None:
         if self._is_silent:
-            self._dropped.append(what)
-            if (tracer := self._network.world._tracer) is not None:
-                tracer.dropped(self)
+            self._drop(what)
             if self._timer is None and what[0] != "room":  # Linux does not retransmit that.
                 self._give_up_in(self._patience_ns or _SILENT_NS)
             return
         if self._dropped or self._tries or self._network.is_lost(*self._ends):
-            self._dropped.append(what)
-            if (tracer := self._network.world._tracer) is not None:
-                tracer.dropped(self)
+            self._drop(what)
         else:
             self._arrive(*what)
             if not self._network.is_lost(*self._back):
@@ -701,7 +702,11 @@ class Connection:
             self._plan_probe(end, timeouts.idle_ns)
         elif timeouts.are_over(side.probes, silent_ns):
             self._give_up(end)
-        elif self._is_silent or any(starmap(self._network.is_lost, ((here, there), (there, here)))):
+        elif (
+            self._is_silent
+            or self._network.is_lost(here, there)
+            or self._network.is_lost(there, here)
+        ):
             side.probes += 1
             self._plan_probe(end, timeouts.interval_ns)
         elif self._is_open(side.peer):
