@@ -1,6 +1,6 @@
 """The suite that the job of `labrys new --ci` runs."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -12,7 +12,7 @@ from labrys.control.nemesis.nemesis import possible
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.systems.file_names import is_file
-from labrys.control.systems.registry import workloads_for
+from labrys.control.systems.registry import SIMULATED, workloads_for
 from labrys.workloads.registry import WORKLOADS
 
 _HEAD: Final = (
@@ -20,6 +20,8 @@ _HEAD: Final = (
 )
 _REGRESSION_TESTS: Final = "regressions/*.yaml"
 _TIME_LIMIT_S: Final = 30
+_ROUNDS: Final = 14
+_ROUNDS_WITHIN_S: Final = 120
 _FAULTS: Final = ("partition", "kill", "pause")
 _WORKLOADS: Final = ("register", "set", "list-append")
 
@@ -50,6 +52,9 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
     starts_containers = scenario.backend.uses_docker and not scenario.backend.is_attached
     # The simulation refuses some containers, and which ones is known only with their images.
     envs = () if starts_containers else ("sim", "netns", "local")
+    is_built_in = spec.system == SIMULATED and "env" not in defaults
+    if is_built_in:
+        envs = ("sim", "docker")
     matrix = {
         "env": [env for env in envs if suits("env", env)],
         "workload": [name for name in _workloads(spec) if suits("workload", name)],
@@ -72,11 +77,29 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
             {"env": "sim", "workload": name, "faults": "power"}
             for name in matrix.get("workload", [spec.workload])
         ]
-    if starts_containers:
+    if len(together := matrix.get("faults", [])) > 1:
+        parts["include"] += _faults_that_meet(together, matrix, fields | test)
+    if starts_containers or is_built_in:
         parts["hunt"] = {**tested, "env": "docker"}
     elif suits("env", "sim"):
         parts["hunt"] = {**tested}
     return _HEAD + yaml.safe_dump(parts, sort_keys=False, default_flow_style=None, width=100)
+
+
+def _faults_that_meet(
+    kinds: Sequence[str], matrix: Mapping[str, Sequence[str]], fields: Mapping[str, Any]
+) -> Iterator[dict[str, Any]]:
+    """Yield a test for each environment in which these faults overlap, if the system has peers."""
+    overlap = {"pivots": "logs", "fault_rounds": _ROUNDS, "time_limit": _ROUNDS_WITHIN_S}
+    # A lost write shows only if no other overwrites it.
+    workloads = [name for name in matrix.get("workload", ()) if name != "register"]
+    for env in [{"env": env} for env in matrix.get("env", ())] or [{}]:
+        test = {**env, **({"workload": workloads[0]} if workloads else {}), **overlap}
+        try:
+            resolve({**fields, **test, "faults": [*kinds]})
+        except UsageError:
+            continue
+        yield {**test, "faults": ",".join(kinds)}
 
 
 def _survives_power(scenario: Scenario) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, pairwise, takewhile
 from typing import Any, Final
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from labrys.checkers.history import HEAL
 from labrys.checkers.run.errors import was_answered
@@ -35,8 +35,12 @@ _MARGIN_S: Final = 0.02
 _GROWTH: Final = 3
 _PLAIN: Final = Move()
 _SMALL_CLUSTER: Final = 3
+_RARELY_NEEDED: Final = (
+    *("until_sent", "until_heard", "linger", "pivot", "swap", "cut", "file_of", "during"),
+    *("slow_files", "hasty", "draw"),
+)
 
-_Changes = Iterator[dict[str, Any]]
+_Moves = Iterator[Move]
 
 
 class MoveSearch:
@@ -83,6 +87,7 @@ class MoveSearch:
             before = self.best
             self._guess()
             self._drop_moves()
+            self._drop_conditions()
             self._drop_refusals()
             self._drop_workers()
             self._simplify(_with_fewer_faults)
@@ -126,7 +131,7 @@ class MoveSearch:
     def _guess(self) -> None:
         """Remove at once what a failure rarely needs."""
         moves = [each.effective for each in moves_in(self._failed)]
-        plain = [replace(move, away=move.away[:1], also=None) for move in moves]
+        plain = [replace(move.with_away(move.away[:1]), also=None, under=()) for move in moves]
         any(map(self._attempt_moves, (plain, moves)))
         spec = self.best.spec
         if spec.nodes > _SMALL_CLUSTER and not spec.roles:
@@ -135,14 +140,22 @@ class MoveSearch:
     def _drop_moves(self) -> None:
         ddmin(self._moves, lambda moves: bool(moves) and self._attempt_moves(moves))
 
-    def _simplify(self, plainer: Callable[[Move], _Changes], tries: int | None = None) -> None:
-        """Try each change that `plainer` offers for a move."""
+    def _drop_conditions(self) -> None:
+        """Remove each kind of condition from all moves at once."""
+        for kind in sorted({each.kind for move in self._moves for each in move.under}):
+            self._attempt_moves([_without_condition(move, kind) for move in self._moves])
+
+    def _simplify(self, plainer: Callable[[Move], _Moves], tries: int | None = None) -> None:
+        """Try each replacement that `plainer` offers for a move."""
         for place in range(len(self._moves)):
             tried: list[dict[str, Any]] = []
-            while changes := [each for each in plainer(self._moves[place]) if each not in tried]:
-                tried.append(changes[0])
-                moves = [*self._moves]
-                moves[place] = replace(moves[place], **changes[0])
+            while True:
+                move, moves = self._moves[place], [*self._moves]
+                left = (each for each in plainer(move) if _changes(move, each) not in tried)
+                if (plain := next(left, None)) is None:
+                    break
+                tried.append(_changes(move, plain))
+                moves[place] = plain
                 self._attempt_moves(moves, tries)
 
     def _drop_refusals(self) -> None:
@@ -216,41 +229,45 @@ def _with_workers(spec: Spec, concurrency: int) -> Spec:
     return replace(spec, concurrency=concurrency, workload_options=options)
 
 
-def _with_fewer_faults(move: Move) -> _Changes:
+def _changes(move: Move, other: Move) -> dict[str, Any]:
+    return {field: value for field, value in asdict(other).items() if value != getattr(move, field)}
+
+
+def _without_condition(move: Move, kind: str) -> Move:
+    return replace(move, under=tuple(each for each in move.under if each.kind != kind))
+
+
+def _with_fewer_faults(move: Move) -> _Moves:
     if move.restart:
-        yield {"restart": None}
+        yield replace(move, restart=None)
     if move.also:
-        yield {"also": None}
+        yield replace(move, also=None)
+    yield from (_without_condition(move, each.kind) for each in move.under)
     if len(move.away) > 1:
-        yield {"away": move.away[:1]}
-        yield {"away": move.away[1:]}
+        yield move.with_away(move.away[:1])
+        yield move.with_away(move.away[1:])
     if move.away:
-        yield {"away": (), "burst": 0}
+        yield move.with_away(())
     if move.until_file:
-        yield {"until_file": None, "file_of": None, "crash": None}
+        yield move.without_file_crash()
     if move.away and move.away != (PARTITION,):
-        yield {"away": (PARTITION,)}
+        yield move.with_away((PARTITION,))
 
 
-def _with_fewer_operations(move: Move) -> _Changes:
+def _with_fewer_operations(move: Move) -> _Moves:
     for field in ("burst", "writes"):
         count, least = getattr(move, field), getattr(_PLAIN, field)
         for fewer in (least, least + 1, count // 2):
             if least <= fewer < count:
-                yield {field: fewer}
-    yield from ({field: False} for field in ("read_last", "read_first") if getattr(move, field))
+                yield replace(move, **{field: fewer})
+    for field in ("write_away", "read_last", "read_first"):
+        if getattr(move, field):
+            yield replace(move, **{field: False})
 
 
-def _with_fewer_words(move: Move) -> _Changes:
-    for field in (
-        "until_sent",
-        "until_heard",
-        "pivot",
-        "swap",
-        "file_of",
-        "slow_files",
-        "hasty",
-        "draw",
-    ):
+def _with_fewer_words(move: Move) -> _Moves:
+    for field in _RARELY_NEEDED:
         if getattr(move, field) != (plain := getattr(_PLAIN, field)):
-            yield {field: plain}
+            plainer = replace(move, **{field: plain})
+            has_step = plainer.until_sent or plainer.until_heard
+            yield plainer if has_step else replace(plainer, linger=0)

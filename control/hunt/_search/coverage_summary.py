@@ -5,11 +5,11 @@ from typing import Final, NamedTuple
 
 from labrys.checkers._promises.promise import Kind
 from labrys.checkers.text import counted
-from labrys.control.hunt._search.covered import Covered
+from labrys.control.hunt._search.covered import Covered, pair_name
 from labrys.control.hunt._search.file_operations import FileOperations
 from labrys.control.hunt._strategies.subject import AGE, RESTART, Has, Subject, users_kinds
 from labrys.control.hunt._strategies.table import seeds_until_each
-from labrys.control.nemesis._timing import events
+from labrys.control.nemesis._timing import conditions, events, moves
 from labrys.control.node_names import NO_ROLE
 from labrys.control.report.labels import one_line
 from labrys.control.sim._native import requirements
@@ -22,6 +22,9 @@ _ACTIVITIES: Final = {
     events.FIRST_START: ("first start", "the first start"),
     events.JOB: ("jobs", "a job"),
     events.RECOVERY: ("recoveries", "a recovery"),
+    events.CATCH_UP: ("catch-ups", "a catch-up"),
+    events.TRANSFER: ("transfers", "the transfer of a snapshot"),
+    events.COMPACTION: ("compactions", "a compaction"),
     events.STOP: ("stops", "a graceful stop"),
     events.COMMAND: ("commands", "a fault of your own"),
     events.TIMER: ("timers", "the job of a timer"),
@@ -37,11 +40,14 @@ class Gap(NamedTuple):
     """How to make it happen."""
 
 
-def lines(covered: Covered, files: FileOperations, gaps: list[Gap]) -> Iterator[str]:
-    """Yield the summary for people."""
+def lines(
+    covered: Covered, files: FileOperations, gaps: list[Gap], subject: Subject | None = None
+) -> Iterator[str]:
+    """Yield the summary for people. `subject` is None if all seeds ran the same test."""
     rows = {
         "strategies": ", ".join(f"{name} {n}" for name, n in _by_count(covered.strategies)),
         "faults": _faults(covered) or "none",
+        "pairs": _pairs(covered, subject),
         "requests": _places({**covered.places, events.MAINTENANCE: files.maintenance}),
         **{
             _ACTIVITIES[activity][0]: _places({"": places})
@@ -74,10 +80,12 @@ def idle_kinds(covered: Covered, subject: Subject) -> list[str]:
 def _activity_gaps(covered: Covered, subject: Subject) -> Iterator[Gap]:
     """Yield the activities that have taken place, but that no fault has interrupted."""
     faults, promise = covered.faults, subject.scenario.declared.promise
+    sees_peers_files = (Has.STEPS | Has.WATCHED_DISK) in subject.has
     took_place = {
         events.FIRST_START: faults and subject.can_crash_first_start,
         events.JOB: faults and promise is not None and promise.of_kind(Kind.EVENTUALLY),
         events.RECOVERY: faults.keys() & {"kill", "power", RESTART},
+        events.CATCH_UP: "moves" in covered.strategies and sees_peers_files,
         events.STOP: RESTART in faults,
         events.COMMAND: faults.keys() & {*users_kinds(subject.spec)},
         events.TIMER: covered.fired_timers,
@@ -145,6 +153,20 @@ def _faults(covered: Covered) -> str:
         return f"{kind} ({by_role})" if by_role else f"{kind} {totals[kind]}"
 
     return ", ".join(told(kind) for kind, _ in _by_count(totals))
+
+
+def _pairs(covered: Covered, subject: Subject | None) -> str:
+    """Say how many pairs of a cluster's failures have met, and which are next."""
+    if subject is None or Has.PEERS not in subject.has:
+        return ""
+    kinds = [kind for kind in (*moves.KINDS, *conditions.FAILURES) if kind in subject.kinds()]
+    pairs = [pair_name(a, b) for last, b in enumerate(kinds) for a in kinds[:last]]
+    missed = [pair for pair in pairs if pair not in covered.pairs]
+    if not pairs:
+        return ""
+    text = f"{len(pairs) - len(missed)} of {counted(len(pairs), 'pair')} of faults met"
+    more = ", ..." * (len(missed) > _NAMED_MAX)
+    return f"{text}; not yet: {', '.join(missed[:_NAMED_MAX])}{more}" if missed else text
 
 
 def _operations(covered: Covered) -> str:

@@ -45,6 +45,8 @@ class Covered(msgspec.Struct, frozen=True):
     """By each kind of read-only fault that was tried: one of its errors, if it had any."""
     activities: _Counts = {}
     """The same as `places` for everything but requests, by activity and place."""
+    pairs: list[str] = []
+    """The kinds of faults that were in force together and both took effect, as `disk+power`."""
 
     @classmethod
     def of_run(
@@ -65,6 +67,7 @@ class Covered(msgspec.Struct, frozen=True):
             results["checkers"].get("exercise", {}).get("data", {}).get("largest_value_bytes", 0),
             _confined_faults(ledger),
             _activities(ledger),
+            _pairs(ledger),
         )
 
     def plus(self, other: "Covered") -> "Covered":
@@ -81,6 +84,7 @@ class Covered(msgspec.Struct, frozen=True):
             max(self.largest_value_bytes, other.largest_value_bytes),
             dict(sorted([*self.confined.items(), *other.confined.items()])),
             _limited(_sum([self.activities, other.activities])),
+            sorted({*self.pairs, *other.pairs}),
         )
 
 
@@ -96,6 +100,26 @@ def _effective_faults(ledger: Sequence[FaultEvent]) -> _Counts:
         for event in ledger
         if event.stage is FaultStage.PLANNED and event.id in effective
     )
+
+
+def pair_name(first: str, second: str) -> str:
+    """Return the name under which two kinds of faults are counted."""
+    return "+".join(sorted((first, second)))
+
+
+def _pairs(ledger: Sequence[FaultEvent]) -> list[str]:
+    """Go by the order of the ledger, because a crash and its undo can have the same time."""
+    effective = {event.id for event in ledger if event.bit}
+    in_force: dict[int, str] = {}
+    found = set[str]()
+    for event in ledger:
+        if event.stage is FaultStage.UNDONE:
+            in_force.pop(event.id, None)
+        elif event.stage is FaultStage.PLANNED and event.id in effective:
+            others = {*in_force.values()} - {event.kind}
+            found |= {pair_name(event.kind, kind) for kind in others}
+            in_force[event.id] = event.kind
+    return sorted(found)
 
 
 def _places(ledger: Sequence[FaultEvent]) -> _Counts:

@@ -32,6 +32,11 @@ WORKLOAD_OPTIONS: Final[Choices] = {
     "updates_per_key": (None, None, 10),
 }
 """The options of workloads that are drawn, unless a strategy has values of its own."""
+_OF_EXTRAS: Final[Mapping[str, Fields]] = {
+    "age": {"steps_max": 100},
+    # The clients are part of the test, and need not cope with responses that arrive in pieces.
+    "fragment": {"to_clients": False},
+}
 _ATTEMPTS_IN_TURN: Final = 20
 """After this many rejected draws, dealt values are drawn at random, since they may be the cause."""
 _SCHEDULES: Final = (
@@ -91,6 +96,14 @@ class Draw:
         """Return the field `faults`. Options that the user has given replace the drawn options."""
         options, given = drawn if isinstance(drawn, Mapping) else {}, self.subject.fault_options
         return {"faults": {kind: {**(given.get(kind) or options.get(kind, {}))} for kind in drawn}}
+
+    def extra(self, kind: str) -> Fields:
+        """Return the options of a kind that only some moves or rounds have.
+
+        Unless the user has chosen the faults, a seed does not depend on its effect.
+        """
+        is_chosen = "faults" in self.subject.asked_for
+        return {} if is_chosen else {"optional": True, **_OF_EXTRAS.get(kind, {})}
 
     def options(self, of_workloads: Choices, aim: Aim | None = None) -> Fields:
         """Return the options of workload and system: given ones, the aim's, then drawn ones."""

@@ -15,8 +15,6 @@ from labrys.control.hunt._strategies.subject import AGE, Has, Subject
 from labrys.control.nemesis._timing.episode_load import OVERLOAD_CLIENTS, USUAL_CLIENTS
 from labrys.control.nemesis.nemesis import _KINDS
 from labrys.control.spec._scenario.timing import APPLICATION
-from labrys.workloads.read_write import READ_WRITE
-from labrys.workloads.register import REGISTER
 
 _CRASHES: Final = {"kill": 4, "power": 2, "restart": 2, "disk": 1}
 """The number of episodes in a seed for the usual faults that cost a start of the program."""
@@ -127,7 +125,7 @@ def draw(seed: Draw) -> Fields:
         "threads_per_key": (clients if clients % USUAL_CLIENTS else USUAL_CLIENTS,),
         "ops_per_key": (None, 40),
         "keys": (2,),
-        **(_large_values(subject) if mix.has_large_values else {}),
+        **(subject.large_values if mix.has_large_values else {}),
     }
     fields |= seed.options({**WORKLOAD_OPTIONS, **options})
     return seed.with_growth(fields, mix.grow_to)
@@ -171,12 +169,3 @@ def _options(subject: Subject, kind: str, episodes: int) -> Fields:
     if kind not in _SURE and "faults" not in subject.asked_for:
         options["optional"] = True
     return options | {**_OPTIONS.get(kind, {})}
-
-
-def _large_values(subject: Subject) -> dict[str, tuple[Any, ...]]:
-    """Return the option for values that exceed common buffers, if the workload can write them."""
-    spec = subject.spec
-    is_free = spec.workload_options.keys().isdisjoint(("texts", "unusual", "level"))
-    is_register = spec.workload in (REGISTER.name, READ_WRITE.name)
-    can_write = is_register and is_free and not subject.scenario.system.allows_stale_reads
-    return {"values": ("large",)} if can_write else {}

@@ -5,12 +5,13 @@ else. But their clients ask little and give up early, so they miss bugs in retri
 """
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
-from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Draw, Fields
-from labrys.control.hunt._strategies.subject import Has, Subject
+from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Choices, Draw, Fields
+from labrys.control.hunt._strategies.subject import ROUTINE, Has, Subject
 from labrys.control.nemesis._timing import moves
+from labrys.control.nemesis.nemesis import _KINDS
 from labrys.control.nemesis.package import deal
 
 _APPEND: Final = {"append": 300}
@@ -22,9 +23,12 @@ _ANY_WORKLOAD_FROM: Final = (math.inf, 4, 11)
 or a transaction shows only in a workload that has them."""
 _MOVES: Final = {3: 48, 5: 20}
 _CRASHES: Final = (moves.KILL, moves.POWER)
+_ROUTINE_EVERY: Final = 10
+"""The interval between the turns of a cluster that have routine events. Hours that pass cost about
+as much as the rest of a seed."""
 _PLAIN_TURNS: Final = 3
 _WITH_OTHERS: Final = 0.7
-"""After the plain turns: how often other kinds of faults take part."""
+"""After the plain turns of a single server: how often other kinds of faults take part."""
 _NARROW_TURNS: Final = 6
 _OTHERS_MAX: Final = 3
 """How many of them take part after the narrow turns, which have only one."""
@@ -64,18 +68,31 @@ def workloads(turn: int) -> Mapping[str, int]:
 
 
 def draw(seed: Draw) -> Fields:
-    """Return a test whose moves isolate minorities, if the system has any, and crash nodes."""
-    return _with_moves(seed, moves.KINDS if Has.PEERS in seed.subject.has else _CRASHES)
+    """Return a test whose moves isolate minorities, if the system has any, and crash nodes.
+
+    The first seed of a cluster also has the routine events, and the faults in the user's file.
+    """
+    subject, nodes = seed.subject, _NODES[seed.turn % len(_NODES)]
+    if Has.PEERS not in subject.has:
+        return crashes(seed)
+    if seed.turn % _ROUTINE_EVERY:
+        return with_moves(seed, moves.KINDS, (), nodes, {})
+    routine = [kind for kind in subject.kinds() if kind in ROUTINE or kind not in _KINDS]
+    return with_moves(seed, moves.KINDS, routine, nodes, subject.large_values)
 
 
 def crashes(seed: Draw) -> Fields:
     """Return a test whose moves only crash nodes, mostly at their file operations."""
-    return _with_moves(seed, _CRASHES)
+    nodes = seed.subject.fixed_nodes or _NODES[seed.turn % len(_NODES)]
+    return with_moves(seed, _CRASHES, _others(seed, seed.subject.failures(nodes)), nodes, {})
 
 
-def _with_moves(seed: Draw, placed: tuple[str, ...]) -> Fields:
+def with_moves(
+    seed: Draw, placed: Sequence[str], others: Sequence[str], nodes: int, options: Choices
+) -> Fields:
+    """Return a test with moves that place these kinds of faults, and have the `others` as well."""
     spec, subject = seed.spec, seed.subject
-    nodes = subject.fixed_nodes or _NODES[seed.turn % len(_NODES)]
+    nodes = subject.fixed_nodes or nodes
     size = _OF_APPEND if spec.workload in _APPEND else _OF_OTHERS
     serving = len(subject.scenario.client_nodes) if spec.roles else nodes
     clients = seed.clients(size.workers_per_node * serving)
@@ -89,14 +106,15 @@ def _with_moves(seed: Draw, placed: tuple[str, ...]) -> Fields:
         }
     )
     if not isinstance(spec.moves, list):
-        possible = subject.failures(nodes)
-        fields |= seed.faults([*(k for k in possible if k in placed), *_others(seed, possible)])
+        faults: dict[str, Fields] = {k: {} for k in subject.failures(nodes) if k in placed}
+        fields |= seed.faults(faults | {kind: seed.extra(kind) for kind in others})
     own = {"threads_per_key": (clients,), "ops_per_key": (size.ops_per_key,), "keys": (2,)}
-    return fields | seed.options({**WORKLOAD_OPTIONS, **own, "sessions": (None, True, True)})
+    sessions = {"sessions": (None, True, True)}
+    return fields | seed.options({**WORKLOAD_OPTIONS, **own, **sessions, **options})
 
 
 def _others(seed: Draw, possible: list[str]) -> list[str]:
-    """Return the kinds of faults that weaken a node during some moves."""
+    """Return the kinds of faults that weaken a server during some moves."""
     others = [(kind,) for kind in possible if kind not in (*moves.KINDS, *_NOTHING_NEW)]
     if not others or seed.turn < _PLAIN_TURNS or seed.rng("another").random() >= _WITH_OTHERS:
         return []

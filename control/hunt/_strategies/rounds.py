@@ -10,8 +10,8 @@ from typing import Any, Final, NamedTuple
 
 from labrys.control.disks import volume
 from labrys.control.hunt._strategies import moves, steady
-from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Draw, Fields
-from labrys.control.hunt._strategies.subject import NODES, Has
+from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Choices, Draw, Fields
+from labrys.control.hunt._strategies.subject import NODES, Has, Subject
 from labrys.control.nemesis._timing import events, pivots
 from labrys.control.nemesis.package import deal
 from labrys.control.spec._scenario.timing import NOT_WITH_MOVES
@@ -71,6 +71,9 @@ _STALLS: Final = {"kill": {"at": ["stall"], "targets": ["one"], "within_s": 0.6}
 _STALLED: Final = _MIXED._replace(rounds=(10,), faults=[_STALLS], rate=(60.0,), cores=2)
 _LOST_SNAPSHOTS: Final = _SNAPSHOTS._replace(faults=_pairs(volume.LOSE, _STOPPED[0]))
 _TORN_SNAPSHOTS: Final = _SNAPSHOTS._replace(faults=_pairs(volume.TEAR, *_CUT, *_STOPPED))
+_UNDER_CONDITIONS: Final = _Sort(
+    "logs", (14,), [{"partition": {}, "kill": {}, "power": {"unsynced": [volume.LOSE]}}]
+)
 _SORTS: Final = (
     *(_MIXED,) * 3,
     _STALLED,
@@ -92,12 +95,32 @@ def workloads(turn: int) -> Mapping[str, int]:
     return {"append": 10 if turn % 3 == 2 else 100}
 
 
+def can_pivot(subject: Subject) -> bool:
+    """Whether pivots can move a majority without contradicting the user's options."""
+    is_free = not (subject.fault_options or subject.spec.roles)
+    is_free &= subject.asked_for.isdisjoint((*_TIMES, "faults_at_once"))
+    has_away = not {*subject.kinds()}.isdisjoint(pivots.AWAY)
+    return is_free and has_away and Has.PEERS in subject.has
+
+
 def draw(seed: Draw) -> Fields:
     """Return a test of the sort whose turn it is."""
-    subject, asked_for = seed.subject, seed.subject.asked_for
+    subject = seed.subject
     has_moves = Has.STEPS in subject.has and moves.fits(subject)
     has_moves &= subject.flags.isdisjoint((*NOT_WITH_MOVES, "time_limit"))
-    sort = _sort(seed, has_moves=has_moves)
+    is_late = has_moves or seed.turn >= _EARLY_TURNS
+    return _of_sort(seed, _sort(seed, has_moves=has_moves), _WITH_ANOTHER[is_late], {})
+
+
+def with_conditions(seed: Draw, kinds: Sequence[str], nodes: int, options: Choices) -> Fields:
+    """Return a test whose pivots hold these kinds of faults on nodes."""
+    fields = _of_sort(seed, _UNDER_CONDITIONS._replace(nodes=nodes), 0, options)
+    return fields | {"faults": fields["faults"] | {kind: seed.extra(kind) for kind in kinds}}
+
+
+def _of_sort(seed: Draw, sort: _Sort, with_another: float, options: Choices) -> Fields:
+    """Return a test of one sort, which has one more kind of fault this often."""
+    subject, asked_for = seed.subject, seed.subject.asked_for
     nodes, clients = subject.fixed_nodes or sort.nodes, seed.clients(sort.concurrency)
     rates = _MIXED.rate if "progress_within" in subject.flags else sort.rate  # they never slow down
     drawn: Fields = {"nodes": nodes, "rate": seed.rng("rate").choice(rates), "concurrency": clients}
@@ -111,15 +134,14 @@ def draw(seed: Draw) -> Fields:
     if "faults" in asked_for and sort.pivots is None:
         fields |= seed.faults(steady.some_faults(seed, nodes))
     else:
-        is_late = has_moves or seed.turn >= _EARLY_TURNS
-        fields |= seed.faults(_faults(seed, sort, subject.failures(nodes), is_late=is_late))
+        fields |= seed.faults(_faults(seed, sort, subject.failures(nodes), with_another))
     own = {
         "threads_per_key": (clients,) if sort.pivots else (clients, clients, clients // 2),
         "ops_per_key": (None,),
         "keys": (2,),
         "sessions": (None, True, True) if sort.pivots else (None, True),
     }
-    return fields | seed.options({**WORKLOAD_OPTIONS, **own})
+    return fields | seed.options({**WORKLOAD_OPTIONS, **own, **options})
 
 
 def _sort(seed: Draw, *, has_moves: bool) -> _Sort:
@@ -134,13 +156,10 @@ def _sort(seed: Draw, *, has_moves: bool) -> _Sort:
     else:
         sorts = [(sort,) for sort in _SORTS if spec.pivots in (None, sort.pivots)]
         sort = deal(sorts, seed.turn, f"{seed.lap}/sort")
-    is_free = not (subject.fault_options or spec.roles)
-    is_free &= subject.asked_for.isdisjoint((*_TIMES, "faults_at_once"))
-    can_pivot = Has.PEERS in subject.has and not {*subject.kinds()}.isdisjoint(pivots.AWAY)
-    return sort if not sort.pivots or spec.pivots or (is_free and can_pivot) else _MIXED
+    return sort if not sort.pivots or spec.pivots or can_pivot(subject) else _MIXED
 
 
-def _faults(seed: Draw, sort: _Sort, possible: Sequence[str], *, is_late: bool) -> _Faults:
+def _faults(seed: Draw, sort: _Sort, possible: Sequence[str], with_another: float) -> _Faults:
     """Return the kinds of faults of a seed, with their options."""
     rng = seed.rng("faults")
     drawn: _Faults
@@ -153,7 +172,7 @@ def _faults(seed: Draw, sort: _Sort, possible: Sequence[str], *, is_late: bool) 
         kinds = [kind for kind in usual if rng.random() < _KEPT] or [rng.choice(usual or possible)]
         drawn = {kind: rng.choice(_USUAL.get(kind, ({},))) for kind in kinds}
     others = [kind for kind in possible if kind not in (pivots.AWAY if sort.pivots else _USUAL)]
-    if others and rng.random() < _WITH_ANOTHER[is_late]:
+    if others and rng.random() < with_another:
         drawn = {**drawn, rng.choice(others): {}}
     return {kind: _with_visible_events(seed, options) for kind, options in drawn.items()}
 

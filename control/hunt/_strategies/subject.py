@@ -21,6 +21,8 @@ from labrys.control.systems._programs.start_command import starts_python
 from labrys.control.systems._roles.stack import classes_of, dependencies_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import is_file
+from labrys.workloads.read_write import READ_WRITE
+from labrys.workloads.register import REGISTER
 
 NODES: Final = 3
 """The size of a cluster in most seeds."""
@@ -39,7 +41,7 @@ class Has(Flag):
     NOTHING = 0
     QUICK_ANSWERS = auto()
     """The system is judged by what its clients see, and short rounds of faults can show that. It
-    is not led by the invariants and aims of raftkv, and does not spread its writes by gossip."""
+    is not led by the invariants of the simulated raftkv, and does not spread writes by gossip."""
     AIMS = auto()
     """The system names fault sequences that lead to its rare states."""
     SIMULATOR = auto()
@@ -96,7 +98,8 @@ class Subject:
         if system._speaks_lines:
             answers_quickly = self.scenario.workload.model not in _GOSSIPED
         else:
-            answers_quickly = spec.no_invariants or not system.aims()
+            has_invariants = backend.is_simulated and not spec.no_invariants
+            answers_quickly = not (has_invariants and system.aims())
         facts = {
             Has.QUICK_ANSWERS: answers_quickly or spec.pivots or spec.moves,
             Has.AIMS: system.aims(),
@@ -133,6 +136,15 @@ class Subject:
         is_spared = any(role in self.spared("kill") for role in [*classes_of(system)][:1])
         is_free = "kill" in self.kinds() and "kill" not in self.fault_options and not is_spared
         return is_own and is_free and Has.PEERS not in self.has
+
+    @property
+    def large_values(self) -> dict[str, tuple[str, ...]]:
+        """The option for values that exceed common buffers, if the workload can write them."""
+        spec = self.spec
+        is_free = spec.workload_options.keys().isdisjoint(("texts", "unusual", "level"))
+        is_register = spec.workload in (REGISTER.name, READ_WRITE.name)
+        can_write = is_register and is_free and not self.scenario.system.allows_stale_reads
+        return {"values": ("large",)} if can_write else {}
 
     @property
     def has_threads(self) -> bool:

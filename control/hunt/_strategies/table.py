@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Mapping
 from itertools import count, islice, repeat
 from typing import Final, NamedTuple
 
-from labrys.control.hunt._strategies import episodes, maintenance, moves, rounds, steady
+from labrys.control.hunt._strategies import episodes, maintenance, moves, pairs, rounds, steady
 from labrys.control.hunt._strategies.draw import Draw, Fields
 from labrys.control.hunt._strategies.subject import UNDER_LOAD, Has, Subject
 from labrys.control.spec._scenario.timing import (
@@ -64,28 +64,29 @@ _OWN_TIMING: Final = ("moves", "pivots", UNDER_LOAD)
 """Each of these options selects one strategy."""
 _NOT_SHORT: Final = (*_OWN_TIMING, *CLUSTER_FIELDS, "fault_plan", CLUSTER)
 _NOT_MOVES: Final = (*NOT_WITH_MOVES, "time_limit", UNDER_LOAD)
+_NOT_ROUNDS: Final = ("moves", UNDER_LOAD, APPLICATION, "fault_plan")
 _NOT_LOADED: Final = (*_NOT_SHORT, "fault_timing", "fault_rounds", "time_limit", "rate")
 
 MOVES: Final = Strategy("moves", moves.draw, moves.fits, _NOT_MOVES, moves.workloads)
 CRASHES: Final = Strategy("crashes", moves.crashes, moves.can_crash, _NOT_MOVES, moves.workloads)
+PAIRS: Final = Strategy("pairs", pairs.with_moves, pairs.fits_moves, _NOT_MOVES, pairs.workloads)
+REAL_PAIRS: Final = Strategy(
+    PAIRS.name, pairs.with_pivots, pairs.fits_pivots, _NOT_ROUNDS, pairs.workloads
+)
 EPISODES: Final = Strategy(
     "episodes", episodes.draw, lambda subject: True, _NOT_SHORT, episodes.workloads
 )
 MAINTENANCE: Final = Strategy(
     "maintenance", maintenance.draw, maintenance.kinds, _NOT_LOADED, maintenance.workloads
 )
-ROUNDS: Final = Strategy(
-    "rounds",
-    rounds.draw,
-    Subject.kinds,
-    ("moves", UNDER_LOAD, APPLICATION, "fault_plan"),
-    rounds.workloads,
-)
+ROUNDS: Final = Strategy("rounds", rounds.draw, Subject.kinds, _NOT_ROUNDS, rounds.workloads)
 STEADY: Final = Strategy("steady", steady.draw, lambda subject: True, (*_OWN_TIMING, APPLICATION))
 
 _QUICK: Final = Has.QUICK_ANSWERS
 TABLE: Final = (
-    Row(MOVES, 0.0, 0.33, _QUICK | Has.STEPS),
+    Row(MOVES, 0.0, 0.4, _QUICK | Has.STEPS),
+    Row(PAIRS, 0.5, 0.4, _QUICK | Has.STEPS),
+    Row(REAL_PAIRS, 1.0, 2.0, _QUICK | Has.PEERS, unless=Has.STEPS),
     Row(MOVES, 3.0, 5.0, _QUICK | Has.SIMULATOR | Has.PEERS, unless=Has.STEPS),
     Row(ROUNDS, 0.5, 2.0, _QUICK | Has.PEERS, unless=Has.STEPS),
     Row(ROUNDS, 1.1, 1.6, _QUICK | Has.STEPS),

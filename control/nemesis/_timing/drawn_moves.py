@@ -2,17 +2,21 @@
 
 A bug usually needs a few moves that fit together: one that leaves something half done, and one that
 makes the cluster depend on it. Independent draws rarely line up like that. So moves come in short
-episodes, each with one theme, which begin and end with a cluster that has just taken a write.
+episodes, each with one theme, which begin and end with a cluster that has just taken a write. The
+themes here only isolate and crash nodes, and `condition_episodes` adds the other kinds of faults.
 """
 
 import random
-from collections.abc import Callable, Collection, Iterator, Sequence
-from itertools import cycle, islice
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Any, Final
 
 from msgspec.structs import replace
 
-from labrys.control.disks.volume import LOSE, TEAR
+from labrys.control.disks.volume import LOSE
+from labrys.control.nemesis._timing import conditions, events
+from labrys.control.nemesis._timing.condition_episodes import ConditionEpisodes, Episode
+from labrys.control.nemesis._timing.move_dice import BACKLOG, BULK, ON_TOP, Dice, heard, sent
 from labrys.control.nemesis._timing.moves import (
     ANY_PLACE,
     AWAY,
@@ -22,39 +26,38 @@ from labrys.control.nemesis._timing.moves import (
     LEADER,
     NEWCOMER,
     OTHER,
-    PARTITION,
     PAUSE,
     POWER,
     RARE_PLACE,
     RECOVERED,
     UNFLUSHED,
     Move,
-    kind_of,
 )
-from labrys.control.nemesis.cluster.membership import Membership
 
-_BACKLOG: Final = 20
-"""A burst that is longer than the usual batch of a leader."""
-_BULK: Final = (70, 70, 140)
-"""The writes of a move that is after a snapshot."""
-_ON_TOP: Final = (None, None, None, PAUSE, KILL)
-_READ_FIRST: Final = 0.4
-_AT_STEP: Final = ("until_sent", "until_heard")
-_WITH_ANOTHER: Final = 0.25
 _EXTRA_WRITES: Final = 8
-
-_Episode = Callable[[], Iterator[Move]]
+_PLAIN_EPISODES: Final = 2
+"""How many episodes without a condition come between those of failures that can meet."""
 
 
 def drawn_moves(
-    count: int, kinds: Collection[str], rng: random.Random, *, has_minority: bool, has_files: bool
+    count: int,
+    faults: Collection[str] | Mapping[str, Mapping[str, Any]],
+    rng: random.Random,
+    *,
+    has_minority: bool,
+    has_files: bool,
 ) -> list[Move]:
-    """Return `count` moves that use these kinds of faults.
+    """Return `count` moves that use these kinds of faults, and respect their options.
 
     `has_files` says whether the file operations of the nodes can be seen.
     """
-    drawing = _Drawing(kinds, rng, has_minority=has_minority, has_files=has_files)
-    return [*islice(drawing.endless(), count)]
+    dice = Dice(faults, rng, has_minority=has_minority, has_files=has_files)
+    options = faults if isinstance(faults, Mapping) else {}
+    limited = {kind for kind in options if conditions.has_choices(options[kind])}
+    others = [kind for kind in faults if kind not in KINDS and has_minority]
+    under = ConditionEpisodes(dice, others, limited)
+    ending = [*under.ending()][: count // 2]
+    return [*islice(_endless(dice, _Themes(dice), under), count - len(ending)), *ending]
 
 
 def move_with(kind: str | None, draw: int) -> Move:
@@ -65,42 +68,40 @@ def move_with(kind: str | None, draw: int) -> Move:
     return replace(move, away=(kind,)) if kind in AWAY else replace(move, also=kind)
 
 
-def _sent(step: int) -> dict[str, Any]:
-    return {"until_sent": step}
+def _endless(dice: Dice, themes: "_Themes", under: ConditionEpisodes) -> Iterator[Move]:
+    """Yield episodes. They take turns, and the costly one never comes first."""
+    plain, rng = themes.usual(), dice.rng
+    while True:
+        failures = under.of_failures([*plain, themes.snapshots])
+        episodes = [*failures, *rng.choices(plain, k=_PLAIN_EPISODES)] if failures else plain
+        episodes = [*episodes, *under.of_routine()]
+        order = rng.sample(episodes, len(episodes))
+        order.insert(rng.randint(len(order) // 2, len(order)), themes.snapshots)
+        for episode in order:
+            yield from episode()
 
 
-def _heard(steps: int) -> dict[str, Any]:
-    return {"until_heard": steps}
+class _Themes:
+    """The episodes that only isolate and crash nodes."""
 
+    def __init__(self, dice: Dice) -> None:
+        self._dice = dice
+        self._move, self._pick, self._chance = dice.move, dice.pick, dice.chance
 
-class _Drawing:
-    def __init__(
-        self, kinds: Collection[str], rng: random.Random, *, has_minority: bool, has_files: bool
-    ) -> None:
-        self._kinds, self._rng = kinds, rng
-        self._away = [kind for kind in AWAY if kind in kinds and has_minority]
-        self._crashes = [how for how in (KILL, KILL, LOSE, LOSE, TEAR) if kind_of(how) in kinds]
-        self._aims_at_files = has_files and bool(self._crashes)
-        self._others = [kind for kind in kinds if kind not in KINDS]
-        self._in_turn = cycle(self._others)
-
-    def endless(self) -> Iterator[Move]:
-        """Yield episodes. The themes take turns, and the costly one never comes first."""
-        themes: list[_Episode] = [self._interrupted_write]
-        if self._away:
+    def usual(self) -> list[Episode]:
+        """Return the cheap episodes that the test can have, each as often as it is due."""
+        dice = self._dice
+        themes: list[Episode] = [self._interrupted_write]
+        if dice.away:
             themes += [self._forgotten_promises, self._rival_leaders, self._divergent_logs]
-        if self._away and self._crashes:
+            themes += [self._late_messages]
+        if dice.away and dice.crashes:
             themes += [self._forgotten_promises] * 2 + [self._rival_leaders]
-        if self._aims_at_files:
-            themes += [self._crash_at_file] * 4
-        themes += [self._weakened_pivot] * len(self._others)
-        while True:
-            order = self._rng.sample(themes, len(themes))
-            order.insert(self._rng.randint(len(order) // 2, len(order)), self._snapshots)
-            for episode in order:
-                yield from episode()
-
-    # ---- episodes ----
+        if dice.aims_at_files:
+            themes += [self._crash_at_file] * (3 if dice.away else 4)
+        if dice.aims_at_files and dice.away:
+            themes += [self._interrupted_return]
+        return themes + [self._weakened_pivot] * len(dice.brief_kinds)
 
     def _forgotten_promises(self) -> Iterator[Move]:
         """Elections are broken off, and nodes that have taken part in them restart.
@@ -109,7 +110,7 @@ class _Drawing:
         """
         pivot = FOLLOWER
         for turn in range(self._pick(1, 1, 1, 2, 2, 3)):
-            end = self._pick(*[_heard(1)] * 4, _sent(1), _sent(1), _sent(3), _sent(3))
+            end = self._pick(*[heard(1)] * 4, sent(1), sent(1), sent(3), sent(3))
             yield self._move(
                 pivot,
                 restart=0.6 * bool(turn),
@@ -123,13 +124,19 @@ class _Drawing:
     def _rival_leaders(self) -> Iterator[Move]:
         """Leaders are cut off in turn, each with entries that it has not finished replicating."""
         on_top = (None, PAUSE)
-        yield self._move(on_top=on_top, burst=self._pick(1, _BACKLOG, _BACKLOG), **_heard(1))
+        yield self._move(on_top=on_top, burst=self._pick(1, BACKLOG, BACKLOG), **heard(1))
         for _ in range(self._pick(1, 1, 2)):
             pivot = self._pick(FOLLOWER, FOLLOWER, FOLLOWER, LEADER)
-            end = self._pick(_heard(1), _heard(2), _heard(2), _heard(2), _heard(3), _sent(4))
+            end = self._pick(heard(1), heard(2), heard(2), heard(2), heard(3), sent(4))
             yield self._move(pivot, on_top=on_top, **end)
         yield self._move(self._pick(FOLLOWER, FOLLOWER, LEADER), on_top=on_top)
         yield self._move(on_top=on_top)
+
+    def _late_messages(self) -> Iterator[Move]:
+        """A vote or an acknowledgement is held up, and arrives when another node leads."""
+        yield self._move(on_top=(None, PAUSE, KILL), **sent(self._pick(2, 2, 2, 4)))
+        yield self._move(LEADER, on_top=(None, PAUSE), read_last=False)
+        yield self._move(away=(), writes=2)
 
     def _divergent_logs(self) -> Iterator[Move]:
         """A deposed leader returns with entries that have to be dropped, and then carries on."""
@@ -139,14 +146,14 @@ class _Drawing:
 
     def _interrupted_write(self) -> Iterator[Move]:
         """The leader fails between replicating writes and answering them, and clients retry."""
-        end = self._pick(_sent(2), _heard(1), _sent(11), _sent(12))
-        yield self._move(LEADER, swap=False, writes=_BACKLOG, hasty=False, **end)
+        end = self._pick(sent(2), heard(1), sent(11), sent(12))
+        yield self._move(LEADER, swap=False, writes=BACKLOG, hasty=False, **end)
         yield self._move(self._pick(*[LEADER] * 4, FOLLOWER), restart=0.9, swap=self._chance(0.3))
         yield self._move(LEADER, restart=0.8)
 
     def _crash_at_file(self) -> Iterator[Move]:
         """A node crashes within an election, a catch-up or a write, and often recovers twice."""
-        is_early = POWER in self._kinds and self._chance(0.15)
+        is_early = POWER in self._dice.kinds and self._chance(0.15)
         yield self._move(
             self._pick(FOLLOWER, LEADER),
             restart=0.1,
@@ -156,66 +163,42 @@ class _Drawing:
         )
         yield from self._after_crash()
 
+    def _interrupted_return(self) -> Iterator[Move]:
+        """A node crashes as it catches up, and again as it recovers from that."""
+        pivot, burst = self._pick(FOLLOWER, LEADER), self._pick(0, 4)
+        yield self._move(pivot, writes=self._pick(2, 8), burst=burst)
+        yield self._move(LEADER, until_file=ANY_PLACE, during=events.CATCH_UP)
+        yield self._move(
+            RECOVERED, restart=1.0, swap=False, until_file=ANY_PLACE, during=events.RECOVERY
+        )
+        yield from self._after_crash()
+
     def _weakened_pivot(self) -> Iterator[Move]:
-        """A node takes writes under another kind of fault, and then has to carry them alone."""
-        yield self._move(self._pick(FOLLOWER, LEADER), also=next(self._in_turn), writes=2)
+        """A server takes writes under another kind of fault, and then restarts."""
+        yield self._move(self._pick(FOLLOWER, LEADER), also=next(self._dice.in_turn), writes=2)
         yield self._move(RECOVERED, restart=0.7, also=None)
         yield self._move(also=None)
 
-    def _snapshots(self) -> Iterator[Move]:
+    def snapshots(self) -> Iterator[Move]:
         """A node misses so many writes that it needs a snapshot, and one of the nodes crashes."""
         in_transfer: dict[str, Any] = {"until_file": RARE_PLACE, "file_of": OTHER}
         in_snapshot: dict[str, Any] = {"until_file": RARE_PLACE, "slow_files": self._chance(0.6)}
-        if not self._aims_at_files:
-            in_transfer, in_snapshot = _sent(self._pick(1, 2)), _sent(_BULK[0] // 2)
-        is_slow = self._aims_at_files and self._chance(0.6)
+        if not self._dice.aims_at_files:
+            in_transfer, in_snapshot = sent(self._pick(1, 2)), sent(BULK[0] // 2)
+        is_slow = self._dice.aims_at_files and self._chance(0.6)
         yield self._move(
-            LEADER, swap=self._chance(0.5), writes=self._pick(*_BULK), slow_files=is_slow
+            LEADER, swap=self._chance(0.5), writes=self._pick(*BULK), slow_files=is_slow
         )
         # A node that was only cut off returns with an election, which would cure a stuck transfer.
         on_top = (KILL, KILL, KILL, None)
         yield self._move(LEADER, restart=0.5, on_top=on_top, **in_transfer)
         yield from self._after_crash(stay=0.7, on_top=on_top)
-        yield self._move(LEADER, swap=False, writes=_BULK[0], hasty=False, **in_snapshot)
+        yield self._move(LEADER, swap=False, writes=BULK[0], hasty=False, **in_snapshot)
         yield from self._after_crash(stay=0.5)
 
     def _after_crash(
-        self, stay: float = 0.2, on_top: Sequence[str | None] = _ON_TOP
+        self, stay: float = 0.2, on_top: Sequence[str | None] = ON_TOP
     ) -> Iterator[Move]:
         yield self._move(swap=not self._chance(stay), on_top=on_top)
         if self._chance(0.6):
             yield self._move(RECOVERED, restart=1.0)
-
-    # ---- one move ----
-
-    def _move(
-        self,
-        pivot: str = FOLLOWER,
-        *,
-        restart: float = 0.0,
-        on_top: Sequence[str | None] = _ON_TOP,
-        **fields: Any,
-    ) -> Move:
-        """Return a move with these fields. `restart` is how often the pivot is crashed, and
-        `on_top` what may happen to the minority besides the partition."""
-        away = [kind for kind in (PARTITION, self._pick(*on_top)) if kind in self._away]
-        if self._away and PARTITION not in self._away:
-            away = [self._pick(*self._away)]
-        crashes = self._crashes and self._chance(restart)
-        is_weakened = self._others and self._chance(_WITH_ANOTHER)
-        usual: dict[str, Any] = {
-            "restart": self._pick(*self._crashes) if crashes else None,
-            "also": next(self._in_turn) if is_weakened else None,
-            "read_first": self._chance(_READ_FIRST) and fields.keys().isdisjoint(_AT_STEP),
-            "hasty": self._chance(0.7),
-        }
-        draw = self._rng.randrange(10**6)
-        move = Move(pivot=pivot, away=tuple(away), read_last=True, draw=draw, **usual | fields)
-        # A bare majority cannot remove one of its nodes.
-        return replace(move, away=(), burst=0) if move.also == Membership.kind else move
-
-    def _pick(self, *among: Any) -> Any:
-        return self._rng.choice(among)
-
-    def _chance(self, share: float) -> bool:
-        return self._rng.random() < share

@@ -32,9 +32,11 @@ OF_FILES: Final = (FILE, SEND, UNFLUSHED, STALL, MAINTENANCE)
 DURING: Final = "during"
 """In a plan: the activity that the fault is to interrupt, which may also be `REQUEST`."""
 JOB, RECOVERY, STOP, COMMAND, TIMER = "job", "recovery", "stop", "command", "timer"
+CATCH_UP, TRANSFER, COMPACTION = "catch-up", "transfer", "compaction"
 FIRST_START: Final = "first-start"
 DELAY: Final = "delay_s"
-"""In the plan of a kill during the first start, which has no time of its own: how long it waits."""
+"""In the plan of a fault in the background, or of a kill during the first start: how long it waits
+before it begins."""
 _OF_MAINTENANCE: Final = ("within_writes", "prefer")
 _OF_EVENT: Final = ("within_s", "matching", "after_s", *_OF_MAINTENANCE)
 PLAN_FIELDS: Final = ("at", *_OF_EVENT, "draw", "optional", "thread")

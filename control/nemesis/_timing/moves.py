@@ -11,6 +11,8 @@ A move usually ends when the majority has taken its writes. It can end earlier, 
 protocol or with a crash at a file operation, and the next one begins at that very moment. A step is
 a message to a peer that follows a write to disk, such as a vote.
 
+Other kinds of faults last across moves as `conditions`.
+
 Since a move names no node and no time, it keeps its meaning when others are removed. This module
 has the format; `drawn_moves` draws lists, and `labrys.control.sim._moves` plays them.
 """
@@ -19,22 +21,28 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
+from msgspec.structs import replace
 
 from labrys.checkers.op import NEMESIS, Op
 from labrys.control.choices import check_choice
 from labrys.control.disks import volume
 from labrys.control.errors import UsageError
-from labrys.control.nemesis._timing import events
+from labrys.control.nemesis._timing import conditions, events
+from labrys.control.nemesis._timing.conditions import LEADER as LEADER
+from labrys.control.nemesis._timing.conditions import NEWCOMER as NEWCOMER
+from labrys.control.nemesis._timing.conditions import PIVOT as PIVOT
+from labrys.control.nemesis._timing.conditions import Condition
 from labrys.workloads.generator import mark
 
 PARTITION, PAUSE, KILL, POWER = "partition", "pause", "kill", "power"
 AWAY: Final = (PARTITION, PAUSE, KILL)
 """The kinds of faults that can keep a minority away."""
 KINDS: Final = (*AWAY, POWER)
-"""The kinds that moves place themselves. Any other kind comes in through `Move.also`."""
+"""The kinds that moves place themselves. Any other kind comes in through `also` or `under`."""
 CRASHES: Final = (KILL, *volume.UNSYNCED)
-FOLLOWER, LEADER, NEWCOMER, RECOVERED = "follower", "leader", "newcomer", "recovered"
-PIVOT, OTHER = "pivot", "other"
+FOLLOWER, RECOVERED, OTHER = "follower", "recovered", "other"
+COMPLETE, ONE_WAY, BRIDGE = "complete", "one-way", "bridge"
+ACTIVITIES: Final = (events.RECOVERY, events.CATCH_UP, events.TRANSFER, events.COMPACTION)
 ANY_PLACE, RARE_PLACE, UNFLUSHED = "any", "rare", events.UNFLUSHED
 _OF_ALL: Final = ("targets", "interval_s", "hold_s", "weight", *events.PLAN_FIELDS)
 _DECIDED: Final = {
@@ -56,8 +64,9 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
 
     pivot: str = FOLLOWER
     """The node that stays in the majority: a `follower`, the `leader`, the `newcomer` of the last
-    move, or the node that last `recovered` from a crash at a file operation or from `also`. If the
-    last move has ended with such a crash, it is always that node, and there is no `restart`."""
+    move, or the node that last `recovered` from a crash at a file operation, from `also` or from a
+    condition. If the last move has ended with such a crash, it is always that node, and there is no
+    `restart`."""
     restart: str | None = None
     """Crash the pivot and start it again: `kill`, or a power failure that will `lose`, `tear` or
     `always-tear` unflushed writes."""
@@ -66,6 +75,11 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     nodes are together."""
     swap: bool = True
     """Whether the minority changes."""
+    cut: str = COMPLETE
+    """The shape of the partition. With `one-way` the minority still hears the majority, and with
+    `bridge` the pivot reaches both sides."""
+    under: tuple[Condition, ...] = ()
+    """The conditions in force. Those of the last move that it does not list end after `restart`."""
     also: str | None = None
     """Another kind of fault, which lasts for this move and is aimed at the pivot if possible."""
     burst: int = 0
@@ -76,6 +90,8 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     """Whether the majority has to answer a read before it gets a write."""
     writes: int = 1
     """How many writes the majority has to acknowledge."""
+    write_away: bool = False
+    """Whether the clients then try to write to the minority, for as long as an election takes."""
     read_last: bool = False
     """Whether the clients then read, also at the nodes that are cut off or paused."""
     until_sent: int | None = None
@@ -83,12 +99,17 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     until_heard: int | None = None
     """End early when the node that began an exchange has heard this many steps from each peer that
     it needs. The next move loses its next message."""
+    linger: int = 0
+    """How many latencies the nodes get after such a step, before the move ends."""
     until_file: str | None = None
     """End early with a crash at a file operation: at a place as the ledger names it, at `any` place
     that has had few crashes, at such a place that is `rare`, or after a message that was sent while
     writes were `unflushed`."""
     file_of: str | None = None
     """The node at which that place counts: the `pivot`, or an `other` one (default: all)."""
+    during: str | None = None
+    """The activity in which it counts: a `recovery`, a `catch-up`, the `transfer` of a snapshot, or
+    a `compaction` (default: any)."""
     crash: str | None = None
     """How that node crashes, as in `restart` (default: the way that does most harm there)."""
     slow_files: bool = False
@@ -106,8 +127,21 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     def given(self) -> dict[str, Any]:
         """The fields that do not have their default, as JSON values."""
         fields, plain = msgspec.to_builtins(self), msgspec.to_builtins(Move())
-        given = {name: value for name, value in fields.items() if value != plain[name]}
-        return given | ({"away": [*self.away]} if self.away else {})
+        return {
+            name: [*value] if isinstance(value, tuple) else value
+            for name, value in fields.items()
+            if value != plain[name]
+        }
+
+    def without_file_crash(self) -> "Move":
+        """Return the move without its early end at a file operation."""
+        return replace(self, until_file=None, file_of=None, during=None, crash=None)
+
+    def with_away(self, kinds: Sequence[str]) -> "Move":
+        """Return the move with other faults on its minority, without what then has no effect."""
+        cut = self.cut if PARTITION in kinds else COMPLETE
+        burst, write_away = (self.burst, self.write_away) if kinds else (0, False)
+        return replace(self, away=tuple(kinds), cut=cut, burst=burst, write_away=write_away)
 
     @property
     def sees_files(self) -> bool:
@@ -118,7 +152,8 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     def kinds(self) -> set[str]:
         """The kinds of faults that it certainly needs."""
         crashes = {kind_of(how) for how in (self.restart, self.crash) if how}
-        return {*self.away, *crashes, *filter(None, [self.also])}
+        others = {self.also, *(condition.kind for condition in self.under)}
+        return {*self.away, *crashes, *filter(None, others)}
 
 
 def mark_of(number: int, move: Move) -> Op:
@@ -182,7 +217,12 @@ def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> No
         check_choice("fault", kind, AWAY, where="away")
     if move.file_of is not None:
         check_choice("node", move.file_of, (PIVOT, OTHER), where="file_of")
-    for name, least in {"burst": 0, "writes": 1, "until_sent": 1, "until_heard": 1}.items():
+    if move.during is not None:
+        check_choice("activity", move.during, ACTIVITIES, where="during")
+    check_choice("shape", move.cut, (COMPLETE, ONE_WAY, BRIDGE), where="cut")
+    _check_conditions(move)
+    counts = {"burst": 0, "writes": 1, "until_sent": 1, "until_heard": 1, "linger": 0}
+    for name, least in counts.items():
         if (count := getattr(move, name)) is not None and not least <= count <= COUNT_MAX:
             raise UsageError(f"{name}: must be from {least} to {COUNT_MAX:,}, not {count}")
     if not 0 <= move.wait_s <= WAIT_MAX_S:
@@ -191,15 +231,16 @@ def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> No
         raise UsageError(
             "away: isolating a minority needs 3 nodes or more; add nodes, or remove `away`"
         )
-    if move.also in KINDS:
+    if move.cut != COMPLETE and PARTITION not in move.away:
+        raise UsageError("cut: has no effect without a partition; add `away: [partition]`")
+    if move.write_away and not move.away:
+        raise UsageError("write_away: has no effect without a minority; add `away: [partition]`")
+    if move.linger and not (move.until_sent or move.until_heard):
+        raise UsageError("linger: has no effect without a step; add `until_sent` or `until_heard`")
+    if (move.file_of or move.during or move.crash) and not move.until_file:
         raise UsageError(
-            f"also: {move.also} is not allowed here; to inject this fault, use the move's `away`, "
-            "`restart` or `crash` field"
-        )
-    if (move.file_of or move.crash) and not move.until_file:
-        raise UsageError(
-            "`file_of` and `crash` have no effect without `until_file`; add `until_file`, or use "
-            "`restart` instead"
+            "`file_of`, `during` and `crash` have no effect without `until_file`; add "
+            "`until_file`, or use `restart` instead"
         )
     if move.until_file and {KILL, POWER}.isdisjoint(kinds):
         raise UsageError(
@@ -207,3 +248,17 @@ def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> No
         )
     if missing := sorted(move.kinds - {*kinds}):
         raise UsageError(f"needs the fault {missing[0]}; add it to --faults, or leave --faults out")
+
+
+def _check_conditions(move: Move) -> None:
+    named = [("under", each.kind) for each in move.under] + [("also", move.also)] * bool(move.also)
+    for place, (field, kind) in enumerate(named):
+        if kind in KINDS:
+            raise UsageError(
+                f"{field}: {kind} is not allowed here; to inject this fault, use the move's "
+                "`away`, `restart` or `crash` field"
+            )
+        if any(kind == earlier for _, earlier in named[:place]):
+            raise UsageError(f"{field}: only one {kind} fault can be in force; remove the other")
+    for condition in move.under:
+        check_choice("target", condition.target, conditions.TARGETS, where="under")

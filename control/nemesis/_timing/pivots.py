@@ -8,7 +8,8 @@ the pivot. It is often crashed at that moment, and whatever it loses, the client
     n2 n3 | n1      only n2 can tell n3 of that write
 
 A round that is early does not wait for writes. Its crash falls while the new majority elects a
-leader and catches up, which is when a node does what it rarely does.
+leader and catches up, which is when a node does what it rarely does. Other kinds of faults are
+`conditions`, which last for several rounds.
 """
 
 from collections import Counter
@@ -19,6 +20,7 @@ from labrys.checkers.op import Op
 from labrys.control.disks.places import CAN_TEAR
 from labrys.control.disks.volume import ALWAYS_TEAR
 from labrys.control.errors import UsageError
+from labrys.control.nemesis._timing import conditions
 from labrys.control.nemesis._timing import events as _events
 from labrys.control.nemesis._timing.aiming import free_events
 from labrys.control.nemesis._timing.events import ACK, FILE, LOG, SEND, TIME, UNFLUSHED
@@ -28,6 +30,7 @@ from labrys.control.nemesis.network import grudge
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.process.crash import CrashFault
 from labrys.control.nemesis.schedule import Timetable
+from labrys.control.nemesis.targets import LEADER
 from labrys.workloads.generator import Pending
 
 NODES_MIN: Final = 3
@@ -41,8 +44,10 @@ _EARLY_WAIT: Final = 1.5
 """In election times: how long the crash of such a round waits for its event."""
 _BURSTS: Final = (4, 8, 12)
 """How many operations begin at once; in an early round the fewest."""
-_WITH_OTHER: Final = 0.5
-"""How often a round has one of the other kinds of faults."""
+_WITH_OTHER: Final = 0.6
+"""How often a round begins a condition."""
+_HELD_ROUNDS: Final = (1, 1, 2, 3)
+"""How many crashes and moves of the majority a condition outlasts."""
 _TEAR_WRITES: Final = 10
 """Among so many writes one reaches into the next sector."""
 
@@ -115,17 +120,6 @@ def check(faults: Mapping[str, Mapping[str, Any] | None], nodes: int) -> None:
                 )
 
 
-def is_for_any_node(plan: Mapping[str, Any]) -> bool:
-    """Whether the fault of a plan may be aimed at the pivot instead of the nodes that it drew."""
-    return plan.get("targets") in ("one", "minority", "leader")
-
-
-def aimed_at(plan: Mapping[str, Any], nodes: Sequence[str]) -> dict[str, Any]:
-    """Return the plan with these nodes as its targets."""
-    plan = {name: value for name, value in plan.items() if name != "fallback"}
-    return plan | {"targets": "named", "nodes": [*nodes]}
-
-
 class Pivots:
     """Rounds that move the majority."""
 
@@ -149,6 +143,8 @@ class Pivots:
         """The last pivot comes first, and then those that came back."""
         self._weakened: str | None = None
         """The node with a fault of another kind, which is the next pivot."""
+        self._rounds_left: Counter[str] = Counter()
+        """By kind of condition."""
         self._spared: set[str] = set()
         """The nodes without which a majority has taken a write."""
         self._is_stuck = False
@@ -163,7 +159,8 @@ class Pivots:
         yield from self._settle()
         is_early = False
         for number in range(self._rounds + EXTRA_ROUNDS):
-            is_done = number >= self._rounds and all(map(pace.has_shown, self._packages))
+            owed = (package for package in self._packages if not package._is_optional)
+            is_done = number >= self._rounds and all(map(pace.has_shown, owed))
             if is_done or self._is_stuck:
                 break
             is_early = yield from self._round(is_early=is_early)
@@ -189,20 +186,31 @@ class Pivots:
             yield from self._keep_away()
         if (is_early or pace.progress.writer not in crashed) and self._chance(kind.burst):
             pace.burst = _BURSTS[0] if is_early else rng.choice(_BURSTS)
-        yield from pace.undo([*self._crashes, *self._others])
-        if self._others and self._chance(_WITH_OTHER):
-            yield from self._weaken(rng.choice(self._others))
+        self._rounds_left -= Counter(self._rounds_left.keys())
+        ended = [each for each in self._others if not self._rounds_left[each.kind]]
+        yield from pace.undo([*self._crashes, *ended])
+        idle = [each for each in self._others if each not in pace.in_force]
+        if idle and self._chance(_WITH_OTHER):
+            yield from self._weaken(min(idle, key=lambda each: self._turns[each.kind]))
         if may_hurry and self._chance(kind.then_early):
             return True
         yield from self._settle()
         return False
 
     def _weaken(self, package: FaultPackage) -> Steps:
-        """Apply a fault of another kind. If it is for any one node, that is the next pivot."""
-        plan = self._plan(package)
-        if is_for_any_node(plan):
-            self._weakened = self._rng.choice(self._majority)
-            plan = self._at(plan, [self._weakened])
+        """Begin a condition. Unless it is for the leader, its first node is the next pivot."""
+        rng, kind = self._rng, package.kind
+        condition = rng.choice(conditions.choices(package))
+        count = len(self._minority) if condition.target == conditions.FOLLOWERS else 1
+        nodes = rng.sample(self._majority, count)
+        self._turns[kind] += 1
+        self._rounds_left[kind] = rng.choice(_HELD_ROUNDS)
+        plan = conditions.plan_of(condition, package, nodes, rng.randrange(10**6))
+        if plan.get("nodes") == nodes and condition.target == LEADER and package.knows_leaders:
+            del plan["nodes"]
+            plan |= {"targets": LEADER, "fallback": nodes[0]}
+        elif plan.get("nodes") == nodes:
+            self._weakened = nodes[0]
         yield from self._pace.strike(package, plan)
 
     def _pivot(self, *, is_early: bool) -> str:
@@ -280,7 +288,7 @@ class Pivots:
 
     def _at(self, plan: Mapping[str, Any], nodes: Sequence[str]) -> dict[str, Any]:
         """Return the plan with these targets."""
-        return aimed_at(plan, [node for node in self._nodes if node in nodes])
+        return conditions.aimed_at(plan, [node for node in self._nodes if node in nodes])
 
     def _plan(self, package: FaultPackage) -> dict[str, Any]:
         self._turns[package.kind] += 1

@@ -370,14 +370,14 @@ def _moment_of_fault(run: RunDirectory, key: str | None) -> str:
 
 def _with_only(kinds: Collection[str], move: Move) -> Move:
     """Return a move without the faults of other kinds."""
-    away = tuple(kind for kind in move.away if kind in kinds)
-    move = replace(move, away=away, burst=move.burst if away else 0)
+    move = move.with_away([kind for kind in move.away if kind in kinds])
+    move = replace(move, under=tuple(each for each in move.under if each.kind in kinds))
     if move.also not in kinds:
         move = replace(move, also=None)
     if move.restart and moves.kind_of(move.restart) not in kinds:
         move = replace(move, restart=None)
     if moves.kind_of(move.crash or moves.KILL) not in kinds:
-        move = replace(move, until_file=None, file_of=None, crash=None)
+        move = move.without_file_crash()
     return move
 
 

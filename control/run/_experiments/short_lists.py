@@ -98,9 +98,9 @@ class Lead(NamedTuple):
         if crash is None:
             return
         alone = replace(crash, restart=None, also=None, burst=0, read_first=False)
-        yield [replace(alone, away=())]
+        yield [alone.with_away(())]
         if away := self._swap.away:
-            yield [replace(alone, away=away), self._swap]
+            yield [alone.with_away(away), self._swap]
 
     def _patterns(self) -> Iterator[list[Move]]:
         """Yield the plainest ways to lose a write, with the kinds of faults of the run."""

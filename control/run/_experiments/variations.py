@@ -174,10 +174,9 @@ def _drawn_like(listed: Sequence[Move], spec: Spec) -> list[Move]:
     drawn = []
     for move in Moves(replace(spec, moves=_MOVES)).moves:
         if move.away:
-            kept = [kind for kind in move.away if kind in away] or away[:1]
-            move = replace(move, away=tuple(kept), burst=move.burst if kept else 0)
+            move = move.with_away([kind for kind in move.away if kind in away] or away[:1])
         if move.until_file and not crashes:
-            move = replace(move, until_file=None, file_of=None)
+            move = move.without_file_crash()
         if move.until_file and not is_any_crash:
             move = replace(move, crash=allowed(move.crash))
         drawn.append(replace(move, restart=move.restart and allowed(move.restart), role=role))

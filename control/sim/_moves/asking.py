@@ -23,6 +23,8 @@ PATIENCE: Final = 3
 _START_MIN_NS: Final = SECOND_NS // 10
 _IN_FLIGHT_MAX: Final = 8
 """How many writes of a move are in flight at once."""
+_AWAY_TRIES: Final = 3
+"""The last try comes after two usual outages, which a slow election does not outlast."""
 _REFUSALS_SPARE: Final = 4
 """A move also ends when refusals outnumber its writes by this much, as on an empty account."""
 
@@ -103,6 +105,33 @@ class Asking:
             self._wait_for(lambda: False, move.burst * load.latency_ns // 2)
         load.begin_move()  # what that node has answered is no service of the majority
 
+    def await_change(self, has_ended: Callable[[], bool], *, until_step: bool) -> None:
+        """Ask nothing during a change of leader or members, so that all steps belong to it.
+
+        With `until_step`, the clients ask as soon as the change has begun.
+        """
+        began_ns = self._world.now_ns
+        while not has_ended() and self._watcher.stop is None and not self._is_over():
+            if until_step and self._watcher.stepped_ns > began_ns:
+                return
+            self._news.wait(self._world.now_ns + self._exchange_ns)
+
+    def write_away(self, nodes: Sequence[str]) -> None:
+        """Offer writes to nodes that are kept away, until they could have elected a leader."""
+        load = self._load
+        for _ in range(_AWAY_TRIES):
+            for node in nodes:
+                if not load.open[node]:
+                    load.send(node, is_write=True)
+            self._await_write(self.outage_ns)
+
+    def read_everywhere(self, nodes: Sequence[str], awake: Sequence[str]) -> None:
+        """Read at all these nodes at once, and wait for those that are `awake`."""
+        load = self._load
+        for node in nodes:
+            load.send(node, is_write=False)
+        self._wait_for(lambda: not any(load.open[node] for node in awake), self.outage_ns)
+
     def hold_back(self, move: Move) -> None:
         """Ask nothing for the `wait_s` of a move."""
         self._wait_for(self._is_over, round(move.wait_s * SECOND_NS))
@@ -121,7 +150,7 @@ class Asking:
         self._sent_ns = answers = 0
         while self._watcher.stop is None and not self._is_over():
             if answers < load.answers:
-                if not answers and self._asked_ns > began_ns:
+                if not answers and self._asked_ns > began_ns and not load.is_slowed:
                     self._outages_ns.append(world.now_ns - began_ns)
                 answers, served_ns = load.answers, world.now_ns
             is_write = bool(load.reads) or not move.read_first
@@ -199,6 +228,10 @@ class Asking:
     def _poll_ns(self) -> int:
         """After how long the nodes are asked anyway. If steps can be seen, that is a safety net."""
         return self.outage_ns * (3 if self._watcher.stepped_ns else 1) // 2
+
+    def _await_write(self, patience_ns: int) -> None:
+        writes = self._load.writes
+        self._wait_for(lambda: self._load.writes > writes, patience_ns)
 
     def _wait_for(self, has_come: Callable[[], bool], patience_ns: int) -> None:
         until_ns = self._world.now_ns + patience_ns

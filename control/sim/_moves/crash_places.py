@@ -59,6 +59,14 @@ class CrashPlaces:
             self._written_now.add(name)
             self._written[without_numbers(name)] += 1
 
+    def is_rare(self, process: object, verb: str, name: str) -> bool:
+        """Whether an operation is part of rare work, such as a snapshot, and not of the log."""
+        share = self._written[without_numbers(name)] / self._moves
+        if verb in ("create", "truncate", "write") and share < _RARE_SHARE:
+            self._at_rare_work.add(process)
+        is_routine = verb in ("write", "flush") and share > _DAILY_SHARE
+        return process in self._at_rare_work and not is_routine
+
     def chosen(
         self, process: object, role: str | None, verb: str, name: str, *, can_tear: bool
     ) -> str | None:
@@ -67,19 +75,16 @@ class CrashPlaces:
         It never does without a `role`.
         """
         file, verb = without_numbers(name), "create" if verb == "truncate" else verb
-        last, share = self._last.get(process), self._written[file] / self._moves
+        last, is_rare = self._last.get(process), self.is_rare(process, verb, name)
         self._last[process] = operation = f"{verb} {file}".strip()
         if verb == "rename":
             self._drafts.add(file)
-        elif verb in ("create", "write") and share < _RARE_SHARE:
-            self._at_rare_work.add(process)
         place = f"before {operation}{f' {CAN_TEAR}' * can_tear}, after {last}"
         if last is None or role is None or (place, role) in self._passed:
             return None
         wanted = self._move.until_file
         if wanted == RARE_PLACE:
-            is_routine = verb in ("write", "flush") and share > _DAILY_SHARE
-            if is_routine or process not in self._at_rare_work:
+            if not is_rare:
                 return None
             self._rare_left -= 1
             is_chosen = not self._rare_left

@@ -94,6 +94,8 @@ class Load:
         """Whether the workload has no more operations."""
         self.latency_ns = _LATENCY_MIN_NS
         """How long a write usually takes."""
+        self.is_slowed = False
+        """Whether a fault may be slowing the writes down, so that their latency does not count."""
         self.writer: str | None = None
         """The node that acknowledged the last write."""
         self._oks = 0
@@ -263,6 +265,6 @@ class Load:
         else:
             self.writes += 1
             self.writer = node
-            if flight.is_alone:
+            if flight.is_alone and not self.is_slowed:
                 self._latencies_ns.append(completion.time - flight.op.time)
                 self.latency_ns = max(statistics.median_low(self._latencies_ns), _LATENCY_MIN_NS)

@@ -5,6 +5,7 @@ arrival, or a broken link if nothing was acknowledged for `STALL_NS`. `labrys.no
 same with its sockets (its constants are used).
 """
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from labrys.control.sim.raftkv.network import RESEND_NS, STALL_NS, Network
@@ -109,7 +110,7 @@ class Link:
             now_ns = self._world.now_ns
             self._stalled_since = now_ns
             for later_ns in RESEND_NS:
-                self._world.call_at(now_ns + later_ns, self._resend, now_ns)
+                self._network._retry(*self._ends, now_ns + later_ns, partial(self._resend, now_ns))
             self._world.call_at(now_ns + STALL_NS, self._give_up, now_ns)
 
     def _resend(self, since_ns: int) -> None:

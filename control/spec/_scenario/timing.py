@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
@@ -21,7 +21,13 @@ from labrys.control.nemesis._timing.maintenance import MaintenanceRounds
 from labrys.control.nemesis._timing.progress import Progress
 from labrys.control.nemesis._timing.rounds import MixedRounds
 from labrys.control.nemesis.fault_plan import _check_names, check_plan
-from labrys.control.nemesis.nemesis import Faults, Nemesis, packages_for, parse_faults
+from labrys.control.nemesis.nemesis import (
+    Faults,
+    Nemesis,
+    assert_supported,
+    packages_for,
+    parse_faults,
+)
 from labrys.control.node_names import by_role
 from labrys.control.systems._roles.stack import classes_of, without_data
 from labrys.control.systems.base import KeepsData
@@ -232,13 +238,34 @@ class Moves(FixedTimes):
         rng = Random(f"{spec.seed}/moves")
         drawn = drawn_moves(
             spec.moves,
-            spec.fault_kinds,
+            {kind: self._options_of(kind) for kind in spec.fault_kinds},
             rng,
             has_minority=self._has_minority,
             has_files=self._has_files,
         )
         role = None if self._role == self._largest_role else self._role
         return [msgspec.structs.replace(move, role=role) for move in drawn]
+
+    def _options_of(self, kind: str) -> Mapping[str, Any]:
+        faults = self.spec.faults
+        return (faults.get(kind) if isinstance(faults, Mapping) else None) or {}
+
+    def _check_conditions(self, listed: Sequence[moves.Move]) -> None:
+        spec = self.spec
+        for number, move in enumerate(listed, start=1):
+            for condition in move.under:
+                given = {condition.kind: {**self._options_of(condition.kind), **condition.options}}
+                try:
+                    parse_faults(given, spec.node_names, packages_for(spec.system))
+                    assert_supported(condition.kind, given[condition.kind], spec.system)
+                except UsageError as error:
+                    problem = str(error).removeprefix("faults: ")
+                    raise UsageError(f"moves: move {number}: under: {problem}") from error
+                if option := moves.decided_option(given):
+                    raise UsageError(
+                        f"moves: move {number}: under: {option}: a condition begins with its move; "
+                        "leave this option out"
+                    )
 
     def check_flags(self) -> None:
         """See `FixedTimes`."""
@@ -270,6 +297,7 @@ class Moves(FixedTimes):
         if len(named) > 1:
             raise UsageError(f"moves: all moves must act on one role, not on {' and '.join(named)}")
         moves.check(spec.moves or 0, [*faults], has_minority=self._has_minority)
+        self._check_conditions(listed)
         if any(move.until_file or move.slow_files for move in listed) and not self._has_files:
             raise UsageError(
                 "moves: `until_file` and `slow_files` are not available for "

@@ -66,7 +66,7 @@ def test_job_fits_the_schema(project: Path, service: str, schema: str) -> None:
 @pytest.mark.parametrize(
     ("words", "system", "envs", "step"),
     [
-        ((), "raftkv", {"sim", "netns"}, "doctor --quiet netns"),
+        ((), "raftkv", {"sim", "docker"}, "the shell executor"),
         (("mydb",), "mydb.py", {"sim", "netns"}, "doctor --quiet netns"),
         (("mydb", "--image", "mine"), "mydb.py", {"docker"}, "docker build --tag mine ."),
         (("mydb", "--compose", "db.yaml"), "mydb.py", {"containers"}, "the shell executor"),
@@ -86,6 +86,16 @@ def test_the_suite_of_the_job_tests_what_was_named(
     assert {Path(spec.system).name for spec in specs} == {system}
     assert {spec.env for spec in specs} == envs
     assert all(len(file.read_text().splitlines()) <= 40 for file in project.glob("mydb.py"))
+
+
+@pytest.mark.parametrize(("words", "real"), [((), "docker"), (("mydb",), "netns")])
+def test_the_suite_of_a_cluster_lets_faults_meet_in_each_environment(project, words, real):
+    assert new(*words, "--ci", "github") == 0
+    (suite,) = project.glob("*-nightly.yaml")
+    meeting = [cell.spec for cell in read_suite(suite).cells if cell.spec.pivots]
+    assert {spec.env for spec in meeting} == {"sim", real}
+    assert all({*spec.fault_kinds} == {"partition", "kill", "pause"} for spec in meeting)
+    assert yaml.safe_load(suite.read_text())["hunt"].get("env") == (None if words else "docker")
 
 
 @pytest.mark.always
