@@ -7,7 +7,7 @@ most also have episodes of their own, which put the isolation and the crash wher
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from itertools import combinations
-from typing import Final
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -53,7 +53,7 @@ class ConditionEpisodes:
     def __init__(self, dice: Dice, kinds: Sequence[str], limited: Collection[str]) -> None:
         """The user has chosen the options of the kinds that are `limited`."""
         self._move, self._pick, self._chance = dice.move, dice.pick, dice.chance
-        self._kinds, self._limited = kinds, limited
+        self._kinds, self._limited, self._away = kinds, limited, dice.away
         self._failures = [kind for kind in kinds if kind in conditions.FAILURES]
 
     def of_failures(self, themes: Sequence[Episode]) -> list[Episode]:
@@ -135,7 +135,11 @@ class ConditionEpisodes:
 
     def _lost_flush(self) -> Iterator[Move]:
         """A node loses the flush of its catch-up. It takes more writes, and then loses power."""
-        yield self._move(LEADER, swap=False, writes=self._pick(*BULK), on_top=(None, PAUSE))
+        # A node that was only paused finds all entries waiting, and starts no election.
+        is_paused = PAUSE in self._away and self._chance(0.7)
+        paused: dict[str, Any] = {"away": (PAUSE,)} if is_paused else {}
+        yield self._move(LEADER, away=())
+        yield self._move(LEADER, writes=BULK[-1], on_top=(None, PAUSE), **paused)
         yield self._move(LEADER, under=self._under(conditions.LOST_FLUSH), writes=2)
         yield self._move(RECOVERED, swap=False, writes=2)
         yield self._move(RECOVERED, restart=1.0, crashes=(LOSE,))

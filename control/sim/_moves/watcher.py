@@ -70,6 +70,8 @@ class Watcher(Observer):
         """By node: the peer to which it last sent something, and when."""
         self._leading: tuple[str, object] | None = None
         """The likeliest leader, with its process."""
+        self._broadcast_ns = 0
+        """When a node last sent to several peers at once."""
         self._reset(Move(), (), 0)
 
     @property
@@ -166,18 +168,16 @@ class Watcher(Observer):
         if self.stop is not None or node not in self._majority or target not in self._machines:
             return
         now_ns = self._world.now_ns
-        last_target, last_ns = self._last_message.get(node, (target, 0))
-        self._last_message[node] = target, now_ns
-        if target != last_target and now_ns - last_ns <= self._latency_ns // 2:
-            self._leading = node, self._machines[node].process
+        self._note_broadcast(node, target)
         if target not in self._majority:
             return
-        is_recent = now_ns - self.stepped_ns <= EXCHANGE_LATENCIES * self._latency_ns
+        is_recent = self._is_recent(self.stepped_ns)
         if node in self._changed:
             self._changed.remove(node)
             if self._caller is None or not is_recent:
                 # A leader may send its entries before it writes them, which is no step.
-                self._caller = target if target == self.leader else node
+                is_answer = target == self.leader and self._is_recent(self._broadcast_ns)
+                self._caller = target if is_answer else node
                 self.sent = self._heard = 0
                 if self.leader is None:
                     self._leading = node, self._machines[node].process
@@ -206,6 +206,16 @@ class Watcher(Observer):
             self.passed[activity].add(events.FILE, node, operation)
         if place := self._places.chosen(process, role, verb, name, can_tear=can_tear):
             self._end(Stop(events.FILE, node, place, str(role), activity))
+
+    def _note_broadcast(self, node: str, target: str) -> None:
+        now_ns = self._world.now_ns
+        last_target, last_ns = self._last_message.get(node, (target, 0))
+        self._last_message[node] = target, now_ns
+        if target != last_target and now_ns - last_ns <= self._latency_ns // 2:
+            self._leading, self._broadcast_ns = (node, self._machines[node].process), now_ns
+
+    def _is_recent(self, time_ns: int) -> bool:
+        return self._world.now_ns - time_ns <= EXCHANGE_LATENCIES * self._latency_ns
 
     def _activity(self, process: GuestProcess, *, is_rare: bool) -> str:
         if self._senders[process.name] is not process:

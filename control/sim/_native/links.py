@@ -64,6 +64,8 @@ class Links:
 
 
 def _replaced(word: str, path: str, link: str) -> str:
+    if path not in word:
+        return word
     whole = rf"(?<![\w/.~-]){re.escape(path)}(?=$|[/:])"
     return re.sub(whole, f"{MEMORY}/{_LINKS}/{link}", word)
 

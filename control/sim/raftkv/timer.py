@@ -47,3 +47,8 @@ class ProcessTimer:
     def _call(self) -> None:
         if self._callback is not None:
             self._callback()
+
+
+def is_timer(call: Callable[..., object]) -> bool:
+    """Whether an event of a process is the end of one of its timers."""
+    return isinstance(getattr(call, "__self__", None), ProcessTimer)

@@ -1,12 +1,15 @@
 """Most seeds of a simulated hunt play moves."""
 
 from functools import partial
+from itertools import combinations
 
 import pytest
 from tests.control.hunt.test_small_seeds import seeds
+from tests.control.hunt.test_strategies import strategies
 from tests.control.sim.events.test_events import played
 from tests.control.sim.moves.test_moves_runs import RAFT
 
+from labrys.control.hunt._strategies.pairs import remaining_groups
 from labrys.control.hunt.swarm import vary
 from labrys.control.spec.spec import resolve
 from labrys.control.suite.every_workload import trial_of_any
@@ -18,7 +21,7 @@ def test_most_seeds_of_a_cluster_play_moves_and_pivots_remain_only_for_snapshots
     drawn = seeds(range(30))
     moving = [spec for spec in drawn if spec.moves]
     assert len(moving) > len(drawn) / 2
-    assert [spec.nodes for spec in moving[:3]] == [3, 3, 5]
+    assert {spec.nodes for spec in moving[:5]} == {3, 5}
     assert {spec.pivots for spec in drawn} <= {None, "snapshots"}
 
 
@@ -46,12 +49,42 @@ def test_a_seed_leaves_so_few_outcomes_unknown_that_its_check_decides(workload, 
     assert played(spec, tmp_path).results["verdict"] == "valid"
 
 
-def test_later_seeds_add_the_other_kinds_of_faults():
-    placed = {"partition", "pause", "kill", "power"}
-    others = [{*spec.fault_kinds} - placed for spec in seeds(range(26)) if spec.moves]
-    assert not any(others[:3])
-    assert max(map(len, others)) == 3
-    assert set().union(*others) >= {"reset", "delay", "clock", "disk"}
+def held_kinds(spec):
+    return {*spec.fault_kinds} - {"partition", "pause", "kill", "power"}
+
+
+def test_the_first_seed_of_a_cluster_has_the_routine_events():
+    first, second = seeds(range(2))
+    assert first.moves
+    assert held_kinds(first) == {"restart", "age", "fragment"}
+    assert not held_kinds(second)
+
+
+@pytest.mark.parametrize("env", ["sim", "netns"])
+def test_the_faults_on_which_a_protocol_relies_meet_first(env):
+    drawn = strategies(30, system="raftkv", no_invariants=True, env=env)
+    disks, leases, members = [spec for name, spec in drawn if name == "pairs"][:3]
+    assert held_kinds(disks) == {"disk", "delay"}
+    assert held_kinds(leases) == {"leadership", "clock", "delay"}
+    assert leases.workload_options["consistency"] == "lease"
+    assert ("membership" in members.fault_kinds, members.nodes) == (True, 5)
+    assert all(spec.moves if env == "sim" else spec.pivots for spec in (disks, leases, members))
+
+
+@pytest.mark.parametrize("count", [1, 2, 3, 5, 14])
+def test_the_groups_go_through_all_pairs(count):
+    kinds = [f"kind{number}" for number in range(count)]
+    earlier = [kinds[:2]] * (count > 2)
+    groups = [*earlier, *remaining_groups(kinds, earlier)]
+    assert {kind for group in groups for kind in group} == {*kinds}
+    assert all(any({*pair} <= {*group} for group in groups) for pair in combinations(kinds, 2))
+    assert len(groups) <= 2 * count
+
+
+def test_pairs_use_only_the_faults_that_the_user_has_named():
+    drawn = strategies(12, system=RAFT, faults=["kill", "loss", "clock"])
+    assert {spec.fault_kinds for name, spec in drawn if name == "pairs"} >= {("kill", "clock")}
+    assert all({*spec.fault_kinds} <= {"kill", "loss", "clock"} for _, spec in drawn)
 
 
 @pytest.mark.parametrize(
@@ -86,7 +119,7 @@ def test_a_given_number_of_moves_holds_for_every_seed():
 def test_raftkv_plays_moves_only_without_its_invariants_and_keeps_its_aims():
     for spec in seeds(range(9), system="raftkv"):
         assert (spec.moves, spec.fault_rounds, spec.follow_leader) == (None, None, False)
-    *moving, aimed = seeds(range(4), system="raftkv", no_invariants=True)
+    *moving, aimed = seeds(range(6), system="raftkv", no_invariants=True)
     assert all(spec.moves for spec in moving)
     assert (aimed.moves, aimed.fault_rounds) == (None, None)
 

@@ -37,8 +37,8 @@ def strategies(count, first=1, **fields):
         ({"system": CARDS}, EVERYWHERE, 12),
         ({"system": JOURNAL}, EVERYWHERE | WITH_DISK | {"crashes"}, 20),
         ({"system": MAIL}, EVERYWHERE | WITH_DISK, 22),
-        ({"system": MYDB}, EVERYWHERE | WITH_DISK | {"moves"}, 45),
-        ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves"}, 50),
+        ({"system": MYDB}, EVERYWHERE | WITH_DISK | {"moves", "pairs"}, 60),
+        ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves", "pairs"}, 65),
         ({"system": "raftkv"}, {"steady"}, 1),
     ],
 )

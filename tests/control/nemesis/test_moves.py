@@ -1,6 +1,7 @@
 """The format of moves, and the lists that seeds draw."""
 
 import random
+from itertools import combinations, pairwise
 
 import msgspec
 import pytest
@@ -15,12 +16,19 @@ from labrys.control.spec.spec import read_spec, rerun_command, resolve, to_yaml
 BASE = {"env": "sim", "nodes": 3, "seed": 1}
 
 
+def under(kind, **options):
+    return {"under": [{"kind": kind, "options": options}]}
+
+
 @pytest.mark.parametrize("has_minority", [True, False])
 @pytest.mark.parametrize(
     "kinds",
     [
         ["partition", "pause", "kill", "power"],
         ["partition", "power", "clock"],
+        ["pause", "disk", "delay"],
+        ["kill", "membership", "leadership", "corrupt"],
+        ["partition", "kill", "restart", "age", "loss"],
         ["pause"],
         ["kill"],
         ["power"],
@@ -29,10 +37,40 @@ BASE = {"env": "sim", "nodes": 3, "seed": 1}
     ids="+".join,
 )
 def test_drawn_moves_are_valid_and_use_each_kind_that_they_can(kinds, has_minority):
-    drawn = drawn_moves(100, kinds, random.Random(1), has_minority=has_minority, has_files=True)
+    drawn = drawn_moves(200, kinds, random.Random(1), has_minority=has_minority, has_files=True)
     moves.check(drawn, kinds, has_minority=has_minority)
     usable = {kind for kind in kinds if has_minority or kind not in ("partition", "pause")}
     assert set().union(*(move.kinds for move in drawn)) == usable
+
+
+def drawn_for(faults, count=300):
+    return drawn_moves(count, faults, random.Random(1), has_minority=True, has_files=True)
+
+
+def test_each_pair_of_faults_is_held_across_moves_that_isolate_and_crash_nodes():
+    others = ["disk", "delay", "clock", "loss"]
+    drawn = drawn_for(["partition", "kill", "power", *others])
+    held = [
+        {each.kind for each in move.under if each in before.under}
+        for before, move in pairwise(drawn)
+        if move.away and move.swap
+    ]
+    assert all(any({*pair} <= kinds for kinds in held) for pair in combinations(others, 2))
+    crashed = {each.kind for last, move in pairwise(drawn) if move.restart for each in last.under}
+    assert crashed == {*others}
+
+
+@pytest.mark.parametrize(
+    ("options", "is_chosen"), [({}, True), ({"optional": True}, True), ({"modes": ["hang"]}, False)]
+)
+def test_drawn_conditions_keep_to_the_options_of_the_user(options, is_chosen):
+    drawn = drawn_for({"partition": {}, "power": {}, "disk": options})
+    assert any(each.options for move in drawn for each in move.under) == is_chosen
+
+
+def test_hours_pass_once_and_near_the_end():
+    drawn = drawn_for(["partition", "kill", "age"], 48)
+    assert [place for place, move in enumerate(drawn) if move.under] == [46]
 
 
 def test_the_seed_decides_which_moves_are_drawn():
@@ -46,8 +84,9 @@ def test_the_seed_decides_which_moves_are_drawn():
 
 def test_a_list_names_its_own_faults_and_survives_its_file():
     listed = [{"away": ["partition"], "until_heard": 1}, {}, {"restart": "lose", "pivot": "leader"}]
+    listed += [{"under": [{"kind": "disk", "options": {"modes": ["slow"]}}]}]
     spec = resolve({**BASE, "moves": listed})
-    assert spec.faults == ["partition", "power"]
+    assert spec.faults == ["disk", "partition", "power"]
     assert yaml.safe_load(to_yaml(spec))["moves"] == listed
     assert resolve(yaml.safe_load(to_yaml(spec))) == spec
     assert rerun_command(spec, "run/test.yaml") == "labrys test run/test.yaml"
@@ -84,6 +123,19 @@ def test_a_number_of_moves_fits_into_a_command_and_other_specs_do_not_mention_th
         ({"moves": [{"wait_s": -1}]}, "move 1: wait_s: must be from 0"),
         ({"moves": [{"wait_s": float("nan")}]}, "move 1: wait_s: must be from 0"),
         ({"moves": [{"also": "kill"}]}, "use the move's `away`, `restart` or `crash`"),
+        ({"moves": [{"under": [{"kind": "kill"}]}]}, "under: kill is not allowed"),
+        ({"moves": [{"under": [{"kind": "dsk"}]}]}, "fault 'dsk'"),
+        ({"moves": [{"under": [{"kind": "disk", "target": "n1"}]}]}, "under: .*target 'n1'"),
+        ({"moves": [{"under": [{"kind": "disk"}], "also": "disk"}]}, "only one disk fault"),
+        ({"moves": [{}, under("disk", modes=["slo"])]}, "move 2: under: disk: .*'slo'"),
+        ({"moves": [under("delay", at=["ack"])]}, "under: delay: at: a condition begins"),
+        ({"moves": [under("delay")], "faults": ["kill"]}, "move 1: needs the fault delay"),
+        ({"moves": [{"cut": "bridge"}]}, "cut: has no effect without a partition"),
+        ({"moves": [{"away": ["partition"], "cut": "ring"}]}, "cut: .*shape 'ring'"),
+        ({"moves": [{"write_away": True}]}, "write_away: has no effect"),
+        ({"moves": [{"linger": 2}]}, "linger: has no effect"),
+        ({"moves": [{"during": "recovery"}]}, "no effect without `until_file`"),
+        ({"moves": [{"during": "lunch", "until_file": "any"}]}, "during: .*activity 'lunch'"),
         ({"moves": [{"crash": "kill"}]}, "no effect without `until_file`"),
         ({"moves": [{"away": ["pause"]}], "faults": ["kill"]}, "move 1: needs the fault pause"),
         ({"moves": [{"until_file": "any"}]}, "`slow_files` are not available for raftkv"),

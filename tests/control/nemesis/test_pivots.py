@@ -86,6 +86,16 @@ def test_events_that_were_asked_for_take_the_place_of_those_of_the_style() -> No
     assert events({"at": ["ack"]}) == {"ack"}
 
 
+def test_other_faults_last_across_rounds_and_meet_each_other() -> None:
+    history = played(Store(), ["partition", "kill", "delay", "loss"], rounds=40)
+    steps = [op.f for op in history if op.process == NEMESIS][::2]
+    held = " ".join(steps).split("start-delay")[1:]
+    during = [each.partition("stop-delay")[0] for each in held]
+    assert {min(each.count("start-partition"), 2) for each in during} == {1, 2}
+    assert any("kill" in each for each in during)
+    assert any("start-loss" in each for each in during)
+
+
 def test_the_rounds_end_when_a_majority_stops_serving_that_did_before() -> None:
     played(store := Store(hangs_after=12), ["partition", "kill"])
     assert 12 <= len(store.majorities) <= 14

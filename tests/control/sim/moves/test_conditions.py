@@ -1,0 +1,144 @@
+"""Faults that last across moves, and the activities of a node that a crash interrupts."""
+
+import json
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+from tests.control.sim.events.test_events import played
+from tests.control.sim.moves.test_moves_runs import ALL_FOUR, CUT, RAFT, main_operations, spec_of
+from tests.whole_runs import labrys
+
+from labrys.checkers.fault import FaultStage
+from labrys.control.hunt._search.covered import Covered
+from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.run.replay import as_recorded
+from labrys.control.spec.spec import read_spec, resolve
+from labrys.control.store.plans import moves_in
+
+pytestmark = pytest.mark.integration
+
+SLOW = {"kind": "disk", "options": {"modes": ["slow"], "slow_ms": [20]}}
+REMOVAL = {"kind": "membership", "target": "followers", "options": {"modes": ["remove"]}}
+
+
+def planned(outcome, kind):
+    events = read_ledger(outcome.run.ledger)
+    return [each for each in events if each.stage is FaultStage.PLANNED and each.kind == kind]
+
+
+def covered(outcome):
+    return Covered.of_run(None, outcome.results, [*read_ledger(outcome.run.ledger)])
+
+
+def test_a_condition_stays_on_its_node_until_the_crash_that_follows_it(tmp_path):
+    held = {**CUT, "pivot": "recovered", "under": [SLOW]}
+    listed = [
+        held,
+        held,
+        held,
+        {**CUT, "pivot": "recovered", "restart": "lose"},
+        {"restart": "kill"},
+    ]
+    outcome = played(spec_of(listed), tmp_path)
+    assert outcome.results["verdict"] == "valid"
+    (disk,), (power,) = planned(outcome, "disk"), planned(outcome, "power")
+    assert disk.targets == power.targets
+    assert {"disk+partition", "disk+power"} <= {*covered(outcome).pairs}
+    assert "disk+kill" not in covered(outcome).pairs
+
+
+def test_a_condition_under_which_nobody_serves_is_lifted_and_does_not_return(tmp_path):
+    failing = {**CUT, "under": [{"kind": "disk", "options": {"modes": ["readonly"]}}]}
+    outcome = played(spec_of([failing] * 3), tmp_path)
+    assert outcome.results["verdict"] == "valid"
+    assert (len(moves_in(outcome.run)), len(planned(outcome, "disk"))) == (3, 1)
+
+
+@pytest.mark.parametrize("seed", range(1, 5))
+def test_the_leader_is_known_although_followers_forward_the_writes(seed, tmp_path):
+    lagging = {"kind": "delay", "target": "leader", "options": {"delay_ms": [5]}}
+    listed = [CUT, CUT, {"under": [lagging, {"kind": "leadership"}]}]
+    outcome = played(spec_of(listed, seed=seed), tmp_path)
+    (delay,), (transfer,) = planned(outcome, "delay"), planned(outcome, "leadership")
+    assert delay.targets == (transfer.plan["from"],)
+
+
+def test_removed_nodes_side_with_the_minority_and_a_majority_of_the_others_serves(tmp_path):
+    listed = [{"under": [REMOVAL]}, {**CUT, "under": [REMOVAL], "writes": 3}]
+    outcome = played(spec_of(listed, nodes=5, concurrency=10), tmp_path)
+    assert outcome.results["verdict"] == "valid"
+    (removal,), (partition,) = planned(outcome, "membership"), planned(outcome, "partition")
+    assert len(removal.targets) == 2
+    (side,) = {tuple(partition.plan["grudge"][node]) for node in removal.targets}
+    assert len(side) == 2
+    assert {each.invoke.node for each in main_operations(outcome)[-3:] if each.is_ok} <= {*side}
+    assert "membership+partition" in covered(outcome).pairs
+
+
+@pytest.mark.parametrize(("cut", "droppers"), [("complete", 3), ("one-way", 2), ("bridge", 2)])
+def test_the_shapes_of_a_cut(cut, droppers, tmp_path):
+    outcome = played(spec_of([{**CUT, "cut": cut, "write_away": True}]), tmp_path)
+    assert outcome.results["verdict"] == "valid"
+    grudge = planned(outcome, "partition")[0].plan["grudge"]
+    assert len(grudge) == droppers
+    is_mutual = all(node in grudge.get(peer, ()) for node in grudge for peer in grudge[node])
+    assert is_mutual == (cut != "one-way")
+
+
+@pytest.mark.parametrize("activity", ["recovery", "catch-up", "transfer", "compaction"])
+def test_a_crash_interrupts_an_activity_of_a_store_that_tells_labrys_nothing(activity, tmp_path):
+    crash = {**CUT, "pivot": "leader", "until_file": "any", "during": activity, "crash": "kill"}
+    bulk = {**CUT, "pivot": "leader", "swap": False, "writes": 140}
+    listed = {
+        "recovery": [{**crash, "restart": "kill", "draw": draw} for draw in range(6)],
+        "catch-up": [{**crash, "draw": draw} for draw in range(6)],
+        "transfer": [bulk, crash, bulk, {**crash, "draw": 1}],
+        "compaction": [bulk | crash],
+    }
+    outcome = played(spec_of([CUT] * 8 + listed[activity], system=RAFT), tmp_path)
+    assert outcome.results["verdict"] == "valid"
+    assert [*covered(outcome).activities] == [activity]
+
+
+@pytest.mark.parametrize(
+    "others",
+    [
+        ["disk", "delay", "clock", "leadership"],
+        ["membership", "corrupt", "restart", "age"],
+        ["reset", "loss", "flap", "bandwidth"],
+        ["slow-cpu", "oom", "freeze", "restart-storm"],
+    ],
+    ids="+".join,
+)
+def test_a_correct_store_passes_under_conditions_and_its_moves_repeat(others, tmp_path):
+    first = played(spec := spec_of(40, faults=[*ALL_FOUR, *others], time_limit=600), tmp_path)
+    assert first.results["verdict"] == "valid"
+    listed = played(replace(spec, moves=[each.move for each in moves_in(first.run)]), tmp_path)
+    assert main_operations(listed) == main_operations(first)
+
+
+def test_conditions_can_be_repeated_at_fixed_times(tmp_path):
+    change = {"under": [SLOW, REMOVAL], "until_heard": 1}
+    listed = [{"under": [{"kind": "leadership"}]}, change, {**CUT, "cut": "one-way"}]
+    again = played(as_recorded(played(spec_of(listed), tmp_path).run, "sim"), tmp_path)
+    kinds = again.results["checkers"]["coverage"]["data"]["kinds"]
+    assert {kind: counts["applied"] for kind, counts in kinds.items()} == dict.fromkeys(
+        ["leadership", "disk", "membership", "partition"], 1
+    )
+    assert again.results["verdict"] != "error"
+
+
+def test_shrinking_keeps_only_the_condition_that_the_bug_needs(tmp_path):
+    slow = {"kind": "disk", "options": {"modes": ["slow"], "slow_ms": [100]}}
+    held = {**CUT, "pivot": "leader", "under": [slow, {"kind": "clock"}]}
+    listed = [CUT, held, held, {**CUT, "pivot": "leader", "restart": "lose", "read_last": True}]
+    found = played(spec_of(listed, bug="own-copy-at-once", no_invariants=True), tmp_path)
+    words = ("--runs-dir", str(tmp_path), "--tries", "1", "--jobs", "1", "--time", "600", "--json")
+    shrunk = json.loads(labrys("shrink", str(found.run.path), *words).stdout)
+    fields = read_spec(Path(shrunk["spec"]))
+    spec = resolve(fields)
+    assert "clock" not in spec.fault_kinds
+    assert len(spec.moves) <= 2
+    assert played(spec, tmp_path).results["verdict"] == "invalid"
+    assert played(resolve(fields | {"bug": None}), tmp_path).results["verdict"] == "valid"
