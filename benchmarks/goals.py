@@ -63,7 +63,7 @@ def _no_alarm(seeds: int, of: str, unknown_max: float = 1) -> Goal:
 _IN_BUDGET: Final = f"within {BUDGET_S} CPU s each"
 _PUBLISHED: Final = f"published bugs within {published.BUDGET_S} CPU s each"
 GOALS: Final = {
-    "published": _finding(16, 20, _PUBLISHED),
+    "published": _finding(22, 30, _PUBLISHED),
     "set-aside": _finding(6, 10, _PUBLISHED),
     "yardstick": _finding(24, 25, _IN_BUDGET, per_minute=4),
     "shrinking": Goal(

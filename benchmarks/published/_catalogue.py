@@ -12,7 +12,7 @@ from labrys.control.systems.packages import cache
 HERE: Final = Path(__file__).parent
 DEBIAN: Final = "debian"
 """Stands for the version that Debian has, which a system runs without the option `version`."""
-TUNING_COUNT: Final = 20
+TUNING_COUNT: Final = 30
 """The bugs up to this number are for tuning, and the later ones are set aside."""
 
 
@@ -56,7 +56,7 @@ def catalogue(*, aside: bool) -> list[Bug]:
 
 def copy_aside_programs() -> None:
     """Copy both `programs/` folders into one: a simulated client imports only from its own."""
-    for folder in (HERE / "programs", HERE / "aside/programs"):
+    for folder in (HERE / "programs", *HERE.glob("aside/programs")):
         ignored = shutil.ignore_patterns("__pycache__")
         shutil.copytree(folder, _copies(), ignore=ignored, dirs_exist_ok=True)
 

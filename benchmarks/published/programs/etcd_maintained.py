@@ -11,6 +11,6 @@ class MaintainedEtcd(etcd.Etcd):
     offers = etcd.Etcd.offers - {"watch"}
 
     def command(self, node: str) -> list[str]:
-        script = str(Path(__file__).with_name("p26_service.py"))
+        script = str(Path(__file__).with_name("etcd_maintained_service.py"))
         job = shlex.join([self.python(node), script, self.address(node)])
         return ["/bin/sh", "-c", f"{job} & exec {shlex.join(super().command(node))}"]

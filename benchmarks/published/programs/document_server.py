@@ -10,7 +10,7 @@ from labrys.system import Access, DefiniteError, JsonClient
 
 
 class DocumentServer(Library):
-    program = Path(__file__).with_name("p30_service.py")
+    program = Path(__file__).with_name("document_server_service.py")
     pypi_package = "aiohttp"
     dependencies = (
         "aiohappyeyeballs==2.4.3",

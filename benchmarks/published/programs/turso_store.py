@@ -1,4 +1,4 @@
-"""A key-value store on DuckDB."""
+"""A key-value store on Turso."""
 
 from pathlib import Path
 from typing import ClassVar
@@ -8,10 +8,11 @@ from library import Library, Store
 from labrys.system import Access
 
 
-class DuckStore(Library):
-    program = Path(__file__).with_name("p21_service.py")
-    pypi_package = "duckdb"
-    option_defaults: ClassVar = {"version": "1.2.0"}
+class TursoStore(Library):
+    program = Path(__file__).with_name("turso_store_service.py")
+    pypi_package = "pyturso"
+    dependencies = ("typing-extensions==4.12.2",)
+    option_defaults: ClassVar = {"version": "0.8.0"}
     offers = frozenset({"get", "put", "append", "add"})
     only_nodes = 1
 

@@ -9,7 +9,7 @@ from labrys.system import Access
 
 
 class ReadWriteLocked(Library):
-    program = Path(__file__).with_name("p29_service.py")
+    program = Path(__file__).with_name("read_write_lock_service.py")
     pypi_package = "aiorwlock"
     option_defaults: ClassVar = {"version": "1.5.1"}
     offers = frozenset({"get", "append", "add"})

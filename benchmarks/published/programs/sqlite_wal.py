@@ -9,7 +9,7 @@ from labrys.system import Access
 
 
 class WalStore(Library):
-    program = Path(__file__).with_name("p24_service.py")
+    program = Path(__file__).with_name("sqlite_wal_service.py")
     pypi_package = "apsw"
     option_defaults: ClassVar = {"version": "3.51.3.0"}
     offers = frozenset({"get", "put", "append", "add"})

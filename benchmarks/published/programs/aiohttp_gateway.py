@@ -18,7 +18,7 @@ class AsyncGateway(Library):
     )
     app = Role(port=8000, health_path="/health")
 
-    program = Path(__file__).with_name("p27_service.py")
+    program = Path(__file__).with_name("aiohttp_gateway_service.py")
     pypi_package = "aiohttp"
     dependencies = (
         "aiohappyeyeballs==2.4.3",

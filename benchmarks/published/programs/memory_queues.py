@@ -9,7 +9,7 @@ from labrys.system import Access
 
 
 class MemoryQueues(Library):
-    program = Path(__file__).with_name("p28_service.py")
+    program = Path(__file__).with_name("memory_queues_service.py")
     pypi_package = "anyio"
     dependencies = ("idna==3.10", "sniffio==1.3.1", "typing-extensions==4.12.2")
     option_defaults: ClassVar = {"version": "4.4.0"}
