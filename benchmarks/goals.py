@@ -64,7 +64,7 @@ _IN_BUDGET: Final = f"within {BUDGET_S} CPU s each"
 _PUBLISHED: Final = f"published bugs within {published.BUDGET_S} CPU s each"
 GOALS: Final = {
     "published": _finding(22, 30, _PUBLISHED),
-    "set-aside": _finding(6, 10, _PUBLISHED),
+    "set-aside": _finding(3, 4, _PUBLISHED),
     "yardstick": _finding(24, 25, _IN_BUDGET, per_minute=4),
     "shrinking": Goal(
         f"the median finding of the yardstick shrinks to {FAULTS_MAX} faults and "
