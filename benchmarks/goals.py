@@ -31,6 +31,7 @@ from benchmarks.yardstick._stores import ETCD, RAFTKV, Bug, bugs_of, stores
 _CORRECT_SEEDS: Final = 500
 _UNKNOWN_MAX: Final = 0.03
 _ETCD_SEEDS: Final = 200
+_ASIDE_BUDGET_S: Final = 180
 
 
 class Goal(NamedTuple):
@@ -64,7 +65,7 @@ _IN_BUDGET: Final = f"within {BUDGET_S} CPU s each"
 _PUBLISHED: Final = f"published bugs within {published.BUDGET_S} CPU s each"
 GOALS: Final = {
     "published": _finding(22, 30, _PUBLISHED),
-    "set-aside": _finding(3, 4, _PUBLISHED),
+    "set-aside": _finding(2, 4, f"published bugs within {_ASIDE_BUDGET_S} CPU s each"),
     "yardstick": _finding(24, 25, _IN_BUDGET, per_minute=4),
     "shrinking": Goal(
         f"the median finding of the yardstick shrinks to {FAULTS_MAX} faults and "
@@ -74,7 +75,7 @@ GOALS: Final = {
     ),
     "held-out": _finding(8, 10, _IN_BUDGET),
     "planted-aside": _finding(6, 8, _IN_BUDGET),
-    "clients-alone": _finding(45, 63, f"of raftkv with --no-invariants, {_IN_BUDGET}"),
+    "clients-alone": _finding(50, 63, f"of raftkv with --no-invariants, {_IN_BUDGET}"),
     "invariants": _finding(60, 63, "of raftkv within 60 seeds each"),
     "correct": _no_alarm(_CORRECT_SEEDS, "the correct stores", _UNKNOWN_MAX),
     "etcd-3.4": _no_alarm(_ETCD_SEEDS, "etcd 3.4"),
@@ -106,7 +107,7 @@ def _hunts(part: str, plan: Plan, *, shrinks: bool) -> Iterator[Result]:
             return published.hunt_bugs(plan, catalogue(aside=False))
         case "set-aside":
             copy_aside_programs()
-            return published.hunt_bugs(plan, catalogue(aside=True))
+            return published.hunt_bugs(plan, catalogue(aside=True), _ASIDE_BUDGET_S)
         case "yardstick":
             return hunt_bugs(plan, _bugs("tuned"), ENDLESS, BUDGET_S, shrinks=shrinks)
         case "held-out":

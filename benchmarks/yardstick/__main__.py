@@ -1,6 +1,7 @@
 """How many bugs `labrys hunt` finds in a stranger's store for a minute of CPU time.
 
     python -m benchmarks.yardstick show
+    python -m benchmarks.yardstick show --store raftkv
     python -m benchmarks.yardstick hunt --tuned --seed 1001 --shrink
     python -m benchmarks.yardstick hunt --tuned --store raft --budget 20 -- --nodes 3
     python -m benchmarks.yardstick hunt --store raftkv --bug lose-tail -- --no-invariants
@@ -21,7 +22,16 @@ from benchmarks._measuring.results import Plan, Result, false_alarms, found, is_
 from benchmarks._measuring.rig import Labrys, Run, rigs
 from benchmarks._measuring.running import each
 from benchmarks.yardstick._hunts import BUDGET_S, ENDLESS, SHRINK_S, hunt_bugs, hunt_correct
-from benchmarks.yardstick._stores import BUILT_IN, GROUPS, Bug, bugs_of, stores, with_bug
+from benchmarks.yardstick._stores import (
+    BUILT_IN,
+    GROUPS,
+    RAFTKV,
+    Bug,
+    bugs_of,
+    stores,
+    with_bug,
+    without_script,
+)
 
 _TRIES: Final = 10
 """A script fixes faults and operations, but not who wins an election or how long a flush takes."""
@@ -46,6 +56,10 @@ def is_shown(flawed: Run, correct: Run) -> bool:
 def show(bugs: Sequence[Bug], jobs: int) -> int:
     """Run the script of each bug with and without it; return 1 unless all show their bugs."""
     print(f"{'bug':<40}{'seed':>5}  {'without':<9}with")
+    for bug in bugs:
+        if not bug.script.exists():
+            print(f"{bug!s:<40}no script: {without_script()[bug.name]}")
+    bugs = [bug for bug in bugs if bug.script.exists()]
     shown = 0
     for bug, (flawed, correct) in each(scripted, bugs, jobs):
         shown += is_shown(flawed, correct)
@@ -119,9 +133,8 @@ def _parser() -> argparse.ArgumentParser:
     showing = commands.add_parser("show", help="run each bug's script, with and without the bug")
     hunting = commands.add_parser("hunt", help="hunt each bug for a budget of CPU time")
     checking = commands.add_parser("correct", help="count the false alarms without a bug")
-    showing.add_argument("--store", nargs="+", choices=stores(), help="default: all")
-    for one in (hunting, checking):
-        choices = [*stores(), *BUILT_IN]
+    for one in (showing, hunting, checking):
+        choices = [*stores(), *([RAFTKV] if one is showing else BUILT_IN)]
         one.add_argument("--store", nargs="+", choices=choices, help="default: the yardstick's")
     for one in (showing, hunting, checking):
         one.add_argument("--jobs", type=positive, default=1, help="commands that run at once")

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+import yaml
 from benchmarks.bugs import FLAGS
 
 from labrys.node.bugs import BUGS
@@ -12,7 +13,7 @@ HERE: Final = Path(__file__).parent
 RAFTKV: Final = "raftkv"
 ETCD: Final = "etcd"
 BUILT_IN: Final = {RAFTKV: tuple(BUGS), ETCD: ("3.5.1",)}
-"""With the names of their bugs, which have no scripts. That of etcd is a release."""
+"""With the names of their bugs. That of etcd is a release, and has no script."""
 GROUPS: Final = ("tuned", "held-out", "set-aside")
 """A bug is for tuning unless held-out.txt or set-aside.txt lists it."""
 
@@ -72,6 +73,12 @@ def bugs_of(store: str) -> list[Bug]:
         for line in (HERE / f"{group}.txt").read_text().splitlines()
     }
     return [Bug(store, name, groups.get(f"{store}/{name}", "tuned")) for name in names]
+
+
+def without_script() -> dict[str, str]:
+    """Return the bugs of raftkv that no script shows to clients, each with the reason."""
+    reasons: dict[str, str] = yaml.safe_load((HERE / RAFTKV / "without-script.yaml").read_text())
+    return reasons
 
 
 def _switch(store: str) -> str:

@@ -48,7 +48,8 @@ class DiskOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only
     """Options of `faults: {disk: ...}`."""
 
     modes: tuple[str, ...] = tuple(mode for mode in fuse.MODES if mode != fuse.LOST_FLUSH)
-    """The kinds of disk failure, which take turns. `lost-flush` is used only if you name it."""
+    """The kinds of disk failure, which take turns. `lost-flush` is used only if you name it, and by
+    random moves unless you set any option."""
     operations: tuple[str, ...] = (fuse.WRITE, fuse.FSYNC, ALL)
     """Operations that fail with EIO in the mode `error`; each fault draws one."""
     slow_ms: tuple[float, ...] = (20.0, 100.0, 500.0)

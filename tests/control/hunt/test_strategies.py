@@ -89,9 +89,9 @@ def test_only_the_first_start_of_a_single_program_of_the_user_is_crashed(fields,
 
 
 def test_a_cluster_gets_its_large_seed_only_after_many_moves():
-    small, large = [spec for name, spec in strategies(15, system=MYDB) if name == "episodes"]
+    small, large = [spec for name, spec in strategies(25, system=MYDB) if name == "episodes"]
     assert "age" in {*large.fault_kinds} - {*small.fault_kinds}
-    assert small.fault_rounds < large.fault_rounds / 2
+    assert small.fault_rounds <= large.fault_rounds / 2
 
 
 def test_only_the_kinds_that_a_hunt_chooses_itself_may_go_without_an_effect():

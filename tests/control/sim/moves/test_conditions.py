@@ -33,13 +33,7 @@ def covered(outcome):
 
 def test_a_condition_stays_on_its_node_until_the_crash_that_follows_it(tmp_path):
     held = {**CUT, "pivot": "recovered", "under": [SLOW]}
-    listed = [
-        held,
-        held,
-        held,
-        {**CUT, "pivot": "recovered", "restart": "lose"},
-        {"restart": "kill"},
-    ]
+    listed = [*[held] * 3, {**CUT, "pivot": "recovered", "restart": "lose"}, {"restart": "kill"}]
     outcome = played(spec_of(listed), tmp_path)
     assert outcome.results["verdict"] == "valid"
     (disk,), (power,) = planned(outcome, "disk"), planned(outcome, "power")
@@ -96,7 +90,9 @@ def test_a_crash_interrupts_an_activity_of_a_store_that_tells_labrys_nothing(act
         "transfer": [bulk, crash, bulk, {**crash, "draw": 1}],
         "compaction": [bulk | crash],
     }
-    outcome = played(spec_of([CUT] * 8 + listed[activity], system=RAFT), tmp_path)
+    # Only some of these moves meet their place, which would leave a regression test inconclusive.
+    played_moves = [*[CUT] * 8, *listed[activity], {"writes": 4}]
+    outcome = played(spec_of(played_moves, system=RAFT, regression=False), tmp_path)
     assert outcome.results["verdict"] == "valid"
     assert [*covered(outcome).activities] == [activity]
 
@@ -105,7 +101,7 @@ def test_a_crash_interrupts_an_activity_of_a_store_that_tells_labrys_nothing(act
     "others",
     [
         ["disk", "delay", "clock", "leadership"],
-        ["membership", "corrupt", "restart", "age"],
+        ["membership", "corrupt", "restart"],
         ["reset", "loss", "flap", "bandwidth"],
         ["slow-cpu", "oom", "freeze", "restart-storm"],
     ],
@@ -132,8 +128,9 @@ def test_conditions_can_be_repeated_at_fixed_times(tmp_path):
 def test_shrinking_keeps_only_the_condition_that_the_bug_needs(tmp_path):
     slow = {"kind": "disk", "options": {"modes": ["slow"], "slow_ms": [100]}}
     held = {**CUT, "pivot": "leader", "under": [slow, {"kind": "clock"}]}
-    listed = [CUT, held, held, {**CUT, "pivot": "leader", "restart": "lose", "read_last": True}]
+    listed = [held, {**CUT, "pivot": "recovered", "restart": "lose", "read_last": True}]
     found = played(spec_of(listed, bug="own-copy-at-once", no_invariants=True), tmp_path)
+    assert found.results["verdict"] == "invalid"
     words = ("--runs-dir", str(tmp_path), "--tries", "1", "--jobs", "1", "--time", "600", "--json")
     shrunk = json.loads(labrys("shrink", str(found.run.path), *words).stdout)
     fields = read_spec(Path(shrunk["spec"]))

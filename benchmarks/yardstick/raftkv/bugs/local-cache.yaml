@@ -1,0 +1,17 @@
+# Nodes restart from a snapshot, and then compare and set.
+env: sim
+bug: local-cache
+no_invariants: true
+nodes: 3
+workload: register
+concurrency: 9
+follow_leader: true
+time_limit: 300
+regression: true
+system_options: {snapshot-entries: 20}
+seed: 2
+moves:
+- {writes: 70}
+- {away: [partition], restart: kill, read_last: true}
+- {away: [partition], restart: kill, read_last: true}
+- {restart: kill, pivot: leader, read_last: true}

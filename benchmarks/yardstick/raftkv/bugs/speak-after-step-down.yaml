@@ -1,0 +1,19 @@
+# A deposed leader returns with entries that it has not replicated.
+env: sim
+bug: speak-after-step-down
+no_invariants: true
+nodes: 3
+workload: append
+concurrency: 9
+follow_leader: true
+time_limit: 300
+regression: true
+seed: 1
+moves:
+- {away: [partition]}
+- {away: [partition], burst: 8}
+- {away: [partition], pivot: follower, read_last: true}
+- {away: [partition], pivot: newcomer, read_last: true}
+- {away: [partition], burst: 8}
+- {away: [partition], pivot: follower, read_last: true}
+- {away: [partition], pivot: newcomer, read_last: true}
