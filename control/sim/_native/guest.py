@@ -55,6 +55,8 @@ class NativeGuest:
         self._run_dir = run_dir
         self._links = Links(project_of(spec) if is_file(spec.system) else None)
         self._processes: list[NativeProcess] = []
+        self._paths: dict[tuple[str, ...], str] = {}
+        """By command, so that a restart does not search the folders again."""
 
     def obstacle(self) -> str | None:
         """Return why the kernel cannot run on this machine, or None."""
@@ -65,7 +67,7 @@ class NativeGuest:
         problem = _launch.start_problem(launch.argv[0], machine.home, machine.inside)
         if problem is not None and not launch.around:  # which may lay files over those here
             raise ClusterError(f"{machine.name}: {problem}")
-        environ = {"PATH": _launch.path_for(launch.argv), **_PYTHON, **launch.environ}
+        environ = {"PATH": self.path_for(launch.argv), **_PYTHON, **launch.environ}
         self._start(machine, _launch.by_shell(launch.argv), environ, launch.around)
 
     def start_python(self, machine: Any, args: Sequence[str], environ: Mapping[str, str]) -> None:
@@ -74,7 +76,9 @@ class NativeGuest:
 
     def path_for(self, argv: Sequence[str]) -> str:
         """Return the PATH for a program that starts this command."""
-        return _launch.path_for(argv)
+        if (key := tuple(argv)) not in self._paths:
+            self._paths[key] = _launch.path_for(argv)
+        return self._paths[key]
 
     def start_as(
         self,
