@@ -38,7 +38,7 @@ _FIRST: Final = (
     Group((LEADERSHIP, CLOCK, DELAY), has_leases=True),
     Group((MEMBERSHIP, CORRUPT), nodes=5),
     Group((DISK, CORRUPT)),
-    Group((DELAY, LEADERSHIP)),
+    Group((DELAY, LEADERSHIP), has_leases=True),
     Group((MEMBERSHIP, DISK), nodes=5),
     Group((CLOCK, DISK), has_leases=True),
 )

@@ -60,7 +60,7 @@ class ConditionEpisodes:
         """Return one turn of the episodes with failures, some of which build on these themes."""
         own: dict[str, list[Episode]] = {
             DISK: [self._slow_flush, self._slow_flush, self._slow_vote, self._lost_flush],
-            DELAY: [self._deaf_leader, self._deaf_leader, self._late_request, self._two_candidates],
+            DELAY: [self._deaf_leader, self._two_candidates] * 2,
             CLOCK: [self._clock_set_back, self._clock_set_back, self._clock_set_ahead],
             LEADERSHIP: [self._handover] * 3,
             MEMBERSHIP: [self._interrupted_removal] * 2 + [self._removed_nodes] * 2,
@@ -175,11 +175,6 @@ class ConditionEpisodes:
         on_top = _CUT_ONLY if cut == ONE_WAY else (None, PAUSE)
         yield self._move(under=under, cut=cut, on_top=on_top, read_first=False)
         yield self._move(self._pick(FOLLOWER, LEADER))
-
-    def _late_request(self) -> Iterator[Move]:
-        """A node passes writes on long after their clients have given up, or repeated them."""
-        yield self._move(LEADER, swap=False, on_top=(None, PAUSE, PAUSE), write_away=True)
-        yield self._move(away=(), writes=2)
 
     def _two_candidates(self) -> Iterator[Move]:
         """Candidates who cannot reach each other ask the same node, which hears them late."""

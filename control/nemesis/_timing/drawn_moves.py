@@ -95,6 +95,8 @@ class _Themes:
         if dice.away:
             themes += [self._forgotten_promises, self._rival_leaders, self._divergent_logs]
             themes += [self._late_messages]
+        if PAUSE in dice.away:
+            themes += [self._late_request]
         if dice.away and dice.crashes:
             themes += [self._forgotten_promises] * 2 + [self._rival_leaders]
         if dice.aims_at_files:
@@ -128,7 +130,7 @@ class _Themes:
         for _ in range(self._pick(1, 1, 2)):
             pivot = self._pick(FOLLOWER, FOLLOWER, FOLLOWER, LEADER)
             end = self._pick(heard(1), heard(2), heard(2), heard(2), heard(3), sent(4))
-            yield self._move(pivot, on_top=on_top, **end)
+            yield self._move(pivot, on_top=on_top, burst=self._pick(0, 1), **end)
         yield self._move(self._pick(FOLLOWER, FOLLOWER, LEADER), on_top=on_top)
         yield self._move(on_top=on_top)
 
@@ -136,6 +138,11 @@ class _Themes:
         """A vote or an acknowledgement is held up, and arrives when another node leads."""
         yield self._move(on_top=(None, PAUSE, KILL), **sent(self._pick(2, 2, 2, 4)))
         yield self._move(LEADER, on_top=(None, PAUSE), read_last=False)
+        yield self._move(away=(), writes=2)
+
+    def _late_request(self) -> Iterator[Move]:
+        """A paused node passes writes on long after their clients have repeated them elsewhere."""
+        yield self._move(LEADER, swap=False, on_top=(PAUSE,), write_away=True)
         yield self._move(away=(), writes=2)
 
     def _divergent_logs(self) -> Iterator[Move]:
