@@ -11,7 +11,7 @@ import pytest
 from benchmarks._measuring.results import Plan, Result
 from benchmarks._measuring.rig import Hunt, Labrys, Run, Shrunk
 from benchmarks.goals import GOALS, goals
-from benchmarks.yardstick._stores import bugs_of, stores
+from benchmarks.yardstick._stores import RAFTKV, bugs_of, stores, without_script
 
 pytestmark = pytest.mark.integration
 
@@ -87,6 +87,19 @@ def test_few_seeds_of_the_correct_stores_may_be_unknown(unknown, is_met):
 def test_there_are_as_many_bugs_as_the_goals_say():
     counts = Counter(bug.group for store in stores() for bug in bugs_of(store))
     assert counts == {"tuned": 25, "held-out": 10, "set-aside": 8}
+
+
+def test_each_bug_of_raftkv_has_either_a_script_or_a_reason():
+    scripts = [path.stem for path in (STORES / RAFTKV / "bugs").iterdir()]
+    assert sorted([*scripts, *without_script()]) == sorted(bug.name for bug in bugs_of(RAFTKV))
+
+
+def test_a_script_shows_a_bug_of_raftkv_to_clients_and_a_missing_one_is_explained():
+    done = yardstick("show", "--store", RAFTKV, "--bug", "own-copy-at-once", "snapshot-older")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert re.search(r"own-copy-at-once +\d+ +valid +invalid linearizable", done.stdout)
+    assert re.search(r"snapshot-older +no script: A follower", done.stdout)
+    assert "1 of 1 bugs are shown" in done.stdout
 
 
 @pytest.mark.parametrize(
