@@ -51,7 +51,7 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
     promised = [kind for kind in _FAULTS if survived is None or kind in survived]
     starts_containers = scenario.backend.uses_docker and not scenario.backend.is_attached
     # The simulation refuses some containers, and which ones is known only with their images.
-    envs = () if starts_containers else ("sim", "netns", "local")
+    envs: tuple[str, ...] = () if starts_containers else ("sim", "netns", "local")
     is_built_in = spec.system == SIMULATED and "env" not in defaults
     if is_built_in:
         envs = ("sim", "docker")

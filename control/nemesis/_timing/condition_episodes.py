@@ -67,7 +67,7 @@ class ConditionEpisodes:
             CORRUPT: [self._damaged_pivot] * 2,
         }
         own[DISK] += [self._failing_disk, self._full_leader]
-        groups = [*combinations(self._failures, 2)]
+        groups: list[Sequence[str]] = [*combinations(self._failures, 2)]
         groups += [(kind,) for kind in self._failures if kind not in own or not groups]
         held = [partial(self._held_through, self._pick(*themes), kinds) for kinds in groups]
         return [*held, *(episode for kind in self._failures for episode in own.get(kind, ()))]

@@ -81,7 +81,9 @@ class Watcher(Observer):
         Followers talk only to their leader, so it is the last node that sent to several peers at
         once. When that node has left or restarted, it is the next one to begin an exchange.
         """
-        node, process = self._leading or (None, None)
+        if self._leading is None:
+            return None
+        node, process = self._leading
         return node if node in self._majority and self._machines[node].process is process else None
 
     def begin(self, move: Move, majority: Sequence[str], latency_ns: int) -> None:

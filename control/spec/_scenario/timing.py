@@ -16,6 +16,7 @@ from labrys.control.nemesis._targeting.target_words import role_in, words_in
 from labrys.control.nemesis._timing import moves, pivots
 from labrys.control.nemesis._timing.application import ApplicationRounds
 from labrys.control.nemesis._timing.drawn_moves import drawn_moves
+from labrys.control.nemesis._timing.moves import Move
 from labrys.control.nemesis._timing.events import MAINTENANCE, is_in_first_start
 from labrys.control.nemesis._timing.maintenance import MaintenanceRounds
 from labrys.control.nemesis._timing.progress import Progress
@@ -250,7 +251,7 @@ class Moves(FixedTimes):
         faults = self.spec.faults
         return (faults.get(kind) if isinstance(faults, Mapping) else None) or {}
 
-    def _check_conditions(self, listed: Sequence[moves.Move]) -> None:
+    def _check_conditions(self, listed: Sequence[Move]) -> None:
         spec = self.spec
         for number, move in enumerate(listed, start=1):
             for condition in move.under:
