@@ -16,9 +16,9 @@ from labrys.control.nemesis._targeting.target_words import role_in, words_in
 from labrys.control.nemesis._timing import moves, pivots
 from labrys.control.nemesis._timing.application import ApplicationRounds
 from labrys.control.nemesis._timing.drawn_moves import drawn_moves
-from labrys.control.nemesis._timing.moves import Move
 from labrys.control.nemesis._timing.events import MAINTENANCE, is_in_first_start
 from labrys.control.nemesis._timing.maintenance import MaintenanceRounds
+from labrys.control.nemesis._timing.moves import Move
 from labrys.control.nemesis._timing.progress import Progress
 from labrys.control.nemesis._timing.rounds import MixedRounds
 from labrys.control.nemesis.fault_plan import _check_names, check_plan
