@@ -43,6 +43,8 @@ Episode = Callable[[], Iterator[Move]]
 
 _CUT_ONLY: Final = (None,)
 """The minority keeps running, so that it can do harm."""
+_DAMAGES: Final = (*[conditions.FLIPPED_BITS] * 2, *[conditions.ANY_DAMAGE] * 3)
+"""A flipped bit gets more turns, because it has to hit the right file."""
 _ROUND_TRIP: Final = 3
 """In latencies: enough for a request and its answer, but not for a slow flush."""
 
@@ -64,7 +66,7 @@ class ConditionEpisodes:
             CLOCK: [self._clock_set_back, self._clock_set_back, self._clock_set_ahead],
             LEADERSHIP: [self._handover] * 3,
             MEMBERSHIP: [self._interrupted_removal] * 2 + [self._removed_nodes] * 2,
-            CORRUPT: [self._damaged_pivot] * 2,
+            CORRUPT: [partial(self._damaged_pivot, damage) for damage in _DAMAGES],
         }
         own[DISK] += [self._failing_disk, self._full_leader]
         groups: list[Sequence[str]] = [*combinations(self._failures, 2)]
@@ -158,10 +160,10 @@ class ConditionEpisodes:
         yield self._move(LEADER, away=(), under=self._under(conditions.FULL_DISK), writes=BULK[-1])
         yield self._move(restart=0.3)
 
-    def _damaged_pivot(self) -> Iterator[Move]:
+    def _damaged_pivot(self, damage: Condition) -> Iterator[Move]:
         """The files of the only node that can tell of the last writes are damaged."""
         yield self._move(LEADER, swap=False, writes=self._pick(2, BACKLOG), on_top=_CUT_ONLY)
-        under = self._under(Condition(kind=CORRUPT))
+        under = self._under(damage)
         yield self._move(self._pick(FOLLOWER, LEADER), under=under, on_top=_CUT_ONLY)
         yield self._move(RECOVERED, on_top=_CUT_ONLY)
 

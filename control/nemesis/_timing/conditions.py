@@ -14,6 +14,7 @@ from labrys.control.disks import fuse
 from labrys.control.nemesis import targets
 from labrys.control.nemesis._timing import events
 from labrys.control.nemesis.package import FaultPackage
+from labrys.control.nemesis.storage.corrupt_plan import FLIP
 from labrys.control.node_names import role_of
 from labrys.control.systems._programs.fault_limits import READ_ONLY
 
@@ -61,6 +62,8 @@ LAGGING_VOTER: Final = _of(DELAY, PIVOT, delay_ms=[100, 200])
 DEAF_ALL: Final = _of(DELAY, ALL, delay_ms=[100, 200, 400])
 CLOCK_SET_BACK: Final = _of(CLOCK, LEADER, modes=["jump"], jump_ms=[-60_000])
 CLOCK_SET_AHEAD: Final = _of(CLOCK, PIVOT, modes=["jump"], jump_ms=[60_000])
+FLIPPED_BITS: Final = _of(CORRUPT, PIVOT, damages=[FLIP])
+ANY_DAMAGE: Final = _of(CORRUPT, PIVOT)
 TRANSFER: Final = _of(LEADERSHIP, PIVOT)
 REMOVAL: Final = _of(MEMBERSHIP, FOLLOWERS, modes=["remove"])
 DEPLOYMENT: Final = _of(RESTART, PIVOT, modes=["rolling"])
