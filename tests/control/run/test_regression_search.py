@@ -105,7 +105,7 @@ def test_a_test_with_a_long_text_is_varied_with_longer_ones():
 def test_drawn_moves_isolate_and_crash_nodes_only_as_the_listed_ones_do():
     listed = [{"away": ["pause"]}, {"restart": "kill"}, {"restart": "lose"}]
     drawn = [move for wide in _wide_ones(moves=listed) for move in wide.moves]
-    assert {move.away for move in drawn} == {("pause",)}
+    assert {move.away for move in drawn if move.away} == {("pause",)}
     assert {how for move in drawn for how in (move.restart, move.crash)} == {None, "kill", "lose"}
 
 
