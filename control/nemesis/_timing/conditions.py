@@ -14,7 +14,7 @@ from labrys.control.disks import fuse
 from labrys.control.nemesis import targets
 from labrys.control.nemesis._timing import events
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.nemesis.storage.corrupt_plan import FLIP
+from labrys.control.nemesis.storage.damage import FLIP
 from labrys.control.node_names import role_of
 from labrys.control.systems._programs.fault_limits import READ_ONLY
 
