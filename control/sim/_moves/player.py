@@ -295,6 +295,8 @@ class Player:
         self._watcher.begin(Move(), self._majority, self._load.latency_ns)
         nodes, patience_ns = self._askable, self._asking.long_wait_ns
         is_serving = self._asking.until_written(Move(), nodes, first=nodes, patience_ns=patience_ns)
+        if is_serving:  # A damaged node can be replaced only now that there is a leader again.
+            self._undo_all()
         return is_serving and not (had_to_serve and self._has_unhealthy_node())
 
     def _has_unhealthy_node(self) -> bool:

@@ -110,6 +110,7 @@ def test_a_crash_interrupts_an_activity_of_a_store_that_tells_labrys_nothing(act
 def test_a_correct_store_passes_under_conditions_and_its_moves_repeat(others, tmp_path):
     first = played(spec := spec_of(40, faults=[*ALL_FOUR, *others], time_limit=600), tmp_path)
     assert first.results["verdict"] == "valid"
+    assert len(moves_in(first.run)) >= 40
     listed = played(replace(spec, moves=[each.move for each in moves_in(first.run)]), tmp_path)
     assert main_operations(listed) == main_operations(first)
 

@@ -80,7 +80,7 @@ def test_two_majorities_in_a_row_share_one_node(tmp_path):
 
 
 def test_the_moves_as_played_are_the_same_run(tmp_path):
-    spec = spec_of(20, system=RAFT, faults=ALL_FOUR, seed=2)
+    spec = spec_of(20, system=RAFT, faults=ALL_FOUR, seed=6)
     first = played(spec, tmp_path)
     assert first.results["verdict"] == "valid"
     assert {"file", "step"} <= {at["event"] for at in events_of(first)}
