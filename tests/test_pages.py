@@ -58,7 +58,7 @@ def test_the_readme_has_the_figures_of_the_yardstick() -> None:
     results = dict(re.findall(r"(?m)^\| `([\w-]+)` \| [\d, ]+ \| (.*)", yardstick))
     measured = [
         figures(results[goal])[0]
-        for goal in ("yardstick", "held-out", "clients-alone", "invariants")
+        for goal in ("yardstick", "planted-aside", "clients-alone", "invariants")
     ]
     rows = re.findall(r"(?m)^\| Bugs seeded .*", (ROOT / "README.md").read_text())
     assert figures(" ".join(rows)) == measured
