@@ -1,5 +1,5 @@
 # The bugs for which we know no script that shows them to clients, and what such a script would
-# need. Only the invariants find them. None of these reasons proves that a script is impossible.
+# need. None of these reasons proves that a script is impossible.
 lead-after-step-down: >-
   A vote must arrive after its candidate has seen a later term, and another node must win that term.
 cut-on-every-append: >-

@@ -87,7 +87,7 @@ class ConditionEpisodes:
             yield self._move(restart=1.0)
 
     def _under(self, *wanted: Condition) -> tuple[Condition, ...]:
-        """Return those of these conditions that the test has, within the user's options."""
+        """Return the conditions that the test allows. The user's own options take priority."""
         return tuple(
             replace(each, options={}) if each.kind in self._limited else each
             for each in wanted

@@ -79,7 +79,7 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     """The shape of the partition. With `one-way` the minority still hears the majority, and with
     `bridge` the pivot reaches both sides."""
     under: tuple[Condition, ...] = ()
-    """The conditions in force. Those of the last move that it does not list end after `restart`."""
+    """The active conditions. If the previous move had others, they end after `restart`."""
     also: str | None = None
     """Another kind of fault, which lasts for this move and is aimed at the pivot if possible."""
     burst: int = 0

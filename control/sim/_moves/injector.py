@@ -48,7 +48,7 @@ class Injector:
                     self.in_force[kind] = True  # perhaps it needs a node that is away
 
     def background(self, kind: str) -> Background | None:
-        """Return the fault of this kind, if it was begun in the background and is in force."""
+        """Return the active fault of this kind if it was started in the background."""
         return self._nemesis._in_background.get(kind)
 
     def _invoke(

@@ -177,7 +177,7 @@ class Watcher(Observer):
         if node in self._changed:
             self._changed.remove(node)
             if self._caller is None or not is_recent:
-                # A leader may send its entries before it writes them, which is no step.
+                # A leader may send its entries before writing them, so its message is not a step.
                 is_answer = target == self.leader and self._is_recent(self._broadcast_ns)
                 self._caller = target if is_answer else node
                 self.sent = self._heard = 0
