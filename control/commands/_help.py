@@ -44,7 +44,7 @@ _OF_A_TEST: Final = {
     "fault-rounds pivots moves fault-plan latency latency-dist",
     "Checking": "availability progress-within consistency-models max-messages-per-op "
     "stable-median-ms stable-max-ms no-invariants regression to-the-end check-timeout check-memory",
-    "Simulation": "seed native cores preempt-every stall-every date",
+    "Simulation": "seed setup-seed native cores preempt-every stall-every date",
     "A/B tests": "control count",
     "Output": "name runs-dir json leave-cluster capture-packets log-stderr log-net-send "
     "log-net-recv",

@@ -236,6 +236,13 @@ _OPTIONS: Final = (
         "were injected. labrys shrink sets this flag.",
     ),
     click.option(
+        "--setup-seed",
+        type=int,
+        metavar="N",
+        help="Seed of the random choices until the system is healthy. Hunts and shrinking set it, "
+        "so that several runs can continue from a snapshot of one set-up.  [default: the seed]",
+    ),
+    click.option(
         "--native",
         is_flag=True,
         default=None,

@@ -21,6 +21,7 @@ from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.clock import EPOCH_MS
 from labrys.control.sim.simulator import SECOND_NS, World
 from labrys.control.sim.worker_pool import GreenletCrew
+from labrys.control.spec._scenario import set_up
 from labrys.control.spec.spec import Spec
 from labrys.reaching import REACHED
 
@@ -37,6 +38,12 @@ _spectator: "ContextVar[Callable[[BaseStage], None]]" = ContextVar("spectator")
 """Is called before the first step of a run, so that a replay can trace or stop it."""
 
 
+def now_in_ms() -> datetime:
+    """Return the time without microseconds, so that the times in logs match the run's clock."""
+    now = datetime.now(UTC)
+    return now.replace(microsecond=now.microsecond // 1000 * 1000)
+
+
 class BaseStage:
     """Implements `Stage`, once a subclass has added environment, system and faults."""
 
@@ -46,10 +53,8 @@ class BaseStage:
     def __init__(self, spec: Spec, say: Callable[[str], None]) -> None:
         """Create and enter it in the same greenlet."""
         assert spec.seed is not None, "only a resolved spec can be run"
-        now = datetime.now(UTC)
-        # Logs have milliseconds; without microseconds their times match the run's clock exactly.
-        self.started_at = now.replace(microsecond=now.microsecond // 1000 * 1000)
-        self.world = World(spec.seed)
+        self.started_at = now_in_ms()
+        self.world = World(set_up.seed_of(spec))
         if spec.date is not None:
             self.world._date_ms = calendar.timegm(spec.date.timetuple()) * 1000
         if Age.kind in spec.fault_kinds:
@@ -132,6 +137,11 @@ class BaseStage:
 
     def _note_job(self, *, is_done: bool) -> None:
         """See `Stage`."""
+
+    def _reseed(self, spec: Spec) -> None:
+        """See `Stage`."""
+        self.world.seed = spec.seed or 0
+        simulated(self.env).network._rng = self.world.stream("network")
 
     def _end_delays(self) -> None:
         """See `Stage`."""

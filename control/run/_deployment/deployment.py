@@ -5,10 +5,10 @@ operations and injects the faults in between.
 """
 
 import time
-from collections.abc import Callable, Collection, Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
 
@@ -16,7 +16,7 @@ from labrys.control._messaging.first_requests import send_first_requests
 from labrys.control._own_errors.watch import ErrorWatch
 from labrys.control._secrets.sources import learn_files
 from labrys.control.clients.guarded import assert_has
-from labrys.control.environments.base import on_nodes
+from labrys.control.environments.base import on_nodes, side_by_side
 from labrys.control.heal.leftovers import remove_leftovers
 from labrys.control.judging._rules.remarks import Awaited, Remark
 from labrys.control.nemesis.ledger import Ledger, read_ledger
@@ -32,6 +32,7 @@ from labrys.control.run._diagnostics.packets import PacketCapture
 from labrys.control.run._diagnostics.tested import files_read_by, record_tested
 from labrys.control.run.stage import make_stage
 from labrys.control.spec._project.secret_options import with_secrets
+from labrys.control.spec._scenario import set_up
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, stream
 from labrys.control.store._files.masked import mask_logs
@@ -42,6 +43,10 @@ from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.workloads.client import UnavailableError
 from labrys.workloads.register import Values
 
+if TYPE_CHECKING:
+    from labrys.control.sim.own.stage import OwnStage
+
+OnFirstStart = Callable[[ProcessSystem, Sequence[str]], None]
 Step = Callable[[str], AbstractContextManager[object]]
 """Returns the context of a named step. It keeps an error, so that later steps are still done."""
 
@@ -63,24 +68,20 @@ class Deployment:
         The backend calls `stop` when there is nothing more to find out. Every wait for the cluster
         ends as soon as `give_up` returns True. `remark` adds a remark to the history.
         """
-        seed = scenario.spec.seed
-        assert seed is not None, "only a resolved spec can be run"
         with_secrets(scenario.spec)  # this process may not be the one that resolved it
-        self.scenario = scenario
-        self._directory = directory
-        self._say = say
-        self._give_up = give_up
-        self.stage = stage = make_stage(scenario, directory.path, say, stop)
+        self._say, self._stop = say, stop
+        self._said: list[str] = []
+        """The lines of the backend, for a run that takes the deployment over."""
+        self.stage = stage = make_stage(scenario, directory.path, self._tell, lambda: self._stop())
         self.system = stage.system
-        self.leaders = LeaderWatch(scenario.spec.system, stage, directory.path)
-        self._ledger = Ledger(directory.ledger, stage.clock_ns, is_durable=stage.is_real)
-        self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"))
-        self.supervisor = self.nemesis._down.supervisor = Supervision(stage, self.nemesis)
-        self.patience = Patience(scenario, stage, self.supervisor, remark, give_up)
+        self._prepare_faults(scenario, directory)
+        self.supervisor = Supervision(stage, self.nemesis)
+        self._connect(give_up, remark)
         self._own_errors = ErrorWatch()
-        self._log_files = LogFiles(scenario.backend, stage.system, say)
-        self._capture = PacketCapture(stage.env, say)
+        self._log_files = LogFiles(scenario.backend, stage.system, self._tell)
+        self._capture = PacketCapture(stage.env, self._tell)
         self._is_harmed_by_text = False
+        self._has_booted = False
         self._began_at = time.time()
         self.has_nodes = False
         self.started_ns = 0
@@ -88,24 +89,55 @@ class Deployment:
         self.data: DataCopies | None = None
         """The data of the nodes, after the tear-down."""
 
-    def start(
+    def take_over(
         self,
-        timeout_s: float,
-        access: Access,
-        needs: Collection[str] = (),
-        on_first_start: Callable[[ProcessSystem, Sequence[str]], None] = lambda *_: None,
-    ) -> bool:
+        scenario: Scenario,
+        directory: RunDirectory,
+        say: Callable[[str], None],
+        stop: Callable[[], None],
+        give_up: Callable[[], bool],
+        remark: Callable[[Remark], None],
+    ) -> "Deployment":
+        """Become the deployment of another run, which would have booted in the same way."""
+        self._say, self._stop = say, stop
+        cast("OwnStage", self.stage)._take_over(scenario, directory)
+        self._prepare_faults(scenario, directory)
+        self.supervisor.follow(self.nemesis)
+        self._connect(give_up, remark)
+        return self
+
+    def _prepare_faults(self, scenario: Scenario, directory: RunDirectory) -> None:
+        stage, seed = self.stage, scenario.spec.seed
+        assert seed is not None, "only a resolved spec can be run"
+        self.scenario, self._directory = scenario, directory
+        self.leaders = LeaderWatch(scenario.spec.system, stage, directory.path)
+        self._ledger = Ledger(directory.ledger, stage.clock_ns, is_durable=stage.is_real)
+        self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"))
+
+    def _connect(self, give_up: Callable[[], bool], remark: Callable[[Remark], None]) -> None:
+        """Let the nemesis and the system use the supervisor and the waits of this run."""
+        self._give_up = give_up
+        self.nemesis._down.supervisor = self.supervisor
+        self.patience = Patience(self.scenario, self.stage, self.supervisor, remark, give_up)
+        if isinstance(self.system, Stack):
+            self.system.give_up = give_up
+            self.system.await_start = self.patience.await_start
+            self.system.outlast = partial(self.patience.outlast_role, Awaited.START_UP)
+
+    def _tell(self, line: str) -> None:
+        if not self._has_booted:
+            self._said.append(line)
+        self._say(line)
+
+    def boot(self, timeout_s: float, on_first_start: OnFirstStart = lambda *_: None) -> bool:
         """Create the nodes, install and start the system, and wait until it is healthy.
 
-        Returns False if it gave up, or has to begin again `without_texts`. Clients made during the
-        set-up get `access`. Raises UsageError if they lack an operation that the test `needs`.
-        For `on_first_start`, see `Stack`.
+        Returns False if it gave up. For `on_first_start`, see `Stack`.
         """
         scenario, system, env = self.scenario, self.system, self.stage.env
-        self._own_errors.start()
         if unused := _unused_command(scenario.system):
-            self._say(unused)
-        remove_leftovers(scenario.spec.env, self._say)
+            self._tell(unused)
+        remove_leftovers(scenario.spec.env, self._tell)
         env.provision()
         self.has_nodes = True
         system.install_all()
@@ -113,20 +145,43 @@ class Deployment:
         self._log_files.begin()
         if scenario.spec.capture_packets:
             self._capture.begin()
-        self.nemesis.setup()
+        if not set_up.can_be_shared(scenario):
+            self.nemesis.setup()
         system.environ = {node: self.nemesis.environ(node) for node in env.nodes}
         self.started_ns = self.stage.clock_ns()
         if isinstance(system, Stack):
-            system.give_up = self._give_up
             system.on_first_start = on_first_start
-            system.await_start = self.patience.await_start
-            system.outlast = partial(self.patience.outlast_role, Awaited.START_UP)
         self.supervisor.begin()
         system.start_all()
         if not isinstance(system, Stack):
             on_first_start(system, ())
-        if not self.patience.await_start(system, timeout_s):
+        self._has_booted = self.patience.await_start(system, timeout_s)
+        return self._has_booted
+
+    def start(
+        self,
+        timeout_s: float,
+        access: Access,
+        needs: Collection[str] = (),
+        on_first_start: OnFirstStart = lambda *_: None,
+    ) -> bool:
+        """Boot the system, unless it comes from a snapshot, and get ready for the main phase.
+
+        Returns False if it gave up, or has to begin again `without_texts`. Clients made during the
+        set-up get `access`. Raises UsageError if they lack an operation that the test `needs`.
+        """
+        scenario, system = self.scenario, self.system
+        self._own_errors.start()
+        if self._has_booted:
+            for line in self._said:
+                self._say(line)
+        elif not self.boot(timeout_s, on_first_start):
             return False
+        if set_up.can_be_shared(scenario):
+            with _one_by_one():  # so that the simulation stands still
+                self.nemesis.setup()
+        if scenario.spec.seed != set_up.seed_of(scenario.spec):
+            self.stage._reseed(scenario.spec)
         system._end_set_up()
         self.supervisor.end_set_up()
         self.nemesis.begin()
@@ -233,6 +288,11 @@ class Deployment:
         with step("mask the logs"):
             mask_logs(self._directory.path)
 
+    def discard(self) -> None:
+        """Remove the nodes of a deployment that no run has used."""
+        self._ledger.close()
+        self.stage.env.destroy()
+
     def _address(self, node: str) -> str:
         try:
             host, port = self.system.endpoint(node)
@@ -244,3 +304,18 @@ class Deployment:
         folder = self._directory.node(node)
         folder.mkdir(parents=True, exist_ok=True)
         self.stage.env.collect_logs(node, folder)
+
+
+@contextmanager
+def _one_by_one() -> Iterator[None]:
+    """Let `on_nodes` do its work without waiting for any other event."""
+
+    def in_order(pieces: Sequence[Callable[[], None]]) -> None:
+        for piece in pieces:
+            piece()
+
+    token = side_by_side.set(in_order)
+    try:
+        yield
+    finally:
+        side_by_side.reset(token)

@@ -55,6 +55,10 @@ class Supervision:
         self.restarts = 0
         """The number of restarts so far."""
 
+    def follow(self, nemesis: Nemesis) -> None:
+        """Take the nemesis of another run, which continues from a snapshot of the set-up."""
+        self._nemesis = nemesis
+
     def begin(self) -> None:
         """Start watching, before the system is started."""
         if self._watched and not self._is_running:

@@ -81,7 +81,7 @@ class ContainerMachine(OwnMachine):
         self.health = None if service.check is None else Health(self.world, service.check)
         folder = self.zygote.root / f"{self.name}.layer"
         try:
-            self._layer = Layer(service, folder, volumes, self.logs if self.is_node else None)
+            self.layer = Layer(service, folder, volumes, self.logs if self.is_node else None)
         except OSError as error:
             raise MachineError(f"{service.entry}: cannot create its files: {error}") from error
         self.is_created = True
@@ -106,11 +106,11 @@ class ContainerMachine(OwnMachine):
 
     def written_folder(self, folder: PurePosixPath) -> Path | None:
         """See `Layer`. Return None if there is no container yet, or a link leads out of the run."""
-        return self._followed(self._layer.written_folder(folder)) if self.is_created else None
+        return self._followed(self.layer.written_folder(folder)) if self.is_created else None
 
     def source_of(self, path: Path) -> Path | None:
         """Return the same path in the folder or image that its volume began with, if any."""
-        for volume, source in self._layer.first_contents.items() if self.is_created else ():
+        for volume, source in self.layer.first_contents.items() if self.is_created else ():
             if path.is_relative_to(volume):
                 return source / path.relative_to(volume)
         return None
@@ -179,7 +179,7 @@ class ContainerMachine(OwnMachine):
             "resolv.conf": f"nameserver {name_server.ADDRESS}\noptions ndots:0\n",
         }
         try:
-            return self._layer.command(etc)
+            return self.layer.command(etc)
         except OSError as error:
             raise MachineError(f"{service.entry}: cannot create its files: {error}") from error
 
@@ -198,7 +198,7 @@ class ContainerMachine(OwnMachine):
                 built_s=service.image.built_s,
                 ids=" ".join(map(str, service.ids)),
                 capabilities=service.capabilities,
-                volumes=self._layer.targets_below(self.volumes),
+                volumes=self.layer.targets_below(self.volumes),
                 check=service.check.argv if service.check and is_checked else (),
                 keeps_input_open=service.keeps_input_open,
                 shares_volumes=self.around.shares_volumes(self.name),

@@ -1,8 +1,9 @@
 """A program that makes an image the root of a container, and then becomes the native kernel.
 
-`enter.py IMAGE LAYER WORKDIR MODE [KIND SOURCE TARGET]... KERNEL` runs without labrys on its path,
-and imports little, because each start of a container pays for it. What the container writes outside
-its mounts goes into the folder LAYER. MODE is `ro` or `rw`. `layer.py` writes the mounts.
+`enter.py IMAGE LAYER OVERLAYS WORKDIR MODE [KIND SOURCE TARGET]... KERNEL` runs without labrys on
+its path, and imports little, because each start of a container pays for it. What the container
+writes outside its volumes goes into the folder OVERLAYS. MODE is `ro` or `rw`. `layer.py` writes
+the mounts.
 """
 
 import ctypes
@@ -22,12 +23,12 @@ _OLD_ROOT = "/dev/.old"
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
-def _main(image: str, layer: str, workdir: str, mode: str, *mounts: str) -> None:
+def _main(image: str, layer: str, overlays: str, workdir: str, mode: str, *mounts: str) -> None:
     kernel = os.open(mounts[-1], os.O_RDONLY)
     os.umask(0o022)
     _check(_libc.unshare(_NEW_MOUNTS), "unshare")
     _mount("", "/", "", _RECURSIVELY | _PRIVATE)
-    _overlay(image, f"{layer}/image", f"{layer}/root")
+    _overlay(image, f"{overlays}/image", f"{layer}/root")
     os.chdir(f"{layer}/root")
     _mount("tmpfs", "dev", "tmpfs", 0, "mode=755")
     for name in ("null", "zero", "random", "urandom"):
@@ -45,7 +46,7 @@ def _main(image: str, layer: str, workdir: str, mode: str, *mounts: str) -> None
         if kind.startswith("bind"):
             _bind(f"{_OLD_ROOT}{source}", target)
         elif kind.startswith("overlay"):
-            _overlay(f"{_OLD_ROOT}{source}", f"{_OLD_ROOT}{layer}/{number}", target)
+            _overlay(f"{_OLD_ROOT}{source}", f"{_OLD_ROOT}{overlays}/{kind.split(':')[1]}", target)
         else:
             _tmpfs(dict(word.split("=", 1) for word in source.split(",") if word), target)
         read_only += [target] * kind.endswith(":ro")

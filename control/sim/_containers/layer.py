@@ -5,11 +5,12 @@ All of them are in the folder of the run, in memory. The user's own folders are 
 
 import re
 import shutil
+import subprocess
 import sys
 from collections.abc import Iterator, Mapping
 from functools import cached_property
 from pathlib import Path, PurePosixPath
-from typing import Final
+from typing import Final, NamedTuple
 
 from labrys.control._compose import trees
 from labrys.control._compose.contents import File
@@ -23,6 +24,15 @@ LOGS: Final = "/var/log/labrys"
 _ENTER: Final = str(Path(__file__).with_name("enter.py"))
 
 
+class OverlayFolders(NamedTuple):
+    """An overlay that a container has mounted."""
+
+    folder: Path
+    """It has the folder `upper`, with all that the container has written."""
+    lower: Path
+    target: str
+
+
 class Layer:
     """What outlasts the kills of a container."""
 
@@ -33,6 +43,9 @@ class Layer:
         its key. Raises OSError."""
         self._service = service
         self._folder = folder
+        self._overlays = folder / "overlays"
+        self.is_held = False
+        """Whether a snapshot has the overlays mounted, so that a new start needs a copy of them."""
         self._volumes = volumes
         self._logs = logs
         self._image = trees.root_of(service.image.tree)
@@ -61,7 +74,7 @@ class Layer:
     def written_folder(self, folder: PurePosixPath) -> Path:
         """Return where the files lie that the container has written in one of its folders."""
         folder = PurePosixPath(trees.within(self._image, str(folder)))
-        places = {PurePosixPath("/"): self._folder / "image/upper"}
+        places = {PurePosixPath("/"): self._overlays / "image/upper"}
         for mount in self._service.mounts:
             if isinstance(mount, Volume):
                 target = PurePosixPath(trees.within(self._image, mount.target))
@@ -69,9 +82,37 @@ class Layer:
         nearest = next(each for each in (folder, *folder.parents) if each in places)
         return places[nearest] / folder.relative_to(nearest)
 
+    def overlays(self) -> list[OverlayFolders]:
+        """Return the overlays that it has mounted, first that of its image."""
+        found = [OverlayFolders(self._overlays / "image", self._image, "")]
+        for number, mount in enumerate(self._service.mounts):
+            if isinstance(mount, Overlay):
+                folder, target = self._overlays / str(number), self._target_of(mount)
+                found.append(OverlayFolders(folder, trees.root_of(mount.tree), target))
+        return [each for each in found if each.folder.exists()]
+
+    def folders_in_memory(self) -> list[str]:
+        """Return where it has a tmpfs of its own."""
+        return [self._target_of(each) for each in self._service.mounts if isinstance(each, Tmpfs)]
+
+    def _target_of(self, mount: Mount) -> str:
+        return trees.within(self._image, mount.target)
+
+    def _copy_overlays(self) -> None:
+        """Continue with a copy of what the container has written. Raises OSError."""
+        for overlay in self.overlays():
+            (copy := self._folder / "copied" / overlay.folder.name).mkdir(parents=True)
+            command = ["cp", "--archive", "--", str(overlay.folder / "upper"), str(copy)]
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
+            if done.returncode:
+                raise OSError(done.stderr.strip())
+        self._overlays, self.is_held = self._folder / "copied", False
+
     def command(self, etc: Mapping[str, str]) -> list[str]:
         """Return what runs the kernel in the container; `etc` has Docker's files for /etc."""
         self._fill_volumes()  # a fault may have removed one
+        if self.is_held:
+            self._copy_overlays()
         mounts: list[str] = []
         for name, text in etc.items():
             mounts += ["bind", self._write(name, File(text.encode(), 0o644)), f"/etc/{name}"]
@@ -81,15 +122,15 @@ class Layer:
         if self._logs is not None:
             mounts += ["bind", self._inside(self._logs), LOGS]
         mode = "ro" if self._service.is_read_only else "rw"
-        places = str(self._image), self._inside(self._folder), self._service.workdir
-        return [sys.executable, "-I", "-S", _ENTER, *places, mode, *mounts]
+        places = str(self._image), self._inside(self._folder), self._inside(self._overlays)
+        return [sys.executable, "-I", "-S", _ENTER, *places, self._service.workdir, mode, *mounts]
 
     def _source(self, number: int, mount: Mount) -> tuple[str, str]:
         match mount:
             case Volume():
                 return "bind", self._inside(self._volumes[mount.key])
             case Overlay():
-                return "overlay", str(trees.root_of(mount.tree).resolve())
+                return f"overlay:{number}", str(trees.root_of(mount.tree).resolve())
             case Tmpfs():
                 return "tmpfs", ",".join(map("=".join, mount.options.items()))
         return "bind", self._inside(self._folder / f"file-{number}")

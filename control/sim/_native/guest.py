@@ -16,6 +16,7 @@ from labrys.control.sim._native.links import Links
 from labrys.control.sim._native.process import NativeProcess
 from labrys.control.sim.kernel.tcp import CLIENTS
 from labrys.control.sim.simulator import SECOND_NS
+from labrys.control.spec._scenario import set_up
 from labrys.control.spec.spec import Spec, stream
 from labrys.control.store._files.digests import Life, write_digests
 from labrys.control.store._provenance.record import project_of
@@ -36,7 +37,18 @@ _STARVED_NS: Final = 10 * SECOND_NS
 def schedule_of(spec: Spec) -> Schedule:
     """Return how threads get their turns in a test; its seed draws what it leaves open."""
     assert spec.seed is not None, "only a resolved spec can be run"
-    rng = stream(spec.seed, "sim/schedule")
+    # A program asks for the number of cores when it starts.
+    return _drawn(spec, spec.seed)._replace(cores=_drawn(spec, set_up.seed_of(spec)).cores)
+
+
+def schedule_of_set_up(spec: Spec) -> Schedule:
+    """Return the same for the set-up, which has no delays for races."""
+    schedule = _drawn(spec, set_up.seed_of(spec))
+    return schedule._replace(stall=0) if schedule.races else schedule
+
+
+def _drawn(spec: Spec, seed: int) -> Schedule:
+    rng = stream(seed, "sim/schedule")
     drawn = [rng.choice(among) for among in (_CORES, _PREEMPT_EVERY, _STALL_EVERY)]
     given = (spec.cores, spec.preempt_every, spec.stall_every)
     cores, preempt, stall = (d if g is None else g for d, g in zip(drawn, given, strict=True))
@@ -48,7 +60,7 @@ class NativeGuest:
 
     def __init__(self, spec: Spec, run_dir: Path) -> None:
         self._schedule = schedule_of(spec)
-        self._schedule_of_starts = self._schedule
+        self._schedule_of_starts = _drawn(spec, set_up.seed_of(spec))
         self._has_delays = False
         self._failing_since_ns: int | None = None
         self._catches_up_until_ns = 0
@@ -109,9 +121,20 @@ class NativeGuest:
             machine, [*map(linked, argv)], variables, partial(NativeProcess, around=around)
         )
 
+    def take_over(self, spec: Spec, run_dir: Path) -> None:
+        """Continue for another run, whose set-up would have been the same."""
+        self._schedule, self._run_dir = schedule_of(spec), run_dir
+
+    def reseed(self) -> None:
+        """Give the nodes the chance and the schedule of the main phase, but no delays yet."""
+        stall = 0 if self._schedule.races else self._schedule.stall
+        self._schedule_of_starts = self._schedule._replace(stall=stall)
+        for process in self._processes:
+            process.reseed(_OF_CLIENTS if process.name == CLIENTS else self._schedule_of_starts)
+
     def withhold_delays(self) -> None:
         """Delay no thread for races yet, because that can slow a program down many times over."""
-        self._delay_by(self._schedule._replace(stall=0))
+        self._delay_by(self._schedule_of_starts._replace(stall=0))
 
     def begin_delays(self) -> None:
         """Delay threads for races, if the test asks for that."""

@@ -51,7 +51,6 @@ class NativeProcess(GuestProcess):
         around: Sequence[str] = (),
     ) -> None:
         """`argv` begins with the path of the program; for `around` see `Launch`."""
-        self.life = life
         self.marks: list[Mark] = []
         """Its digests so far."""
         self.files: dict[str, str] = {}
@@ -75,6 +74,10 @@ class NativeProcess(GuestProcess):
         self._is_debugged = False
         self._loaded: tuple[int, int, str] | None = None
         """The pid, the entry point and the path of its program, once the kernel has told them."""
+        self.keeper = 0
+        """The real process that keeps a snapshot of it, if one was taken."""
+        self._revived: list[int] = []
+        """The real processes with which a branch has begun. They are not related."""
         self._errors = machine.home.with_suffix(".errors")
         """What the commands around the kernel say."""
         super().__init__(machine, argv, environ, life)
@@ -84,7 +87,8 @@ class NativeProcess(GuestProcess):
         if not self.is_alive:
             return
         if self._is_waiting:
-            self.files = host.mapped_files(self._pid) if self._hashes_files else {}
+            for pid in (self._revived or [self._pid]) if self._hashes_files else ():
+                self.files |= host.mapped_files(pid)
             if not self._has_said_last:
                 self._announce_kill()
         with suppress(ProcessLookupError):
@@ -95,6 +99,33 @@ class NativeProcess(GuestProcess):
         if self._unfinished:
             self._on_output(b"\n")
 
+    def reseed(self, schedule: Schedule) -> None:
+        """Give it new chance, and another schedule."""
+        self.add_event("reseed", self._rng.getrandbits(63), schedule.preempt, schedule.stall)
+
+    def freeze(self) -> bool:
+        """Take a snapshot, and end the live processes. Return False if that is not possible."""
+        if not self._is_waiting or not (answers := self._ask("snapshot", "snapshot")):
+            return False
+        os.killpg(self._pid, signal.SIGKILL)
+        self._real.wait()
+        # From now on, `kill` ends the snapshot.
+        self._pid = self.keeper = answers[0][0]
+        self._is_waiting = False
+        return True
+
+    def revive(self) -> bool:
+        """Continue from the snapshot with new live processes. Return whether they have begun."""
+        ours, theirs = _door()
+        with ours, theirs, socket.socket(fileno=self._file) as control:
+            socket.send_fds(control, [b"d"], [theirs.fileno()])
+            self._file = ours.detach()
+        if not (frame := self._receive()):
+            return False
+        self._revived = [pid for _, pid in marshal.loads(frame[1:])[1]]
+        self._pid, self._is_waiting = self._revived[0], True
+        return True
+
     def _signal(self, number: int) -> None:
         self.add_event("signal", int(number))
 
@@ -104,7 +135,7 @@ class NativeProcess(GuestProcess):
         """Until the program begins."""
         within = self._machine.zygote.within(is_read_only=True)
         self._errors.unlink(missing_ok=True)  # an earlier life may have left a link
-        ours, theirs = socket.socketpair()
+        ours, theirs = _door()
         with ours, theirs, self._errors.open("wb") as errors:
             self._real = subprocess.Popen(
                 [*within, *host.offline(within), *self._around, kernel()],
@@ -114,7 +145,6 @@ class NativeProcess(GuestProcess):
                 stderr=errors,
                 start_new_session=True,
             )
-            ours.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", BUSY_S, 0))
             return self._real.pid, ours.detach()
 
     def _listen(self) -> None:
@@ -251,3 +281,10 @@ class NativeProcess(GuestProcess):
             os.killpg(self._pid, signal.SIGUSR1)  # it answers with its place
             self._listen()
         self._on_unsupported("does not answer")
+
+
+def _door() -> tuple[socket.socket, socket.socket]:
+    """Return the two ends of a channel to a kernel, first that of labrys."""
+    ours, theirs = socket.socketpair()
+    ours.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", BUSY_S, 0))
+    return ours, theirs

@@ -8,8 +8,10 @@ from typing import Any, Final, NoReturn, Protocol
 
 from labrys.control.environments.supervisor import Launch
 from labrys.control.errors import ClusterError, MachineError
+from labrys.control.sim.own._recording import RecordedProcess
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.own.process import OwnProcess
+from labrys.control.spec.spec import Spec
 from labrys.control.systems._programs.start_command import python_call
 
 _BEARABLE: Final = "flushes in C code"
@@ -31,6 +33,8 @@ class Native(Protocol):
     def note_write(self, now_ns: int, *, has_succeeded: bool) -> None: ...
     def _note_job(self, now_ns: int, *, is_done: bool) -> None: ...
     def end_delays(self) -> None: ...
+    def take_over(self, spec: Spec, run_dir: Path) -> None: ...
+    def reseed(self) -> None: ...
     def end(self) -> None: ...
     def versions(self) -> dict[str, str]: ...
 
@@ -47,6 +51,19 @@ class Guests:
         self._for_nodes = for_nodes
         self.for_clients = for_clients
         self._was_refused = False
+        self._has_python_node = False
+        self.records = False
+        """Whether programs on the Python guest are recorded, because a snapshot will be taken."""
+
+    def would_choose_alike(self, *, for_nodes: bool) -> bool:
+        """Whether the nodes so far would have got the same guests with this setting."""
+        return for_nodes == self._for_nodes or not self._has_python_node
+
+    def take_over(self, spec: Spec, run_dir: Path, *, for_nodes: bool) -> None:
+        """Start the further programs for another run, which continues from a snapshot."""
+        assert self.native is not None, "a snapshot needs the native kernel"
+        self._for_nodes = for_nodes
+        self.native.take_over(spec, run_dir)
 
     @property
     def needs_native(self) -> bool:
@@ -62,6 +79,7 @@ class Guests:
         """Start the program of a node, unless one runs. Raises MachineError and ClusterError."""
         machine.data_dir = launch.data_dir or ""
         call = python_call(launch.argv)
+        self._has_python_node |= call is not None and not launch.around
         if call is None or launch.around:
             self._working(Path(launch.argv[0]).name).start(machine, launch)
         elif self._for_nodes:
@@ -120,12 +138,17 @@ class Guests:
         return self.native
 
 
-class _WatchedProcess(OwnProcess):
+class _WatchedProcess(OwnProcess, RecordedProcess):
     """Says when the Python guest refuses its program."""
 
     def __init__(self, guests: Guests, *args: Any) -> None:
         self._guests = guests
         super().__init__(*args)
+
+    def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
+        if self._guests.records:
+            self.record(wish)
+        return super()._spawn(wish)
 
     def _on_escape(self, what: str, lines: Iterable[tuple[str, int]]) -> None:
         if what.startswith(_BEARABLE) and not self._guests._has_native():

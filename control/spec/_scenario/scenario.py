@@ -18,6 +18,7 @@ from labrys.control.nemesis.nemesis import build_packages, packages_for
 from labrys.control.nemesis.own import OwnFault
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.node_names import by_role, role_of
+from labrys.control.spec._scenario import set_up
 from labrys.control.spec._scenario.timing import Timing, timing_of
 from labrys.control.systems._roles.stack import classes_of
 from labrys.control.systems.process_system import Access, ProcessSystem
@@ -182,7 +183,7 @@ class Scenario:
     def construct(self, variant: Callable[..., _System], env: Environment) -> _System:
         """Construct a variant of the system's class, such as the one for a simulator."""
         spec = self.spec
-        system = variant(env, seed=spec.seed or 0, bug=spec.bug, options=spec.system_options)
+        system = variant(env, seed=set_up.seed_of(spec), bug=spec.bug, options=spec.system_options)
         if spec._aims_at_leader:
             system._observe_leader()
         if self.backend.uses_given_containers:

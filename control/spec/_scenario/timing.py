@@ -338,11 +338,22 @@ class UnderLoad(OneAtATime):
 Timing = FixedTimes | Listed | Rounds | PivotRounds | OneAtATime | Moves
 
 
+def interrupts_first_start(spec: Spec) -> bool:
+    """Whether a test has a kill during the first start."""
+    return _draws_first_start(spec) or any(is_in_first_start(each.plan) for each in spec.fault_plan)
+
+
+def _draws_first_start(spec: Spec) -> bool:
+    return as_boolean(_options_of_kill(spec).get("first_start")) is True
+
+
+def _options_of_kill(spec: Spec) -> dict[str, Any]:
+    return (spec.faults.get("kill") if isinstance(spec.faults, dict) else None) or {}
+
+
 def check_first_start(spec: Spec) -> None:
     """Raise UsageError if a test asks for a kill during the first start, but cannot have one."""
-    kill = spec.faults.get("kill") if isinstance(spec.faults, dict) else None
-    is_drawn = as_boolean((kill or {}).get("first_start")) is True
-    if not (is_drawn or any(is_in_first_start(each.plan) for each in spec.fault_plan)):
+    if not interrupts_first_start(spec):
         return
     if spec.compose:
         raise UsageError(
@@ -352,8 +363,8 @@ def check_first_start(spec: Spec) -> None:
     if spec.moves is not None:
         raise UsageError("kill: first_start: cannot be used with --moves; use --fault-rounds")
     serving = next(iter(classes_of(find_system(spec.system))), None)
-    hit = {role_in(word) for word in words_in((kill or {}).get("targets"))}
-    if is_drawn and serving and hit and hit <= spec.roles.keys() - {serving}:
+    hit = {role_in(word) for word in words_in(_options_of_kill(spec).get("targets"))}
+    if _draws_first_start(spec) and serving and hit and hit <= spec.roles.keys() - {serving}:
         raise UsageError(
             f"kill: first_start: the targets leave out {serving}, whose first start it "
             "interrupts; change the targets, or remove first_start"

@@ -24,6 +24,10 @@ void *allocate(long size) {
     return fresh;
 }
 
+u64 arena_end(void) {
+    return ARENA + arena_used;
+}
+
 void release(void *block) {
     u64 order = ((u64 *)block)[-1];
     *(void **)block = free_blocks[order];

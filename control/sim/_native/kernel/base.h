@@ -33,6 +33,7 @@ typedef uint64_t u64;
 #define PAGE_DOWN(at) ((u64)(at) & ~(PAGE_BYTES - 1))
 #define PAGE_UP(at) PAGE_DOWN((u64)(at) + PAGE_BYTES - 1)
 #define PATH_BYTES 4096
+#define DELETED " (deleted)" /* the host ends the path of a file without a name with this */
 
 #define US 1000L
 #define MS 1000000L
@@ -98,6 +99,7 @@ long format_list(char *to, long room, const char *form, va_list values);
 
 void *allocate(long size);
 void release(void *block);
+u64 arena_end(void); /* no block has ever lain above it */
 void *copy_of(const void *bytes, long size);
 #define NEW(type) ((type *)memset(allocate(sizeof(type)), 0, sizeof(type)))
 

@@ -6,7 +6,7 @@
  *
  * Where to read on:
  *   a call          traps.c, calls.c, and the table at the end of each file
- *   labrys          turns.c, frames.c
+ *   labrys          turns.c, frames.c, snapshot.c
  *   threads         threads.c, futex.c, signals.c, posix_timers.c, spins.c
  *   races           races.c, elf.c, atomics.c, cpython.c
  *   processes       processes.c, exit_wait.c, exec.c, memory.c, shm.c
@@ -25,6 +25,7 @@
 #include "container.h"
 #include "disk.h"
 #include "memory.h"
+#include "snapshot.h"
 #include "traps.h"
 
 #define FIRST_UMASK 022
@@ -68,6 +69,7 @@ NORETURN void boot(void) {
     receive_setup();
     prepare_host_process();
     find_place();
+    look_for_snapshot_links();
     index_calls();
     map_vdso();
     create_first_process(start_program);

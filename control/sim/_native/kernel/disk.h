@@ -55,6 +55,8 @@ long open_path(int at, const char *path, int flags, int mode);
 
 /* ---- inodes.c, stat.c, flock.c and machine_files.c ---- */
 
+/* Whether other containers may see one of its locks. */
+bool holds_host_locks(void);
 void find_place(void);
 bool is_in_place(const Inode *inode);
 /* The same, or anywhere in a container. */

@@ -69,6 +69,12 @@ static bool would_deadlock(const LockWish *own) {
  * Here the host does keep the locks: each node repeats its own on a file that stands for the inode.
  * They end with its last process, and only one node runs at a time, so runs still repeat. */
 
+static long host_lock_count;
+
+bool holds_host_locks(void) {
+    return host_lock_count;
+}
+
 static bool is_shared_inode(const Inode *inode) {
     return container.shares_volumes && is_in_place(inode);
 }
@@ -81,6 +87,7 @@ static struct flock lock_on_host(Inode *inode, int command, const Lock *lock) {
         char path[64];
         format(path, sizeof path, "%s/locks/%d", setup.place, inode->real_number);
         inode->lock_file = HOST(open, path, O_RDWR | O_CREAT, S_IRUSR | S_IWUSR);
+        host_lock_count++;
     }
     if (HOST(fcntl, inode->lock_file, command, &range)) {
         give_up("locks a file in a shared volume, which this machine refuses");
@@ -92,6 +99,7 @@ static void publish_locks(Inode *inode) {
     if (inode->lock_file) {
         HOST(close, inode->lock_file); /* which releases all */
         inode->lock_file = 0;
+        host_lock_count--;
     }
     for (const Lock *held = inode->locks; held && is_shared_inode(inode); held = held->next) {
         lock_on_host(inode, F_SETLK, held);

@@ -4,6 +4,7 @@
 #include "container.h"
 #include "disk.h"
 #include "races.h"
+#include "snapshot.h"
 #include "traps.h"
 
 #define MAP_BYTES_MAX (MAPS_TOP - MAPS_BOTTOM)
@@ -36,15 +37,20 @@ const char *list_host_mappings(void) {
     return lines;
 }
 
-/* A line begins like "1000-3000 rw-p". */
+/* A line is like "1000-3000 rw-p OFFSET DEVICE INODE   PATH". */
 HostMapping take_host_mapping(const char **lines) {
-    HostMapping mapping = {.start = parse_number(lines, 16)};
-    ++*lines;
-    mapping.end = parse_number(lines, 16);
-    mapping.is_writable = starts_with(*lines, " rw");
-    while (*(*lines)++ != '\n') {
-        continue;
+    const char *at = *lines;
+    HostMapping mapping = {.start = parse_number(&at, 16)};
+    at++;
+    mapping.end = parse_number(&at, 16);
+    mapping.protection = (at[1] == 'r' ? PROT_READ : 0) | (at[2] == 'w' ? PROT_WRITE : 0) |
+                         (at[3] == 'x' ? PROT_EXEC : 0);
+    mapping.is_shared = at[4] == 's';
+    for (at += sizeof "rw-p"; *at != '\n'; at++) {
+        mapping.object = mapping.is_shared ? mix(mapping.object, *at) : 0;
     }
+    *lines = at + 1;
+    mapping.is_nameless = starts_with(at - text_length(DELETED), DELETED);
     return mapping;
 }
 
@@ -232,8 +238,10 @@ static long sys_madvise(u64 start, u64 size, int advice) {
     case MADV_DONTNEED:
         return HOST(madvise, start, size, MADV_DONTNEED);
     case MADV_DONTFORK:
-    case MADV_DOFORK:
     case MADV_WIPEONFORK:
+        note_fork_advice();
+        return HOST(madvise, start, size, advice);
+    case MADV_DOFORK:
     case MADV_KEEPONFORK:
         return HOST(madvise, start, size, advice);
     case MADV_REMOVE:

@@ -17,7 +17,10 @@ void clear_address_space(void);
 typedef struct {
     u64 start;
     u64 end;
-    bool is_writable;
+    int protection;
+    bool is_shared;
+    bool is_nameless; /* it is shared memory, or a file that was removed */
+    u64 object;       /* a hash of the file and the offset */
 } HostMapping;
 
 /* Return a line for each mapping of this process, upwards; or NULL. The next call replaces them. */

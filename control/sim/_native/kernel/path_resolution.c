@@ -73,6 +73,15 @@ void path_of(int real, char path[PATH_BYTES]) {
     format(link, sizeof link, "%s/self/fd/%d", host_proc(), (long)real);
     long length = HOST(readlink, link, path, PATH_BYTES - 1);
     path[MAX(length, 0)] = 0;
+    /* A file that a snapshot has linked again is still called deleted by the host. */
+    char *end = path + length - text_length(DELETED);
+    struct stat opened, named;
+    if (end > path && same_text(end, DELETED)) {
+        *end = 0;
+        bool is_back = !HOST(fstat, real, &opened) && !HOST(lstat, path, &named) &&
+                       opened.st_ino == named.st_ino && opened.st_dev == named.st_dev;
+        *end = is_back ? 0 : *DELETED;
+    }
 }
 
 /* ---- the node's own root ---- */

@@ -82,7 +82,7 @@ static u64 hash_writable_memory(void) {
     u64 hash = 0;
     while (*lines) {
         HostMapping mapping = take_host_mapping(&lines);
-        if (mapping.is_writable) {
+        if ((mapping.protection & READ_WRITE) == READ_WRITE) {
             hash = hash_resident_pages(hash, mapping.start, MIN(mapping.end, VDSO));
         }
     }

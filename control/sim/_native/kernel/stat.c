@@ -4,6 +4,7 @@
 #include "clocks.h"
 #include "container.h"
 #include "path_resolution.h"
+#include "snapshot.h"
 #include <linux/magic.h>
 #include <sys/statfs.h>
 #include <utime.h>
@@ -51,6 +52,8 @@ static long disguise(long error, int folder, const char *path, struct stat *stat
     if (S_ISDIR(status->st_mode)) {
         status->st_size = PAGE_BYTES;
         status->st_nlink = 1;
+    } else if (is_in_place(inode)) {
+        hide_snapshot_link(status);
     }
     status->st_atim = status->st_mtim;
     status->st_ctim = status->st_mtim;

@@ -161,8 +161,7 @@ static void take_baton(void) {
     catch_up_with_flushes();
 }
 
-/* From here on, shared memory belongs to the next process. */
-static void give_baton(Process *next) {
+void give_baton(Process *next) {
     __atomic_store_n(&next->baton, 1, __ATOMIC_RELEASE);
     HOST(futex, &next->baton, FUTEX_WAKE, 1);
 }

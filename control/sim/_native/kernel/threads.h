@@ -163,6 +163,8 @@ Thread *find_thread(int tid);
 void remove_thread(Thread *thread);
 NORETURN void run_threads(void);
 void await_baton(void);
+/* From here on, shared memory belongs to the next process. */
+void give_baton(Process *next);
 /* Call a function in each real process of the node, one after the other. It must not wait. */
 void in_each_process(void (*function)(void));
 void reschedule(void);

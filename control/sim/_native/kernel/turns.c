@@ -7,6 +7,7 @@
 #include "clocks.h"
 #include "container.h"
 #include "signals.h"
+#include "snapshot.h"
 #include "sockets.h"
 #include "stacks.h"
 #include "threads.h"
@@ -115,6 +116,17 @@ static void on_delays(void) {
     setup.stall = take_number();
 }
 
+static void on_snapshot(void) {
+    answer_question = take_snapshot;
+}
+
+/* The set-up had a seed of its own, and has ended. */
+static void on_reseed(void) {
+    seed_chance(take_number());
+    setup.preempt = take_number();
+    setup.stall = take_number();
+}
+
 static void on_operated(void) {
     Thread *thread = find_thread(take_number());
     long answer = take_number();
@@ -138,6 +150,7 @@ static const struct {
     {"kill", on_kill},         {"clock", on_clock},
     {"signal", on_signal},     {"timers", on_timers},
     {"delays", on_delays},     {"hold_timers", on_hold_timers},
+    {"snapshot", on_snapshot}, {"reseed", on_reseed},
 };
 
 static void take_event(void) {

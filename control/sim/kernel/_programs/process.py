@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from errno import EIO
 from pathlib import Path
+from random import Random
 from typing import Any, Final, NoReturn, Protocol
 
 from labrys.checkers.run._logs.marks import STARTED
@@ -110,7 +111,8 @@ class GuestProcess(ABC):
         self._machine = machine
         self._world = machine.world
         self._exchanges = machine.network._exchanges
-        self._rng = self._world.stream(f"process/{self.name}/{life}")
+        self.life = life
+        self._rng = self._own_stream()
         self._events: list[tuple[Any, ...]] = []
         self._is_waiting = False
         """Whether it waits for events; otherwise it starts."""
@@ -232,6 +234,13 @@ class GuestProcess(ABC):
         self._machine.files._end_life()
         self._machine.unflushed.writes.clear()
         self.sockets.abandon(has_power=not self._machine.has_no_power)
+
+    def _own_stream(self) -> Random:
+        return self._world.stream(f"process/{self.name}/{self.life}")
+
+    def _reseed(self) -> None:
+        """Follow the world to its new seed."""
+        self._rng = self._own_stream()
 
     def _threads(self) -> list[Thread]:
         """Return what its threads are doing; none while it starts. It gets no turn for that."""
