@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 import pytest
 
 if TYPE_CHECKING:
+    from labrys.control.judging._failures.triage import Triage
     from labrys.control.testing.cluster import Cluster, Judged
     from labrys.control.testing.marked import Run, Wishes
 
@@ -166,39 +167,43 @@ def _warn_of_loss(item: pytest.Item, cluster: "Cluster") -> None:
 
 def _conclude(item: pytest.Item, judged: "Run | Judged") -> None:
     from labrys.checkers.verdict import Verdict
+    from labrys.control.judging._failures.triage import Standing
 
-    known = _known_bugs_of(item, judged)
+    sorted_out = _triage(item, judged)
     if judged.verdict is Verdict.VALID:
         return
-    if known and len(known) == len(judged._failures):
-        if judged._is_otherwise_valid:
-            pytest.xfail(f"known bug: {', '.join(known)}")
+    if sorted_out.has_only_known_bugs:
+        if sorted_out.standing is Standing.PASSED:
+            pytest.xfail(f"known bug: {', '.join(sorted_out.accepted_as.values())}")
         _fail(judged, "These bugs are known, but they kept the other checks from a verdict.")
     how = item.config.getoption("--labrys-unknown")
     if judged.verdict is Verdict.UNKNOWN and how == "xfail":
         pytest.xfail(judged.reason)
     if judged.verdict is Verdict.UNKNOWN and how == "skip":
         pytest.skip(f"unknown: {judged.reason}")
-    new = [name for name, _ in judged._failures if name not in known]
-    _fail(judged, *(f"Named {name}" for name in new))
+    _fail(judged, *(f"Named {each.narrow_name}" for each in sorted_out.new))
 
 
-def _known_bugs_of(item: pytest.Item, judged: "Run | Judged") -> list[str]:
-    """Return the failures of a test that the project has accepted, and note that they appeared."""
+def _triage(item: pytest.Item, judged: "Run | Judged") -> "Triage":
+    """Sort the failures of a test, and note which of the project's known bugs have appeared."""
     from labrys.control.errors import LabrysError
-    from labrys.control.judging._failures.known_bugs import accepted, hidden_line, known_bugs
+    from labrys.control.judging._failures.known_bugs import hidden_line, known_bugs
+    from labrys.control.judging._failures.triage import triage
 
     try:
         listed = known_bugs()
     except LabrysError as error:
         pytest.fail(f"labrys: error: {error}", pytrace=False)
+    sorted_out = triage(judged._judgement, listed)
     appeared = item.config.stash.setdefault(_APPEARED, {})
-    failures = dict(judged._failures)
     for name in listed:
-        appeared[name] = appeared.get(name, False) or name in failures
-    known = accepted(failures, listed)
-    item.user_properties += [(MARK, hidden_line(name, failures[name])) for name in known]
-    return known
+        appeared[name] = appeared.get(name, False) or name in sorted_out.accepted_as.values()
+    item.user_properties += [
+        (MARK, hidden_line(sorted_out.accepted_as[each.name], each.sentence))
+        for each in judged._judgement.failures
+        if each.name in sorted_out.accepted_as
+    ]
+    return sorted_out
 
 
 def pytest_terminal_summary(terminalreporter: "pytest.TerminalReporter") -> None:

@@ -4,7 +4,7 @@ import os
 import signal
 import time
 import traceback
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final, Protocol
@@ -16,11 +16,13 @@ from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import LabrysError
 from labrys.control.forking import Died, _Child, _Pipe, _ready
 from labrys.control.interruption import Interrupted, Interruption, _unless_interrupted
-from labrys.control.judging._failures.known_bugs import accepted
+from labrys.control.judging._failures.known_bugs import known_bugs
 from labrys.control.judging._failures.names import Named, kinds_of, named_failures
 from labrys.control.judging._failures.suspects import is_harmless, is_otherwise_valid
+from labrys.control.judging._failures.triage import Judgement
 from labrys.control.report import text
 from labrys.control.report.labels import one_line
+from labrys.control.run._experiments.needed_faults import with_narrow_names
 from labrys.control.run._experiments.regression_search import searched_around
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import Spec, fetch_for
@@ -56,10 +58,9 @@ class Ended(msgspec.Struct, frozen=True):
     _hidden: dict[str, str] = msgspec.field(default={}, name="hidden")
     """The headline of each known bug that this search has found, by its name."""
 
-    def _has_only(self, known: Collection[str]) -> bool:
-        """Whether it is invalid only because of known bugs."""
-        names = [each.name for each in self._failures]
-        return self.verdict is Verdict.INVALID and len(accepted(names, known)) == len(names) > 0
+    @property
+    def _judgement(self) -> Judgement:
+        return Judgement(self.verdict, self._failures, self._is_harmless, self._is_otherwise_valid)
 
 
 class Attempt(Protocol):
@@ -205,6 +206,9 @@ def _run(
     remarks: list[str] = []
     hidden: dict[str, str] = {}
     if searches:
+        if not interruption.count:
+            interruption.asked.clear()  # A run that ends at a violation sets it.
+            outcome = with_narrow_names(outcome, known_bugs(), interruption.asked)
         outcome = searched_around(
             outcome, spec, runs_dir, interruption, remarks.append, accept=hidden.update
         )

@@ -15,7 +15,8 @@ from msgspec.structs import asdict, replace
 from labrys.checkers.history import HEAL
 from labrys.checkers.run.errors import was_answered
 from labrys.control.nemesis._timing.moves import PARTITION, Move, kinds_of
-from labrys.control.run._experiments.needed_faults import Needs
+from labrys.control.run._experiments.cause import Needs
+from labrys.control.run._experiments.player import with_set_up_of
 from labrys.control.run._experiments.short_lists import Lead, Lists
 from labrys.control.shrinking import smaller
 from labrys.control.shrinking.ddmin import ddmin
@@ -68,7 +69,7 @@ class MoveSearch:
         needs: Needs | None = None,
     ) -> "MoveSearch | None":
         """Return the search from a first list that fails like the run. Raises Over."""
-        whole = replace(run.spec(), moves=[each.move for each in moves_in(run)])
+        whole = with_set_up_of(run, replace(run.spec(), moves=[m.move for m in moves_in(run)]))
         # The whole list comes early, so that there is a result when the time is up.
         found = _first_shorter(trials, whole, _lead(run, sighting).likeliest())
         if found is None and needs is not None:

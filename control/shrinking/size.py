@@ -9,9 +9,9 @@ from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.history import FINAL, History, Operation
 from labrys.checkers.text import counted
 from labrys.control.nemesis.fault_plan import PlannedFault
+from labrys.control.run._experiments.promises import phases_of, promise_of
 from labrys.control.shrinking import smaller
-from labrys.control.shrinking._promises import phases_of, promise_of
-from labrys.control.shrinking.failure import Sighting
+from labrys.control.shrinking.failure import Sighting, main_began_s
 from labrys.control.spec.spec import Spec
 from labrys.control.store.plans import faults_in, time_limit_of
 from labrys.control.store.run_directory import RunDirectory
@@ -59,18 +59,20 @@ def tries_text(count: int) -> str:
 def _counted_operations(
     history: History, sighting: Sighting, promise: Promise | None
 ) -> list[Operation]:
-    """Return the operations of a run, without the final checks that do not show its failure.
+    """Return the operations of a run, without the final checks that play no part in its failure.
 
-    Successful final reads count. Later phases count only if the failure appears in one of them.
+    Final writes count only if the failure shows after them, and concerns their key.
     """
     phase_of = phases_of(promise, history)
+    failed_ns = (main_began_s(history) + sighting.ended_s) * 1e9
     fails_late = any(phase_of(call) in (FINAL_WRITES, REREADS) for call in sighting.ops)
 
     def counts(operation: Operation) -> bool:
         phase = phase_of(operation.call)
-        if phase in (FINAL_WRITES, REREADS):
-            return fails_late
-        return phase != FINAL or operation.is_ok or operation.call in sighting.ops
+        if operation.call in sighting.ops or phase not in (FINAL, FINAL_WRITES, REREADS):
+            return True
+        is_before = operation.invoke.time < failed_ns and sighting.key in (None, operation.key)
+        return fails_late and phase == FINAL_WRITES and is_before
 
     return [*filter(counts, history.operations)]
 

@@ -11,6 +11,7 @@ import msgspec
 from labrys.checkers.verdict import Verdict
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.causes import stored_causes
+from labrys.control.judging._failures.names import named_failures
 from labrys.control.run._experiments.needed_faults import FINDINGS_MAX, prove_cause
 from labrys.control.store.run_directory import REPORT, RunDirectory
 from labrys.control.suite._bugs import Bug, bugs_of
@@ -46,8 +47,14 @@ def with_causes(summary: Summary, folder: Path, interruption: Interruption) -> S
                 causes={**run.causes, bug.name: new},
                 why=run.why.replace(old, new),
                 told=run.told.replace(old, new),
+                notes=[*run.notes, *_narrow_names(directory, bug.name)],
             )
     return msgspec.structs.replace(summary, runs=runs)
+
+
+def _narrow_names(run: RunDirectory, name: str) -> list[str]:
+    named = (each for each in named_failures(run.read_results() or {}) if each.name == name)
+    return [f"to accept only this bug, list {each.narrow_name}" for each in named if each.label]
 
 
 def with_stories(
@@ -101,11 +108,8 @@ def shrinker(runs_dir: Path, jobs: int, interruption: Interruption) -> Shrink:
         words = [str(run), f"--failure={failure}", f"--time={seconds}", f"--jobs={jobs}"]
         printed = run_labrys("shrink", [*words, f"--runs-dir={runs_dir}"], interruption)
         try:
-            answer = msgspec.json.decode(printed.json, type=_Answer)
+            return msgspec.json.decode(printed.json, type=_Answer)
         except msgspec.DecodeError:
             return printed.complaint
-        # The summary shows the headline of the shrunk run, so that has to name the cause too.
-        prove_cause(RunDirectory(Path(answer.path)), failure, interruption.asked)
-        return answer
 
     return shrink

@@ -11,12 +11,17 @@ from labrys.control.hunt.trial import Hunted
 from labrys.control.judging._failures.causes import always_together
 from labrys.control.judging._failures.conclusion import from_current_folder
 from labrys.control.judging._failures.names import ERROR, is_among
+from labrys.control.run._experiments.needed_faults import can_be_narrowed
+from labrys.control.spec.spec import Spec
 
 
 class Group(msgspec.Struct, frozen=True):
     """The seeds that failed in one way. A seed that failed in several is in each."""
 
     name: str
+    """With its cause, if experiments have found one."""
+    failure: str
+    """The name without that."""
     seeds: frozenset[int]
     is_set_aside: bool
     smallest: Hunted
@@ -30,14 +35,14 @@ class Group(msgspec.Struct, frozen=True):
             "count": len(self.seeds),
             "is_set_aside": self.is_set_aside,
             "smallest": {
-                "why": run.failures[self.name],
+                "why": run.failures[self.failure],
                 **{f: getattr(run, f) for f in ("seed", "faults", "operations", "rerun")},
             },
         }
 
     def is_hidden_by(self, given: str) -> bool:
         """Whether a name after `--set-aside` covers it, as a prefix or as its former name."""
-        return self.smallest._accepted_as.get(self.name) == given or is_among(self.name, [given])
+        return self.smallest._accepted_as.get(self.failure) == given or is_among(self.name, [given])
 
     def lines(self, just_said: str = "") -> Iterator[str]:
         """Yield it for people, without its sentence if that was `just_said`."""
@@ -47,31 +52,72 @@ class Group(msgspec.Struct, frozen=True):
             f"smallest: seed {run.seed}, {counted(run.faults, 'fault')}, "
             f"{counted(run.operations, 'operation')}"
         )
-        if run.failures[self.name] not in just_said:
-            yield f"    {run.failures[self.name]}"
+        if run.failures[self.failure] not in just_said:
+            yield f"    {run.failures[self.failure]}"
         if self.is_set_aside:
             return
         if run.path is not None and not is_among(self.name, [ERROR]):
-            which = ["--failure", self.name] if len(run.failures) > 1 else []
+            which = ["--failure", self.failure] if len(run.failures) > 1 else []
             yield f"    {shlex.join(['labrys', 'shrink', from_current_folder(run.path), *which])}"
 
 
 def groups_of(failed: Iterable[Hunted], set_aside: Sequence[str]) -> list[Group]:
     """Return the groups: the new ones first, and of those the largest."""
-    by_name: dict[str, list[Hunted]] = {}
-    for hunted in sorted(failed, key=lambda each: (each.faults, each.operations, each.seed)):
-        for name in hunted.failures:
-            by_name.setdefault(name, []).append(hunted)
     groups = [
         Group(
             name,
+            failure,
             frozenset(each.seed for each in seeds),
-            is_among(name, set_aside) or all(name in each._accepted_as for each in seeds),
-            next((each for each in seeds if name not in each._accepted_as), seeds[0]),
+            is_among(failure, set_aside) or all(failure in each._accepted_as for each in seeds),
+            next((each for each in seeds if failure not in each._accepted_as), seeds[0]),
         )
-        for name, seeds in by_name.items()
+        for failure, all_seeds in _by_failure(failed).items()
+        for name, seeds in _by_cause(failure, all_seeds).items()
     ]
     return sorted(groups, key=lambda group: (group.is_set_aside, -len(group.seeds), group.name))
+
+
+def _by_failure(failed: Iterable[Hunted]) -> dict[str, list[Hunted]]:
+    """Return the seeds with each failure, the smallest one first."""
+    found: dict[str, list[Hunted]] = {}
+    for hunted in sorted(failed, key=lambda each: (each.faults, each.operations, each.seed)):
+        for name in hunted.failures:
+            found.setdefault(name, []).append(hunted)
+    return found
+
+
+def _by_cause(failure: str, seeds: Sequence[Hunted]) -> dict[str, list[Hunted]]:
+    """Split the seeds of one failure by their narrow names.
+
+    Seeds that were not examined join the others if those all agree, and are all new or all known.
+    """
+    names = {each._narrow_names[failure] for each in seeds if failure in each._narrow_names}
+    are_alike = len({failure in each._accepted_as for each in seeds}) == 1
+    otherwise = names.pop() if len(names) == 1 and are_alike else failure
+    found: dict[str, list[Hunted]] = {}
+    for hunted in seeds:
+        found.setdefault(hunted._narrow_names.get(failure, otherwise), []).append(hunted)
+    return found
+
+
+def to_examine(findings: Sequence[Hunted], spec: Spec) -> list[Hunted]:
+    """Return the findings in the order in which their causes should be looked for.
+
+    The smallest seed of each failure comes first. Then comes the largest one, if it may turn out to
+    show another bug with the same name.
+    """
+    new = [group for group in groups_of(findings, ()) if not group.is_set_aside]
+    seeds = _by_failure(findings)
+    largest = [seeds[g.failure][-1] for g in new if can_be_narrowed(spec, g.failure)]
+    due = [*(group.smallest for group in new), *largest]
+    return [hunted for place, hunted in enumerate(due) if hunted not in due[:place]]
+
+
+def known_bug_lines(groups: Sequence[Group], known: Sequence[str]) -> Iterator[str]:
+    """Yield the narrower names for the bugs that a project has accepted."""
+    for name in known:
+        if narrower := [group.name for group in groups if group.name != group.failure == name]:
+            yield f"the known bug {name} can hide other bugs too; narrower: {', '.join(narrower)}"
 
 
 def group_lines(
@@ -88,7 +134,7 @@ def group_lines(
             if others:
                 yield f"    always with {', '.join(others)}"
             for name in others if is_set_aside else ():  # each may hide a bug of its own
-                yield f"    {by_name[name].smallest.failures[name]}"
+                yield f"    {by_name[name].smallest.failures[by_name[name].failure]}"
     for name in set_aside:
         hidden = [group.name for group in groups if group.is_hidden_by(name)]
         if not hidden:

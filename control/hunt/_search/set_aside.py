@@ -7,7 +7,7 @@ from labrys.checkers import kinds
 from labrys.checkers.transactions.levels import LEVELS
 from labrys.control.choices import check_choice
 from labrys.control.errors import UsageError
-from labrys.control.judging._failures.names import ERROR, in_plain_words
+from labrys.control.judging._failures.names import ERROR, broader_name, in_plain_words
 from labrys.control.judging.judge import checkers_of
 from labrys.control.spec.spec import Spec
 
@@ -34,7 +34,7 @@ def assert_can_match(names: Iterable[str], specs: Iterable[Spec]) -> None:
         checkers.update(() if spec.no_invariants else _OF_NODES)
     for name in names:
         where = f"--set-aside {name}"
-        checker, *parts = name.split(":")
+        checker, *parts = broader_name(name).split(":")
         check_choice("checker", checker, sorted(checkers), where=where)
         if parts and checker in _KINDS:
             kind = parts[0] if parts[0] == kinds.NO_ORDER else ":".join(parts)

@@ -11,6 +11,7 @@ from labrys.checkers._promises.promise import Kind
 from labrys.control.hunt._search import stated_promises
 from labrys.control.hunt._strategies.subject import Subject
 from labrys.control.nemesis.package import deal
+from labrys.control.run._experiments.variations import RACING_THREADS
 from labrys.control.spec.spec import stream
 from labrys.control.systems.aim import Aim
 from labrys.workloads._promises.workload import PromiseWorkload
@@ -40,7 +41,7 @@ _OF_EXTRAS: Final[Mapping[str, Fields]] = {
 _ATTEMPTS_IN_TURN: Final = 20
 """After this many rejected draws, dealt values are drawn at random, since they may be the cause."""
 _SCHEDULES: Final = (
-    {"stall_every": 100_000, "preempt_every": 10, "cores": 4},
+    RACING_THREADS,
     {"stall_every": 300, "preempt_every": 3, "cores": 2},
 )
 """Both delay threads where they synchronize. The second also stalls them for longer at times."""

@@ -11,10 +11,10 @@ from labrys.control._compose import contents
 from labrys.control._secrets import masking
 from labrys.control._secrets.variables import read_by_clients
 from labrys.control.hunt._search.first_run import first_spec
-from labrys.control.hunt._workers.own_errors import told_by_line
 from labrys.control.interruption import Interruption
 from labrys.control.report import text
 from labrys.control.run._diagnostics import tested
+from labrys.control.run._experiments.own_errors import told_by_line
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec._project.tested import Tested, read_tested
 from labrys.control.spec.spec import Spec

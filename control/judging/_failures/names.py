@@ -17,6 +17,11 @@ from labrys.control.report.labels import one_line
 
 ERROR: Final = Verdict.ERROR.value
 """Takes the place of the checker in the name of a run that ended with an error."""
+LABEL: Final = "label"
+"""In the data of a finding: its proved cause, which is the last part of its narrow name."""
+ALONE, OTHER_OBJECTS, RACE = "without-faults", "with-other-objects", "in-a-race"
+"""The labels of failures that need no fault."""
+_LABELLED: Final = re.compile(rf":({ALONE}|{OTHER_OBJECTS}|{RACE}|after-[^:]+)$")
 _VAGUE: Final = ("", kinds.MISSING, kinds.NO_ORDER)
 """Causes that a smaller test may tell more exactly."""
 _FORMER_WORDS: Final = {"inconclusive: ": "vacuous: ", "run is incomplete": "run is not whole"}
@@ -66,10 +71,17 @@ class Named(msgspec.Struct, frozen=True):
     kind: str
     """The kind of its finding, or the name of a checker that gives none."""
     sentence: str
+    label: str = ""
+    """Its cause, if experiments have proved one that tells it from other bugs with this name."""
+
+    @property
+    def narrow_name(self) -> str:
+        """The name with the label, if it has one."""
+        return f"{self.name}:{self.label}" if self.label else self.name
 
     def is_among(self, names: Collection[str]) -> bool:
         """Whether one of the names is one of its own, or a prefix of it."""
-        return is_among(self.name, names) or is_among(self.former_name, names)
+        return is_among(self.narrow_name, names) or is_among(self.former_name, names)
 
 
 def named_failures(results: Mapping[str, Any]) -> list[Named]:
@@ -80,9 +92,20 @@ def named_failures(results: Mapping[str, Any]) -> list[Named]:
             _failure(failure.checker, finding, is_former=True).name,
             finding.kind or failure.checker,
             one_line(finding.message.partition("\n")[0]),
+            str(finding.data.get(LABEL, "")),
         )
         for failure, finding in failures_of(results).items()
     ]
+
+
+def label_of_faults(kinds: Iterable[str]) -> str:
+    """Return the label of a failure that takes these kinds of faults."""
+    return f"after-{'-and-'.join(kinds)}"
+
+
+def broader_name(name: str) -> str:
+    """Return a name without its label."""
+    return _LABELLED.sub("", name)
 
 
 def failures_of(results: Mapping[str, Any]) -> dict[Failure, Finding]:

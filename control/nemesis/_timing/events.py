@@ -39,7 +39,8 @@ DELAY: Final = "delay_s"
 before it begins."""
 _OF_MAINTENANCE: Final = ("within_writes", "prefer")
 _OF_EVENT: Final = ("within_s", "matching", "after_s", *_OF_MAINTENANCE)
-PLAN_FIELDS: Final = ("at", *_OF_EVENT, "draw", "optional", "thread")
+EVENT_OPTIONS: Final = ("at", *_OF_EVENT)
+PLAN_FIELDS: Final = (*EVENT_OPTIONS, "draw", "optional", "thread")
 
 _WITHIN_S: Final = 2.0
 _OPTIONAL_WITHIN_S: Final = 0.5

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 _Result = TypeVar("_Result")
 
 _SNAPSHOTS_MAX: Final = 3
-"""The seeds of a hunt alternate between a few set-ups, and each one holds the memory of all nodes."""
+"""The seeds of a hunt alternate between a few set-ups. Each holds the memory of all nodes."""
 _POLL_S: Final = 0.1
 
 

@@ -2,11 +2,12 @@
 
 A variation is judged like a seed of a hunt. A new bug or an error decides the test at once. A
 variation that is inconclusive for a harmless reason is replaced by the next one of its sort. The
-test is unknown if a variation casts doubt on the system, or if no replacement is conclusive.
+test is unknown if a variation casts doubt on the system, or if no replacement is conclusive. One
+with other faults than the test's counts only if it fails, since the test does not depend on it.
 """
 
 from collections import Counter
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -19,20 +20,27 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.interruption import Interruption
-from labrys.control.judging._failures.known_bugs import accepted, hidden_line, known_bugs
-from labrys.control.judging._failures.names import sentences_of
-from labrys.control.judging._failures.suspects import (
-    is_harmless,
-    is_otherwise_valid,
-    unknown_checks,
-)
+from labrys.control.judging._failures.known_bugs import hidden_line, known_bugs
+from labrys.control.judging._failures.suspects import is_otherwise_valid, unknown_checks
+from labrys.control.judging._failures.triage import Judgement, Standing, triage
 from labrys.control.report import text
 from labrys.control.report.page import write_report
-from labrys.control.run._experiments.variations import NEAR, WIDE, sort_of, variations_of
+from labrys.control.run._experiments.needed_faults import with_narrow_names
+from labrys.control.run._experiments.player import Player, with_set_up_of
+from labrys.control.run._experiments.strikes import strikes_of
+from labrys.control.run._experiments.variations import (
+    NEAR,
+    WIDE,
+    sort_of,
+    variations_of,
+    with_other_faults,
+)
 from labrys.control.run._experiments.work import work_of
-from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.run.lifecycle import Outcome
 from labrys.control.spec.spec import Spec
 
+_OTHER: Final = "other"
+"""The sort of the variations with faults that the test lacks."""
 _WANTED: Final = {WIDE: 2, NEAR: 1}
 """The number of conclusive variations of each sort that a search wants, whatever they cost."""
 _REPLACEMENTS_MAX: Final = 4
@@ -59,8 +67,8 @@ def searched_around(
     results = exact.results
     if not spec.regression or results["interrupted"] or results["errors"]:
         return exact
-    is_known = accept is not None and _has_only_known_bugs(results, known_bugs())
-    if not (results["verdict"] == Verdict.VALID or is_harmless(results) or is_known):
+    standing = triage(Judgement.of(results), known_bugs() if accept else ()).standing
+    if standing not in (Standing.PASSED, Standing.INCONCLUSIVE):
         return exact
 
     def tell(line: str) -> None:
@@ -72,8 +80,9 @@ def searched_around(
     if not is_otherwise_valid(results):
         why = text.reasons(Verdict.UNKNOWN, unknown_checks(results), ())
         tell(f"the exact steps prove nothing: {'; '.join(why)}")
-    search = _Search(exact, spec, runs_dir, interruption, tell)
-    decisive = search.decide()
+    with Player(runs_dir) as player:
+        search = _Search(exact, spec, player, interruption, tell)
+        decisive = search.decide()
     if accept is not None:
         accept(search.hidden)
     else:
@@ -95,47 +104,63 @@ class _Search:
         self,
         exact: Outcome,
         spec: Spec,
-        runs_dir: Path,
+        player: Player,
         interruption: Interruption,
         tell: Callable[[str], None],
     ) -> None:
         self._exact = exact
         self._is_missed = not is_otherwise_valid(exact.results)
-        self._spec = spec
-        self._runs_dir = runs_dir
+        self._spec = with_set_up_of(exact.run, spec)
+        self._player = player
         self._interruption = interruption
         self._tell = tell
         self._known = known_bugs()
         self.hidden: dict[str, str] = {}
         """The first headline of each known bug that a variation has shown."""
-        self._by_sort: dict[str, list[Outcome]] = {WIDE: [], NEAR: []}
+        self._by_sort: dict[str, list[Outcome]] = {WIDE: [], NEAR: [], _OTHER: []}
         self._conclusive: Counter[str] = Counter()
         self._stand_ins: list[Outcome] = []
+        self._other_kinds: list[str] = []
+        """The faults that the test lacks, and that conclusive variations have had."""
         self.played: list[Outcome] = []
 
     def decide(self) -> Outcome:
         """Play the variations that are due, and return the run that decides the test."""
         suspect = None
-        for variation in variations_of(self._spec):
-            if not self._is_due(sort_of(variation)) or (outcome := self._play(variation)) is None:
+        for variation, sort in self._due_variations():
+            if (outcome := self._play(variation, sort)) is None:
                 continue
-            results, which = outcome.results, f"variation {len(self.played)}"
-            if _is_invalid(outcome) and not _has_only_known_bugs(results, self._known):
+            sorted_out = triage(judgement := Judgement.of(outcome.results), self._known)
+            which = f"variation {len(self.played)}"
+            if sorted_out.standing is Standing.NEW_BUG:
                 self._tell(f"the exact steps did not fail, but {which} does")
+                if added := [k for k in variation.fault_kinds if k not in self._spec.fault_kinds]:
+                    self._tell(
+                        f"it injects {', '.join(added)}, which the file does not; if the system is "
+                        "not meant to survive a fault, leave it out of survives_faults"
+                    )
                 return outcome
             if self._interruption.count:
                 return _interrupted(self._exact)
-            if results["errors"] or results["verdict"] == Verdict.ERROR:
+            if outcome.results["errors"] or sorted_out.standing is Standing.ERROR:
                 self._tell(f"the exact steps did not fail, but {which} ended with an error")
                 return outcome
-            if results["verdict"] == Verdict.UNKNOWN and not is_harmless(results):
+            if sorted_out.standing is Standing.SUSPECT and sort != _OTHER:
                 suspect = suspect or outcome
-            self.hidden = sentences_of(results) | self.hidden
-            self._count(variation, outcome)
+            given = sorted_out.accepted_as
+            self.hidden = {given[f.name]: f.sentence for f in judgement.failures} | self.hidden
+            self._count(variation, sort, outcome)
         if suspect is not None:
             self._tell("the exact steps did not fail, but a variation casts doubt on the system")
             return suspect
         return self._without_failure()
+
+    def _due_variations(self) -> Iterator[tuple[Spec, str]]:
+        for variation in variations_of(self._spec):
+            if self._is_due(sort := sort_of(variation)):
+                yield variation, sort
+        for variation in with_other_faults(self._spec, strikes_of(self._exact.run)):
+            yield variation, _OTHER
 
     def _is_due(self, sort: str) -> bool:
         is_wanted = self._conclusive[sort] < _WANTED[sort]
@@ -143,29 +168,27 @@ class _Search:
             return True
         return sum(work_of(each.results) for each in self.played) < _WORK
 
-    def _play(self, variation: Spec) -> Outcome | None:
+    def _play(self, variation: Spec, sort: str) -> Outcome | None:
         """Run a variation. Returns None if the system refuses its faults."""
-        if not self._interruption.count:
-            self._interruption.asked.clear()  # a run that ends at a violation sets it
+        self._clear_stop()
         try:
-            outcome = run_test(
-                variation,
-                self._runs_dir,
-                interruption=self._interruption,
-                say=lambda line: None,
-                keep=lambda verdict: True,
-                draw=False,
-                to_the_end=bool(self._known),
-            )
+            outcome = self._player.play(variation, self._interruption, to_the_end=bool(self._known))
         except UsageError:
             return None
+        self._clear_stop()
+        outcome = with_narrow_names(outcome, self._known, self._interruption.asked)
         self.played.append(outcome)
-        self._by_sort[sort_of(variation)].append(outcome)
+        self._by_sort[sort].append(outcome)
         return outcome
 
-    def _count(self, variation: Spec, outcome: Outcome) -> None:
+    def _clear_stop(self) -> None:
+        """Take back the request to stop that a run makes at its first violation."""
+        if not self._interruption.count:
+            self._interruption.asked.clear()
+
+    def _count(self, variation: Spec, sort: str, outcome: Outcome) -> None:
         """Count a variation without a new bug, if it is conclusive."""
-        results, sort = outcome.results, sort_of(variation)
+        results = outcome.results
         if not is_otherwise_valid(results):
             return
         if self._is_missed and sort == WIDE:
@@ -173,6 +196,7 @@ class _Search:
                 return
             self._stand_ins.append(outcome)
         self._conclusive[sort] += 1
+        self._other_kinds += [k for k in variation.fault_kinds if k not in self._spec.fault_kinds]
 
     def _without_failure(self) -> Outcome:
         """Return the run that decides a test whose variations have shown nothing wrong."""
@@ -183,6 +207,8 @@ class _Search:
             unclear = len(self.played) - self._conclusive.total()
             more = f"; {unclear} more did not reach a verdict" if unclear else ""
             self._tell(f"no new bug in {counted(self._conclusive.total(), 'variation')}{more}")
+            if others := ", ".join(dict.fromkeys(self._other_kinds)):
+                self._tell(f"besides the faults of the file, they injected {others}")
             # The stand-in should show a known bug if the exact steps did, and only then.
             had_bug = _is_invalid(self._exact)
             self._stand_ins.sort(key=lambda each: _is_invalid(each) != had_bug)
@@ -195,11 +221,6 @@ class _Search:
 
 def _is_invalid(outcome: Outcome) -> bool:
     return bool(outcome.results["verdict"] == Verdict.INVALID)
-
-
-def _has_only_known_bugs(results: Mapping[str, Any], known: Collection[str]) -> bool:
-    failures = sentences_of(results)
-    return len(accepted(failures, known)) == len(failures) > 0
 
 
 def _has_met_events(results: Mapping[str, Any], spec: Spec) -> bool:

@@ -3,13 +3,15 @@
 A shrunk test is a single timetable, which a harmless edit or a partial fix makes miss its bug. Its
 variations keep what shrinking has shown to be necessary: the kinds of faults, their targets and
 their kinds of event. A *near* variation also keeps the steps, and changes their times and the seed.
-A *wide* one draws new operations, and repeats the faults many times. Neither injects a fault that
-the file does not have, because the system may not promise to survive it.
+A *wide* one draws new operations, and repeats the faults many times.
+
+A partial fix often copes only with the fault that happened to show the bug. So further variations
+inject the *other* faults that the system should survive: at the same places, and with new steps.
 """
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from itertools import combinations, count, cycle
+from itertools import chain, combinations, count, cycle
 from typing import Any, Final
 
 import msgspec
@@ -21,6 +23,10 @@ from labrys.control.nemesis._timing.moves import Move
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.nemesis.nemesis import packages_for
 from labrys.control.node_names import NO_ROLE, role_of
+from labrys.control.run._experiments.strikes import Strike
+from labrys.control.run._experiments.survivable import fair_options, survivable_kinds
+from labrys.control.run._experiments.swaps import swaps_of
+from labrys.control.sim._native import requirements
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import APPLICATION, CLUSTER, Moves
 from labrys.control.spec.spec import Spec, resolve
@@ -29,6 +35,8 @@ from labrys.workloads.register import Values
 _Fields = dict[str, Any]
 
 WIDE, NEAR = "wide", "near"
+RACING_THREADS: Final = {"stall_every": 100_000, "preempt_every": 10, "cores": 4}
+"""Delays threads where they synchronize, and hardly anywhere else."""
 _ORDER: Final = (WIDE, NEAR, WIDE, NEAR, NEAR, NEAR, NEAR, NEAR)
 """This sequence is played again and again, up to `_VARIATIONS_MAX`."""
 _VARIATIONS_MAX: Final = 24
@@ -38,6 +46,8 @@ _REPEATS: Final = (3, 1, 1, 2, 1, 1)
 """How often they play a list of moves."""
 _ROUNDS: Final = 16
 _CLUSTER_ROUNDS: Final = 8
+_ROUNDS_OF_KIND: Final = 2
+_BURST_ROUNDS: Final = 4
 _MOVES: Final = 24
 _LONG_S: Final = 7.0
 """A longer fault is not drawn by default, so a wide variation asks for it."""
@@ -75,6 +85,58 @@ def variations_of(spec: Spec) -> Iterator[Spec]:
                 varied = resolve(fields)
                 yield varied
                 break
+
+
+def with_other_faults(spec: Spec, strikes: Sequence[Strike]) -> Iterator[Spec]:
+    """Yield the resolved variations with faults that a test lacks; `strikes` are of its run."""
+    swaps = (swap.spec for kind in spec.fault_kinds for swap in swaps_of(spec, kind, strikes))
+    for fields in chain(map(_fields, swaps), _with_all_faults(spec)):
+        with suppress(UsageError):
+            yield resolve(fields)
+
+
+def burst_of(spec: Spec) -> Spec | None:
+    """Return a test without faults whose requests race, if its threads can be delayed."""
+    if not (delays := _thread_delays(spec)):
+        return None
+    fields = _without_steps(spec) | delays | {"faults": [], "fault_timing": APPLICATION}
+    with suppress(UsageError):
+        return resolve(fields | {"fault_rounds": _BURST_ROUNDS, "rate": _BURST_RATE})
+    return None
+
+
+def _with_all_faults(spec: Spec) -> Iterator[_Fields]:
+    kinds = [kind for kind in survivable_kinds(spec) if kind not in spec.fault_kinds]
+    fields = _without_steps(replace(spec, seed=(spec.seed or 0) + _VARIATIONS_MAX + 1))
+    if isinstance(spec.moves, list):
+        if of_moves := [kind for kind in kinds if kind in moves.KINDS]:
+            given = {kind: _given(spec, kind) for kind in spec.fault_kinds}
+            faults = {kind: fair_options(spec, kind) for kind in of_moves} | given
+            yield fields | {"moves": _MOVES, "faults": faults}
+    elif kinds:
+        yield (
+            fields
+            | _thread_delays(spec)
+            | {
+                "faults": {kind: fair_options(spec, kind) for kind in kinds},
+                "fault_timing": APPLICATION,
+                "fault_rounds": len(kinds) * max(_ROUNDS_OF_KIND, len(spec.roles)),
+                "rate": _RATE,
+            }
+        )
+
+
+def _thread_delays(spec: Spec) -> _Fields:
+    """Return the fields that delay threads where they synchronize, if that is possible."""
+    backend = Scenario.of(spec).backend
+    if not (backend.is_simulated and backend.runs_programs) or requirements.obstacle():
+        return {}
+    return {"stall_every": spec.stall_every} if spec.stall_every else {**RACING_THREADS}
+
+
+def _given(spec: Spec, kind: str) -> _Fields:
+    given = spec.fault_options
+    return {**(given.get(kind) or {})} if isinstance(given, dict) else {}
 
 
 def sort_of(variation: Spec) -> str:
@@ -118,12 +180,13 @@ def _wide(spec: Spec, turn: int) -> Iterator[_Fields]:
     yield from _with_new_operations(spec, turn)
 
 
-def _with_new_operations(spec: Spec, turn: int) -> Iterator[_Fields]:
+def _without_steps(spec: Spec) -> _Fields:
+    """Return the fields of a test that draws its own operations, and has several clients."""
     clients = max(spec.concurrency, _CLIENTS)
     options = {**spec.workload_options}
     if "threads_per_key" in options:
         options["threads_per_key"] = clients
-    fields = _fields(spec) | {
+    return _fields(spec) | {
         "fault_plan": [],
         "operations": None,
         "moves": None,
@@ -132,6 +195,10 @@ def _with_new_operations(spec: Spec, turn: int) -> Iterator[_Fields]:
         "workload_options": options,
         "time_limit": _TIME_LIMIT_S,
     }
+
+
+def _with_new_operations(spec: Spec, turn: int) -> Iterator[_Fields]:
+    fields = _without_steps(spec)
     if isinstance(spec.moves, list) and spec.fault_kinds:
         yield fields | {"moves": msgspec.to_builtins(_drawn_like(spec.moves, spec))}
         return
@@ -187,9 +254,7 @@ def _as_planned(spec: Spec, kind: str) -> _Fields:
     """Return options that limit a kind of fault to the targets and values that the test has."""
     faults = [fault for fault in spec.fault_plan if fault.kind == kind]
     plans = [fault.plan for fault in faults if fault.plan]
-    given = spec.fault_options
-    options = {**(given.get(kind) or {})} if isinstance(given, dict) else {}
-    options |= faults[0].options
+    options = _given(spec, kind) | faults[0].options
     if any(events.is_in_first_start(each.plan) for each in faults):
         options["first_start"] = True
     for option in msgspec.structs.fields(packages_for(spec.system)[kind].options_type):

@@ -50,8 +50,10 @@ class Snapshot:
 
     def restore_files(self) -> None:
         """Undo what the last branch has done to the files. Raises SnapshotError and OSError."""
-        for saved in (*self._folders, *self._open_files):
-            saved.restore()
+        for folder in self._folders:
+            folder.restore()
+        for files in self._open_files:
+            files.restore()
 
     def begin_branch(self) -> None:
         """Start all processes again, in a forked process. Raises SnapshotError and OSError."""

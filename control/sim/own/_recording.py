@@ -26,6 +26,7 @@ class RecordedProcess(GuestProcess):
     def record(self, wish: dict[str, Any]) -> None:
         """Begin the recording, before the program is started with this wish."""
         self._recording, self._wish, self._files_before = [], wish, [*self._file_stamps()]
+        self._was_first = not self._where_file().exists()
 
     def can_start_again(self) -> bool:
         """Whether the program would find its files as it did the first time."""
@@ -36,6 +37,8 @@ class RecordedProcess(GuestProcess):
         assert self._recording is not None, "it was recorded"
         frames, self._recording = self._recording, None
         os.close(self._file)
+        if self._was_first:  # The guest reports whether it has created this file or emptied it.
+            self._where_file().unlink(missing_ok=True)
         self._pid, self._file = self._spawn(self._wish)
         for frame in frames:
             if frame.is_from_labrys:
@@ -54,6 +57,10 @@ class RecordedProcess(GuestProcess):
         if self._recording is not None:
             self._recording.append(_Frame(False, bytes(frame)))
         return frame
+
+    def _where_file(self) -> Path:
+        path: Path = self._machine.home.with_suffix(".where")
+        return path
 
     def _file_stamps(self) -> Iterator[tuple[Path, int, int]]:
         for folder in (self._machine.home, self._machine.temporary, self._machine.logs):

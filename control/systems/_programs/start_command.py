@@ -4,6 +4,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from labrys.control.systems._roles.stack import parts_of
 from labrys.control.systems.process_system import ProcessSystem
 
 
@@ -32,6 +33,19 @@ def starts_python(system: type[ProcessSystem], options: Mapping[str, Any]) -> bo
     try:
         return python_call(system(nowhere, options=options).start_command("n1")) is not None
     except Exception:  # its command needs more; if that is a mistake, the run reports it
+        return False
+
+
+def starts_only_python(
+    system: type[ProcessSystem], options: Mapping[str, Any], nodes: Sequence[str]
+) -> bool:
+    """Return the same for a system that may have roles, and has these nodes."""
+    nowhere: Any = _Nowhere()
+    nowhere.nodes = tuple(nodes)
+    try:
+        parts = parts_of(system(nowhere, options=options))
+        return all(python_call(part.start_command(part.nodes[0])) is not None for part in parts)
+    except Exception:  # as above
         return False
 
 

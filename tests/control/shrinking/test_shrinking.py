@@ -22,9 +22,9 @@ from tests.control.report.report_runs import make_run
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.control.commands.test import with_project_defaults
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.hunt._workers.unfinished import unfinished_runs
 from labrys.control.interruption import Interruption
 from labrys.control.run import lifecycle
+from labrys.control.run._experiments.unfinished import unfinished_runs
 from labrys.control.run.lifecycle import run_test
 from labrys.control.shrinking import smaller
 from labrys.control.shrinking._simulated import SimulatedRuns

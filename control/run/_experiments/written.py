@@ -1,4 +1,4 @@
-"""The form in which shrinking runs and stores a test."""
+"""The form in which experiments run a test, and shrinking stores it."""
 
 import msgspec
 

@@ -1,0 +1,276 @@
+"""Finds out what a simulated failure needs, by running variants of its test.
+
+A variant that still fails proves that whatever it lacks was not needed. One that passes proves
+less, since any change gives the rest of a simulation other random choices. So faults are blamed
+only if the failure has survived some other change, and has not come back in the controls: that very
+variant without its faults, with two seeds. The failure is said to *need* them only if it has also
+stayed away with each other kind of fault in their place, and in bursts of racing requests.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final, NamedTuple
+
+from msgspec.structs import replace
+
+from labrys.checkers.op import OpType
+from labrys.checkers.verdict import Finding
+from labrys.control.judging._failures import names
+from labrys.control.nemesis._timing import moves
+from labrys.control.nemesis._timing.events import is_in_first_start
+from labrys.control.nemesis.fault_plan import PlannedFault
+from labrys.control.run._experiments.cause import Cause, Needs, Trigger
+from labrys.control.run._experiments.excerpts import Excerpts
+from labrys.control.run._experiments.listed import with_listed_steps
+from labrys.control.run._experiments.moments import shown_s
+from labrys.control.run._experiments.player import with_set_up_of
+from labrys.control.run._experiments.runner import Runner, Tried
+from labrys.control.run._experiments.short_lists import Lead
+from labrys.control.run._experiments.strikes import strikes_of
+from labrys.control.run._experiments.swaps import swaps_of
+from labrys.control.run._experiments.trials import Over
+from labrys.control.run._experiments.variations import burst_of
+from labrys.control.run._experiments.work import work_of
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import Spec
+from labrys.control.store.plans import moves_in
+from labrys.control.store.run_directory import RunDirectory
+
+_WORK: Final = 8_000
+"""The work for the experiments of one failure, unless its run is too long for that."""
+_SPARE_RUNS: Final = 4
+"""Experiments may always do the work of one run for each kind of fault, and of this many more."""
+_WORK_MAX: Final = 150_000
+_SEEDS_MAX: Final = 3
+"""A kind of fault counts as needed once this many seeds have passed without it."""
+
+
+def work_allowed(work: int, kinds: int) -> int:
+    """Return the experiments' budget, from the run's work and its number of fault kinds."""
+    return min(max(_WORK, (kinds + _SPARE_RUNS) * work), _WORK_MAX)
+
+
+def is_affordable(results: Mapping[str, Any]) -> bool:
+    """Whether a run is short enough for experiments."""
+    return _SPARE_RUNS * work_of(results) <= _WORK_MAX
+
+
+def variant_of(run: RunDirectory, whole: Spec, finding: Finding, needs: Needs) -> Spec:
+    """Return the smallest variant of a run that its experiments have seen fail."""
+    if needs.excerpt is None:
+        return needs.applied_to(whole)
+    ended_s = shown_s(run, run.read_results() or {}, run.read_history(), finding)
+    return _excerpts(Excerpts(run, whole, finding, ended_s), needs.fault)[needs.excerpt]
+
+
+def _excerpts(excerpts: Excerpts, fault: int | None) -> list[Spec]:
+    if fault is not None:
+        return [*excerpts.with_fault(fault)]
+    alone = [excerpts.one_at_a_time(with_other_objects=each) for each in (False, True)]
+    return [*alone, excerpts.without_faults()]
+
+
+class _Failing(NamedTuple):
+    """A variant that has failed."""
+
+    needs: Needs
+    spec: Spec
+    tried: Tried
+
+
+class CauseSearch:
+    """The experiments on one finding of one run."""
+
+    def __init__(
+        self, runner: Runner, run: RunDirectory, results: Mapping[str, Any], finding: Finding
+    ) -> None:
+        self._runner, self._run, self._finding = runner, run, finding
+        spec = run.spec()
+        if spec.moves is None:
+            whole = with_listed_steps(run)
+            self._kinds = whole.fault_kinds if strikes_of(run) else ()
+        else:
+            played = moves_in(run)
+            whole = replace(spec, moves=[each.move for each in played])
+            self._kinds = tuple(moves.kinds_of([each.effective for each in played]))
+        self._whole = with_set_up_of(run, whole)
+        self._seed = spec.seed or 0
+        self._is_application = Scenario.of(spec).is_application and spec.moves is None
+        self._shown_s = shown_s(run, results, run.read_history(), finding)
+        self._excerpts = Excerpts(run, self._whole, finding, self._shown_s)
+        self._work_max = runner.work + work_allowed(work_of(results), len(self._kinds))
+        self._untried: set[str] = set()
+        """The kinds of faults without which no experiment has passed."""
+
+    def find(self) -> Cause | None:
+        """Return the cause, or None if the experiments prove nothing. Raises Over."""
+        if not self._kinds:
+            return self._without_faults(Needs((), self._seed)) if self._is_application else None
+        found = self._small_variant() if self._is_application else None
+        if found is None:
+            whole = self._examine(self._control(self._whole, self._seed))
+            if whole.has_failed:
+                return self._without_faults(Needs((), self._seed), whole)
+            if not whole.has_passed or (found := self._large_variant()) is None:
+                return None
+        for seed in (found.needs.seed, found.needs.seed + 1):
+            control = self._examine(self._control(found.spec, seed))
+            if control.has_failed:
+                return self._without_faults(Needs((), seed), control)
+            if not control.has_passed:
+                return None
+        return self._with_alternatives(found)
+
+    # ---- a variant that fails ---------------------------------------------------------------
+
+    def _small_variant(self) -> _Failing | None:
+        """Look for a single fault that is enough, with few of the operations."""
+        suspects = self._excerpts.suspects()
+        tests = {number: _excerpts(self._excerpts, number) for number in suspects}
+        for size in range(max(map(len, tests.values()), default=0)):
+            for number in (each for each in suspects if size < len(tests[each])):
+                needs = Needs((self._whole.fault_plan[number].kind,), self._seed, number, size)
+                if found := self._failing(needs, tests[number][size]):
+                    return found
+        return None
+
+    def _large_variant(self) -> _Failing | None:
+        """Look for fewer faults that are enough, with all operations."""
+        whole = self._whole
+        if isinstance(whole.moves, list):
+            found = self._short_list(whole.moves[0].role)
+            return self._fewest_kinds(whole if found is None else found.spec, found)
+        for number in self._excerpts.suspects():
+            # With a single fault, the same seed would only repeat the original run.
+            seed = self._seed + (len(whole.fault_plan) == 1)
+            needs = Needs((whole.fault_plan[number].kind,), seed, number)
+            if found := self._failing(needs, needs.applied_to(whole)):
+                return found
+        return self._fewest_kinds(whole, None)
+
+    def _short_list(self, role: str | None) -> _Failing | None:
+        """Look for a short list of moves that fails too."""
+        for listed, _ in Lead.of(self._run, self._shown_s, self._finding.ops).likeliest():
+            short = replace(self._whole, moves=[replace(move, role=role) for move in listed])
+            needs = Needs(tuple(moves.kinds_of(listed)), self._seed)
+            if self._has_budget and (found := self._failing(needs, needs.applied_to(short))):
+                return found
+        return None
+
+    def _fewest_kinds(self, spec: Spec, found: _Failing | None) -> _Failing | None:
+        """Remove one kind of fault after the other, for as long as the budget allows."""
+        kinds = self._kinds if found is None else found.needs.kinds
+        self._untried = {*kinds}
+        for seed in range(self._seed, self._seed + _SEEDS_MAX):
+            for kind in kinds:
+                others = tuple(each for each in kinds if each != kind)
+                if others and self._has_budget:
+                    needs = Needs(others, seed)
+                    tried = self._examine(variant := needs.applied_to(spec))
+                    if tried.has_failed:
+                        found, kinds = _Failing(needs, variant, tried), others
+                    if tried.has_passed:
+                        self._untried.discard(kind)
+            # With all kinds, the first seed would only repeat the original run.
+            if found is None and seed != self._seed and self._has_budget:
+                found = self._failing(needs := Needs(kinds, seed), needs.applied_to(spec))
+        return found
+
+    # ---- what else makes it fail ------------------------------------------------------------
+
+    def _without_faults(self, needs: Needs, tried: Tried | None = None) -> Cause:
+        """Find out which requests a failure takes that needs no fault."""
+        cause = Cause(needs, related=tried.related if tried else "", had_faults=bool(self._kinds))
+        if not self._is_application:
+            return cause
+        tests, have_passed = _excerpts(self._excerpts, None), True
+        loads = (names.ALONE, names.OTHER_OBJECTS if self._excerpts.has_objects else names.ALONE)
+        for number, load in enumerate(loads):
+            if (alone := self._examine(tests[number])).sighting is not None:
+                return cause._replace(needs=Needs((), self._seed, excerpt=number), load=load)
+            have_passed &= alone.has_passed
+        if self._examine(tests[-1]).sighting is not None:
+            cause = cause._replace(needs=Needs((), self._seed, excerpt=len(tests) - 1))
+        return cause._replace(load=names.RACE) if have_passed and self._overlaps() else cause
+
+    def _overlaps(self) -> bool:
+        """Whether the run had requests that overlapped."""
+        in_flight = 0
+        for op in self._run.read_history().ops:
+            in_flight += (1 if op.type is OpType.INVOKE else -1) if op.is_client else 0
+            if in_flight > 1:
+                return True
+        return False
+
+    def _with_alternatives(self, found: _Failing) -> Cause:
+        """Try other kinds of faults at the same places, and racing requests without any."""
+        kinds, strikes = found.needs.kinds, found.tried.strikes
+        is_complete = len(kinds) == 1 or self._untried.isdisjoint(kinds)
+        groups = []
+        for kind in kinds:
+            own = [each for each in strikes if each.kind == kind]
+            nodes = [node for each in own for node in each.nodes]
+            group = [Trigger(kind, nodes, own[0].sides if len(own) == 1 else "")]
+            for trigger, tried in self._swapped(found, kind, group):
+                if tried.sighting is not None:
+                    group.append(trigger)
+                has_missed = any(each.has_missed for each in tried.strikes)
+                is_complete &= tried.has_passed and not has_missed
+            groups.append(group)
+        load = ""
+        if (burst := burst_of(found.spec)) is not None:
+            tried = self._examine(burst)
+            load = names.RACE if tried.sighting is not None else ""
+            is_complete &= tried.has_passed
+        also_with = dict.fromkeys(each.kind for its in groups for each in its[1:])
+        return Cause(
+            replace(found.needs, also_with=tuple(kind for kind in also_with if kind not in kinds)),
+            groups,
+            strikes[0].moment if strikes else "",
+            is_complete,
+            load,
+            found.tried.related,
+        )
+
+    def _swapped(
+        self, found: _Failing, kind: str, working: list[Trigger]
+    ) -> Iterator[tuple[Trigger, Tried]]:
+        """Yield the result of each other fault in place of a kind. `working` grows meanwhile."""
+        for swap in swaps_of(found.spec, kind, found.tried.strikes):
+            # A power failure includes a kill, and so proves nothing new.
+            if swap.kind != "power" or all(each.kind != "kill" for each in working):
+                tried = self._examine(swap.spec) if self._has_budget else Tried()
+                yield Trigger(swap.kind, swap.nodes), tried
+
+    # ---- running them -----------------------------------------------------------------------
+
+    @property
+    def _has_budget(self) -> bool:
+        return self._runner.work < self._work_max
+
+    def _failing(self, needs: Needs, spec: Spec) -> _Failing | None:
+        tried = self._examine(spec)
+        return _Failing(needs, spec, tried) if tried.has_failed else None
+
+    def _examine(self, spec: Spec) -> Tried:
+        """Run a variant. Raises Over, also after an error, which leaves nothing to trust."""
+        if (tried := self._runner.examine(spec)).has_error:
+            raise Over
+        return tried
+
+    def _control(self, spec: Spec, seed: int) -> Spec:
+        """Return a test that plans the faults of another, but never injects them.
+
+        labrys sets up and checks a test according to its kinds of faults. For example, it looks for
+        late changes only after faults. The control has to get the same checks.
+        """
+        control = Needs((), seed).applied_to(spec)
+        if isinstance(control.moves, list):
+            return replace(control, faults=spec.faults)
+        last = {fault.kind: _in_main_phase(fault) for fault in spec.fault_plan}
+        too_late = [replace(fault, at_s=control.time_limit + 1) for fault in last.values()]
+        return replace(control, fault_plan=too_late)
+
+
+def _in_main_phase(fault: PlannedFault) -> PlannedFault:
+    """Return a fault that keeps to its time, which one in the first start does not."""
+    return replace(fault, plan=None) if is_in_first_start(fault.plan) else fault

@@ -1,0 +1,132 @@
+"""Small parts of a failed run that are likely to fail too, so that experiments are cheap."""
+
+from collections.abc import Collection, Iterator, Sequence
+from functools import cached_property
+from typing import Final
+
+from msgspec.structs import replace
+
+from labrys.checkers.history import MAIN
+from labrys.checkers.verdict import Finding
+from labrys.checkers.wording import ended
+from labrys.control.nemesis._timing.events import is_in_first_start
+from labrys.control.nemesis.fault_plan import PlannedFault, _at_their_places
+from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.run._experiments import times
+from labrys.control.spec.spec import Spec
+from labrys.control.store.run_directory import RunDirectory
+from labrys.workloads.generator.operation_plan import PlannedOperation
+
+_SUSPECTS_MAX: Final = 2
+_MARGIN_S: Final = 0.5
+"""An excerpt begins this long before its first step, and ends this long after its last one."""
+_GAP_S: Final = 0.02
+"""The pause between two operations that must not overlap."""
+_DURATION_MAX_S: Final = 0.5
+_NEIGHBOURS: Final = 40
+"""How many operations on other objects are kept around those that show the failure."""
+
+
+class Excerpts:
+    """The excerpts of one run, which all have lists of faults and operations."""
+
+    def __init__(self, run: RunDirectory, listed: Spec, finding: Finding, shown_s: float) -> None:
+        """`listed` repeats the whole run, in which the finding has shown at `shown_s`."""
+        self._listed = listed
+        self._history = history = run.read_history()
+        self._main_ns = history.phases.began_ns.get(MAIN, 0)
+        self._shown_s = shown_s
+        self._waits = [event for event in read_ledger(run.ledger) if event.at]
+        evidence = {each.key for each in history.operations if each.call in finding.ops}
+        self._keys = {*evidence, finding.key} - {None}
+
+    @property
+    def has_objects(self) -> bool:
+        """Whether the failure concerns certain objects, and not the system as a whole."""
+        return bool(self._keys)
+
+    def suspects(self) -> list[int]:
+        """Return the positions of the faults that most likely have caused the failure."""
+        faults = self._listed.fault_plan
+        begun = [number for number, each in enumerate(faults) if each.at_s <= self._shown_s]
+        touched_s = [op.at_s for op in self._of(self._keys)]
+
+        def suspicion(number: int) -> tuple[bool, bool, int]:
+            fault = faults[number]
+            is_in_use = any(at_s <= fault.until_s for at_s in touched_s) and any(
+                at_s >= fault.at_s - _MARGIN_S for at_s in touched_s
+            )
+            return self._has_interrupted(fault), is_in_use, number
+
+        return sorted(begun, key=suspicion, reverse=True)[:_SUSPECTS_MAX]
+
+    def with_fault(self, number: int) -> Iterator[Spec]:
+        """Yield tests with only this fault: first with the failing objects, then with those that
+        were in use at the time."""
+        placed = self._placed[number]
+        if self.has_objects:
+            yield self._excerpt([placed], self._of(self._keys))
+        near = self._nearest(placed.at_s)
+        if (keys := {*self._keys, *(op.key for op in near)}) != self._keys:
+            yield self._excerpt([placed], [op for op in self._of(keys) if op.key or op in near])
+
+    def likeliest(self) -> Iterator[Spec]:
+        """Yield the excerpts that most often fail, the smallest one first."""
+        if self.has_objects:
+            yield self.without_faults()
+        for number in self.suspects():
+            yield from self.with_fault(number)
+
+    def without_faults(self) -> Spec:
+        """Return the operations on the failing objects, at their times."""
+        return self._excerpt([], self._of(self._keys))
+
+    def one_at_a_time(self, *, with_other_objects: bool) -> Spec:
+        """Return operations without faults, and with pauses so that none overlap."""
+        keys = {*self._keys}
+        if with_other_objects or not keys:
+            keys |= {op.key for op in self._nearest(self._shown_s)}
+        spaced, free_s, late_s = [], 0.0, 0.0
+        for op in self._of(keys):
+            late_s = max(late_s, free_s - op.at_s)
+            spaced.append(replace(op, at_s=round(op.at_s + late_s, 6)))
+            free_s = op.at_s + late_s + self._durations_s[op.at_s, op.worker] + _GAP_S
+        return self._excerpt([], spaced)
+
+    @cached_property
+    def _placed(self) -> list[PlannedFault]:
+        return _at_their_places(self._listed.fault_plan, self._waits)
+
+    @cached_property
+    def _durations_s(self) -> dict[tuple[float, int], float]:
+        pairs = zip(self._listed.operations or (), self._history.operations, strict=False)
+        return {
+            (op.at_s, op.worker): min((ended(one).time - one.invoke.time) / 1e9, _DURATION_MAX_S)
+            for op, one in pairs
+        }
+
+    def _of(self, keys: Collection[str | None]) -> list[PlannedOperation]:
+        """Return the operations on these objects until the failure has shown."""
+        operations = self._listed.operations or ()
+        return [op for op in operations if op.key in keys and op.at_s <= self._shown_s]
+
+    def _nearest(self, at_s: float) -> list[PlannedOperation]:
+        before = (op for op in self._listed.operations or () if op.at_s <= self._shown_s)
+        return sorted(before, key=lambda op: abs(op.at_s - at_s))[:_NEIGHBOURS]
+
+    def _has_interrupted(self, fault: PlannedFault) -> bool:
+        start_ns, end_ns = (self._main_ns + s * 1e9 for s in (fault.at_s, fault.until_s))
+        return any(
+            one.is_info and one.invoke.time <= end_ns and start_ns <= ended(one).time
+            for one in self._history.operations
+            if one.key in self._keys
+        )
+
+    def _excerpt(self, faults: Sequence[PlannedFault], ops: Sequence[PlannedOperation]) -> Spec:
+        spec = replace(self._listed, fault_plan=[*faults], operations=[*ops])
+        starts = [*(fault.at_s for fault in faults), *(op.at_s for op in ops)]
+        ends = [*(fault.until_s for fault in faults), *starts]
+        spec = replace(spec, time_limit=round(max(ends, default=0.0) + _MARGIN_S, 3))
+        start_s = min(starts, default=0.0) - _MARGIN_S
+        is_in_set_up = any(is_in_first_start(fault.plan) for fault in faults)
+        return times.since(spec, start_s) if start_s > 0 and not is_in_set_up else spec

@@ -1,0 +1,79 @@
+"""Plays the runs of hunts and experiments in this process, as branches where that is possible."""
+
+import math
+from pathlib import Path
+from typing import Self
+
+from msgspec.structs import replace
+
+from labrys.checkers.checker import Limits
+from labrys.checkers.history import FINAL, PHASE
+from labrys.checkers.op import Op
+from labrys.control.interruption import Interruption
+from labrys.control.run._deployment.branches import Branches
+from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.spec._scenario import set_up
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import Spec
+from labrys.control.store._files.digests import DIGESTS
+from labrys.control.store.run_directory import RunDirectory
+
+
+class Player:
+    """Runs tests quietly, and keeps their directories. It can be forked until its first run."""
+
+    def __init__(self, runs_dir: Path, *, has_snapshots: bool = True) -> None:
+        self._runs_dir = runs_dir
+        self._branches = Branches() if has_snapshots else None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._branches is not None:
+            self._branches.close()
+
+    def play(
+        self,
+        spec: Spec,
+        interruption: Interruption,
+        *,
+        to_the_end: bool,
+        link: Path | None = None,
+        final_s: float = math.inf,
+        moves: int = Limits().moves,
+    ) -> Outcome:
+        """Run a test without drawing its report; see `run_test`.
+
+        `link` will point to the run directory. The final reads are broken off after `final_s`.
+        """
+        until_ns = math.inf
+
+        def watch(op: Op) -> None:
+            nonlocal until_ns
+            if op.f == PHASE and op.value == FINAL:
+                until_ns = op.time + final_s * 1e9
+            elif op.time > until_ns:
+                interruption.asked.set()
+
+        return run_test(
+            spec,
+            self._runs_dir,
+            interruption=interruption,
+            watch=watch,
+            say=lambda line: None,
+            keep=lambda verdict: True,
+            draw=False,
+            to_the_end=to_the_end,
+            moves=moves,
+            made=(lambda path: None) if link is None else link.symlink_to,
+            _branches=self._branches,
+        )
+
+
+def with_set_up_of(run: RunDirectory, spec: Spec) -> Spec:
+    """Return a test whose variants all have the set-up of a run, if that can be a snapshot."""
+    has_native_nodes = (run.path / DIGESTS).exists()
+    if not has_native_nodes or not Scenario.of(spec).backend.has_network:
+        return spec
+    return replace(spec, setup_seed=set_up.seed_of(run.spec()))

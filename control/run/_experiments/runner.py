@@ -1,0 +1,231 @@
+"""Runs the experiments on one failure in forked workers.
+
+Shrinking and the search for a cause both ask whether a variant of a test still fails in the same
+way. They get the same answer from here, no variant is run twice, and all their work is counted.
+"""
+
+import math
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from threading import Event
+from typing import Final, NamedTuple
+
+import msgspec
+
+from labrys.checkers.kinds import VIOLATION
+from labrys.checkers.verdict import Verdict
+from labrys.control.errors import UsageError
+from labrys.control.forking import Died, _Pool
+from labrys.control.interruption import Interruption
+from labrys.control.judging._failures.causes import are_alike
+from labrys.control.judging._failures.names import Failure, findings_of, kinds_of
+from labrys.control.run._experiments.own_errors import told_by_line
+from labrys.control.run._experiments.player import Player
+from labrys.control.run._experiments.sightings import Sighting, sighting_of
+from labrys.control.run._experiments.strikes import Strike, strikes_of
+from labrys.control.run._experiments.trials import Found, Over
+from labrys.control.run._experiments.unfinished import remove_runs, taken, unfinished_runs
+from labrys.control.run._experiments.work import work_of
+from labrys.control.run._experiments.written import as_written
+from labrys.control.run.lifecycle import Outcome
+from labrys.control.spec.spec import Spec
+from labrys.control.store.run_directory import RunDirectory
+
+_FINAL_S: Final = 2.0
+"""How long a hasty try repeats final reads, which nodes that do not lead may refuse for ever."""
+_SURE_AT_ONCE: Final = ("linearizable", "transactions", "logs", "properties")
+"""The checkers whose findings no later read takes back."""
+
+
+class Tried(NamedTuple):
+    """The result of one variant. One that has neither failed nor passed proves nothing."""
+
+    work: int = 0
+    sighting: Sighting | None = None
+    """The failure, if it has appeared again."""
+    related: str = ""
+    """Otherwise the name of a failure that the same bug can have, such as a missing write."""
+    has_passed: bool = False
+    """Whether the run came to its end, and was checked for the failure without showing it."""
+    has_error: bool = False
+    strikes: tuple[Strike, ...] = ()
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether it has shown the failure, or a related one."""
+        return self.sighting is not None or bool(self.related)
+
+
+class _Job(NamedTuple):
+    spec: Spec
+    to_the_end: bool
+    final_s: float
+
+
+class Runner:
+    """Keeps the directory of the smallest test, so that Ctrl-C need not wait for another run."""
+
+    def __init__(
+        self,
+        failure: Failure,
+        runs_dir: Path,
+        begun: Path,
+        *,
+        jobs: int,
+        stop: Event,
+        to_the_end: bool,
+    ) -> None:
+        """`begun` is the folder of `unfinished_runs`."""
+        self.failure = failure
+        self._begun = begun
+        self._failed = begun / "failed"
+        self._stop = stop
+        self._to_the_end = to_the_end
+        self._hasty_s = _FINAL_S if failure.checker in _SURE_AT_ONCE else math.inf
+        self._player = Player(runs_dir)
+        self._pool = _Pool(self._try, jobs)
+        self._tried: dict[bytes, Tried] = {}
+        self.work = 0
+        """The work of all runs so far."""
+        self.went_to_the_end = to_the_end
+        """Whether the run of the last test that failed went on after its first violation."""
+        self.errors: list[str] = []
+        """What ended each try whose process died."""
+
+    def examine(self, spec: Spec) -> Tried:
+        """Run a variant with all its final checks, and keep nothing. Raises Over when stopped."""
+        job = _Job(spec, self._to_the_end, math.inf)
+        known = self._tried.get(_key_of(job._replace(final_s=self._hasty_s)))
+        if known is not None and known.sighting is not None:
+            return known
+        if (key := _key_of(job)) not in self._tried:
+            self._run_all([job])
+            remove_runs(self._begun, but=self._failed)
+        return self._tried[key]
+
+    def attempt_all(self, specs: Sequence[Spec]) -> list[Sighting | None]:
+        """Try tests with different seeds, and keep the first run that fails. Raises Over."""
+        return self._attempt_all([_Job(spec, self._to_the_end, self._hasty_s) for spec in specs])
+
+    @property
+    def has_met_error(self) -> bool:
+        """Whether any run has ended with an error."""
+        return any(each.has_error for each in self._tried.values())
+
+    @property
+    def failed(self) -> RunDirectory:
+        """The run of the last attempt that failed."""
+        return RunDirectory(self._failed)
+
+    def complete(self, found: Found) -> Found:
+        """Run the smallest test as `labrys test` would, unless its stored run is such a run.
+
+        If another violation then ends the run before the failure shows, the run goes on to its end
+        instead. Raises Over when stopped.
+        """
+        results = self.failed.read_results() or {}
+        is_cut = results["timings"].get("final_s", 0) >= self._hasty_s
+        is_whole = not is_cut and self.failed.spec()._is_listed
+        endings = [False] if self._to_the_end else []
+        if not is_whole:
+            endings.append(self._to_the_end)
+        for ending in endings:
+            (sighting,) = self._attempt_all([_Job(found.spec, ending, math.inf)])
+            if sighting is not None:
+                return Found(found.spec, sighting)
+        return found
+
+    def take_failed(self) -> RunDirectory | None:
+        """Return the run of the last attempt that failed, which then stays."""
+        return taken(self._failed)
+
+    def close(self) -> None:
+        """End the workers, and with them their snapshots."""
+        self._pool.close()
+
+    def _attempt_all(self, jobs: Sequence[_Job]) -> list[Sighting | None]:
+        sightings = [each.sighting for each in self._run_all(jobs)]
+        failed = [job for job, seen in zip(jobs, sightings, strict=True) if seen is not None]
+        kept = self._link(failed[0].spec) if failed else self._failed
+        remove_runs(self._begun, but=kept)
+        if failed:
+            kept.rename(self._failed)
+            self.went_to_the_end = failed[0].to_the_end
+        return sightings
+
+    def _run_all(self, jobs: Sequence[_Job]) -> list[Tried]:
+        results = list(self._pool.map(jobs, stop=self._stop))
+        if len(results) < len(jobs):
+            raise Over
+        died = (each for each in results if isinstance(each, Died))
+        self.errors += [f"the process of the run died: {each}" for each in died]
+        tried = [Tried(has_error=True) if isinstance(each, Died) else each for each in results]
+        self._tried.update(zip(map(_key_of, jobs), tried, strict=True))
+        self.work += sum(each.work for each in tried)
+        return tried
+
+    def _try(self, job: _Job) -> Tried:
+        """Run a variant in a worker."""
+        with told_by_line():
+            try:
+                outcome = self._player.play(
+                    as_written(job.spec),
+                    Interruption(),
+                    to_the_end=job.to_the_end,
+                    link=self._link(job.spec),
+                    final_s=job.final_s,
+                )
+            except UsageError:
+                return Tried()  # Some faults check their options only when they are created.
+            return _matched(self.failure, outcome)
+
+    def _link(self, spec: Spec) -> Path:
+        return self._begun / str(spec.seed)
+
+
+@contextmanager
+def runner_for(
+    failure: Failure, runs_dir: Path, *, jobs: int, stop: Event, to_the_end: bool
+) -> Iterator[Runner]:
+    """Yield a runner. Its runs are removed at the end, except for one that was taken."""
+    with unfinished_runs("experiments") as begun:
+        runner = Runner(failure, runs_dir, begun, jobs=jobs, stop=stop, to_the_end=to_the_end)
+        try:
+            yield runner
+        finally:
+            runner.close()
+
+
+def _matched(failure: Failure, outcome: Outcome) -> Tried:
+    results = outcome.results
+    sighting = sighting_of(failure, outcome.run, results)
+    related = [
+        (other, finding)
+        for other, finding in findings_of(results)
+        if (other.checker, other.kind) == (failure.checker, failure.kind)
+        and are_alike(other.cause, failure.cause)
+    ]
+    key = sighting.key if sighting else next((finding.key for _, finding in related), None)
+    has_failed = sighting is not None or bool(related)
+    return Tried(
+        work_of(results),
+        sighting,
+        related[0][0].name if related and sighting is None else "",
+        has_passed=not has_failed and _could_have_shown(failure, outcome),
+        has_error=bool(results["errors"]),
+        strikes=strikes_of(outcome.run, key, with_calls=has_failed),
+    )
+
+
+def _could_have_shown(failure: Failure, outcome: Outcome) -> bool:
+    """Whether a run without this failure came to its end, and was checked for the failure."""
+    results = outcome.run.stored_results()
+    if results.errors or results.ended_at_violation or VIOLATION in kinds_of(outcome.results):
+        return False
+    check = results.checkers.get(failure.checker)
+    return check is None or check.is_vacuous or check.verdict in (Verdict.VALID, Verdict.INVALID)
+
+
+def _key_of(job: _Job) -> bytes:
+    return msgspec.json.encode(job)
