@@ -9,11 +9,11 @@ import click
 
 _IS_SHORT: Final = "labrys.short_help"
 _COMMANDS: Final = {
-    "Run tests": "test hunt suite maelstrom stress",
-    "Inspect runs and histories": "show history check runs serve compare export",
-    "Reproduce and debug a failure": "replay shrink bisect",
-    "Test your own system": "new record docs",
-    "Set up this machine": "doctor heal completion",
+    "Find and fix bugs": "new hunt show shrink suite",
+    "Run single tests": "test record maelstrom stress",
+    "Inspect runs and histories": "history check runs serve compare export",
+    "Reproduce a failure": "replay bisect",
+    "Get help and set up": "docs doctor heal completion",
 }
 _SUMMARIES: Final = {
     "history": "Print the operations of a run or history file.",
@@ -35,19 +35,22 @@ _COMMON: Final = {
     "maelstrom hunt": "seeds time-budget jobs bin workload node-count nemesis",
 }
 """The flags that `-h` shows and `--help` lists first. Other commands show all their flags."""
+ADVANCED: Final = "fault-timing faults-at-once pivots moves preempt-every stall-every"
+"""The flags of a test that tune its faults and threads. A hunt chooses them by itself."""
 _OF_A_TEST: Final = {
     "System under test": "system system-option bug nodes node-count roles env hosts",
     "Containers": "compose services ports without attach",
     "Workload": "workload option time-limit rate concurrency op-timeout follow-leader operations "
     "topology key-count max-txn-length max-writes-per-key",
-    "Faults": "faults nemesis-interval fault-interval fault-quiet faults-at-once fault-timing "
-    "fault-rounds pivots moves fault-plan latency latency-dist",
+    "Faults": "faults nemesis-interval fault-interval fault-quiet fault-rounds fault-plan "
+    "latency latency-dist",
     "Checking": "availability progress-within consistency-models max-messages-per-op "
     "stable-median-ms stable-max-ms no-invariants regression to-the-end check-timeout check-memory",
-    "Simulation": "seed native cores preempt-every stall-every date",
+    "Simulation": "seed native cores date",
     "A/B tests": "control count",
     "Output": "name runs-dir json leave-cluster capture-packets log-stderr log-net-send "
     "log-net-recv",
+    "Advanced options (a hunt chooses them)": ADVANCED,
 }
 _OF_A_HUNT: Final = {"Hunting": "swarm set-aside cluster findings", **_OF_A_TEST}
 _OF_A_FILE: Final = {

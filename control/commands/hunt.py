@@ -57,8 +57,8 @@ _NOT_ATTACHED: Final = (
     "--set-aside",
     multiple=True,
     metavar="NAME",
-    help="Count failures with this name, but do not treat them as findings. Use the name that"
-    " the hunt prints, e.g. linearizable:stale. May be repeated.",
+    help="Like the project's known_bugs, but for one hunt: count failures with this name or"
+    " prefix, e.g. linearizable:stale, without treating them as findings. May be repeated.",
 )
 @TO_THE_END
 @click.option(
@@ -86,7 +86,8 @@ def hunt(
     runs are stored, and failures are grouped by cause. --json prints one line per seed.
 
     \b
-    Example:  labrys hunt --bug lose-tail --seeds 200
+    Example:  labrys hunt --system ./shop.py
+              labrys hunt --bug lose-tail --seeds 200
               labrys hunt --faults partition,kill --nodes 5 --seeds 500 --seed 1
               labrys hunt --workload append --time-budget 2h
               labrys hunt spec.yaml --findings 0      # only the seed changes

@@ -157,7 +157,7 @@ def test_every_command_has_help_with_an_example(labrys: Labrys, command: str) ->
 
 def test_the_list_of_commands_has_whole_sentences(labrys: Labrys) -> None:
     said = labrys("--help")
-    listed = said.out.partition("Run tests:\n")[2].splitlines()
+    listed = said.out.partition("Find and fix bugs:\n")[2].splitlines()
     lines = [line for line in listed if line.startswith(" ")]
     assert len(lines) == len(cli.commands)
     assert [line for line in lines if not re.fullmatch(r"  [a-z]+ +[A-Z].*[^.]\.", line)] == []

@@ -6,6 +6,7 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from labrys.control.commands._help import ADVANCED
 from labrys.control.commands.cli import cli, main
 
 COMMANDS = ["", *cli.commands, "maelstrom test", "maelstrom hunt", "maelstrom serve"]
@@ -43,6 +44,17 @@ def test_complete_help_lists_every_flag(name: str) -> None:
 
 def test_a_hunt_lists_its_own_flags_first() -> None:
     assert "Common options:\n  --seeds" in help_of("hunt", "--help")
+
+
+def test_the_commands_begin_with_the_path_from_a_new_test_to_a_suite() -> None:
+    listed = re.findall(r"(?m)^  ([a-z]+)  +[A-Z]", help_of("", "--help"))
+    assert listed[:5] == ["new", "hunt", "show", "shrink", "suite"]
+
+
+@pytest.mark.parametrize("name", ["test", "hunt", "bisect", "maelstrom test"])
+def test_tuning_flags_are_listed_as_advanced(name: str) -> None:
+    section = help_of(name, "--help").partition("\nAdvanced options")[2].partition("\n\n")[0]
+    assert re.findall(r"(?m)^  --([\w-]+)", section) == ADVANCED.split()
 
 
 @pytest.mark.parametrize(
