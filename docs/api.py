@@ -9,6 +9,7 @@ import importlib
 import inspect
 import re
 import sys
+import textwrap
 from collections.abc import Iterator
 from itertools import pairwise
 from pathlib import Path
@@ -112,11 +113,9 @@ def _members(owner: ast.ClassDef) -> Iterator[str]:
                 shown += " (called on the class)"
         else:
             shown = f"`{ast.unparse(node)}`"
-        yield f"- {shown}" + "".join(f"\n    {line}".rstrip(" ") for line in _below(text))
-
-
-def _below(text: str) -> list[str]:
-    return ["", *text.splitlines(), ""] if text else [""]
+        item = f"- {shown}: {textwrap.indent(text, '    ').lstrip()}" if text else f"- {shown}"
+        # Without a blank line, MkDocs would add the next item to this one's last paragraph.
+        yield f"{item}\n" if "\n\n" in text else item
 
 
 def _signature(node: ast.FunctionDef, name: str, width: int = sys.maxsize) -> str:

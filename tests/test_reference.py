@@ -32,6 +32,13 @@ def test_page_has_what_is_looked_for(line: str) -> None:
     assert line in SOURCE.with_suffix(".md").read_text().splitlines()
 
 
+def test_a_shared_option_is_described_once_and_linked_from_other_sections() -> None:
+    text = SOURCE.with_suffix(".md").read_text()
+    assert text.count("| `--fault-interval S` | 5 |") == 1
+    hunt = text.partition("### `labrys hunt ")[2].partition("\n### ")[0]
+    assert "[`labrys test`](#labrys-test-specyaml): all except `" in hunt
+
+
 def test_everything_is_explained() -> None:
     """The last column of a table is for words."""
     rows = SOURCE.with_suffix(".md").read_text().splitlines()
