@@ -1,4 +1,7 @@
-"""The commands of docs/promises.md print what the page shows."""
+"""The commands of docs/promises.md print what the page shows.
+
+`python -m docs.excerpts` updates that output.
+"""
 
 import re
 import runpy
@@ -28,7 +31,7 @@ def pattern_of(shown: str) -> str:
 
 
 def without_numbers(text: str) -> str:
-    return re.sub(r"\[[\d, ]*\]|\d[\d.]*\d|\d", "#", re.sub(" +", " ", text))
+    return re.sub(r"\[[\d, ]*\]|\d[\d.]*\d|\d", "#", re.sub(r"\s+", " ", text).strip())
 
 
 @pytest.mark.smoke
