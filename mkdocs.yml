@@ -53,6 +53,7 @@ nav:
       - pytest.md
       - maelstrom.md
       - hunting.md
+      - dask.md
       - debugging.md
       - bisecting.md
       - suites.md
@@ -80,6 +81,7 @@ nav:
       - simulator-limits.md
       - report.md
       - stability.md
+      - upgrading.md
   - Databases:
       - systems/consul.md
       - systems/dqlite.md
@@ -98,6 +100,7 @@ nav:
       - systems/zookeeper.md
   - Results:
       - track-record.md
+      - bug-finding.md
       - benchmarks.md
       - bugs.md
   - Internals:

@@ -10,7 +10,12 @@ import pytest
 from labrys.node.bugs import BUGS
 
 ROOT = Path(__file__).parent.parent
-PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]
+PAGES = [
+    ROOT / "README.md",
+    ROOT / "CONTRIBUTING.md",
+    *sorted((ROOT / "docs").rglob("*.md")),
+    *sorted((ROOT / "benchmarks").rglob("README.md")),
+]
 FOLDERS = ("checkers", "control", "moved", "node", "workloads")
 
 
@@ -53,15 +58,15 @@ def test_the_index_leads_to_every_page() -> None:
     assert "docs/index.md" in links(ROOT / "README.md")
 
 
-def test_the_readme_has_the_figures_of_the_yardstick() -> None:
-    yardstick = (ROOT / "benchmarks/yardstick/README.md").read_text()
-    results = dict(re.findall(r"(?m)^\| `([\w-]+)` \| [\d, ]+ \| (.*)", yardstick))
-    measured = [
-        figures(results[goal])[0]
-        for goal in ("yardstick", "planted-aside", "clients-alone", "invariants")
-    ]
-    rows = re.findall(r"(?m)^\| Bugs seeded .*", (ROOT / "README.md").read_text())
-    assert figures(" ".join(rows)) == measured
+def test_the_readme_has_the_figures_of_the_manual() -> None:
+    page = (ROOT / "docs/bug-finding.md").read_text()
+    names = r"1 to 20|21 to 30|`yardstick`|`planted-aside`|`clients-alone`|`invariants`"
+    measured = re.findall(rf"(?m)^\| (?:{names}) \|.*", page.partition("## Method")[0])
+    rows = re.findall(
+        r"(?m)^\| (?:Published bugs|Bugs seeded) .*", (ROOT / "README.md").read_text()
+    )
+    assert len(measured) == 6
+    assert figures(" ".join(rows)) == figures(" ".join(measured))
 
 
 def figures(text: str) -> list[tuple[set[str], str]]:

@@ -8,7 +8,13 @@ import pytest
 
 ROOT = Path(__file__).parent.parent
 PACKAGES = ("checkers", "control", "node", "workloads")
-PAGES = (ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted(ROOT.glob("docs/**/*.md")))
+PAGES = (
+    ROOT / "README.md",
+    ROOT / "CONTRIBUTING.md",
+    *sorted(ROOT.glob("docs/**/*.md")),
+    *sorted(ROOT.glob("benchmarks/**/README.md")),
+)
+UPGRADE_NOTES = ROOT / "docs/upgrading.md"
 
 RETIRED = {
     r"bites?|bitten": "takes effect",
@@ -38,6 +44,9 @@ DIARY = {
     r"busy (cores?|machines?)": "name the hardware",
     r"\(one hunt\)": "state the method once, above its table",
     r"(this|an earlier|the last|the next) session\b": "say what is, not who did it when",
+    r"\b[Gg]oals? (is|are|of)\b": "give the figure; thresholds belong in the benchmark's code",
+    r"\b[Pp]revious release": "compare releases in a commit message or in the upgrade notes",
+    r"\b[Tt]oday's": "say what is, without a date",
 }
 """Patterns of notes on how a page came about, which do not belong in a manual."""
 
@@ -49,6 +58,15 @@ def diary(text):
         for words, advice in DIARY.items()
         for found in re.finditer(words, text)
     ]
+
+
+COMMIT = r"`[0-9a-f]{8}`|(?<![\w-])(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{8}(?![\w-])|2209df6|ff7de3a"
+"""A commit of labrys has eight digits, except for the first two releases."""
+
+
+def stray_commits(text: str) -> list[str]:
+    """Return the commits of labrys that appear outside the tables that have a column for them."""
+    return re.findall(COMMIT, re.sub(r"(?m)^.*\| Commit\b.*\n(\|.*\n)+", "", text))
 
 
 def retired(text):
@@ -97,6 +115,22 @@ def test_pages_have_no_retired_words(page):
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_pages_are_no_diary(page):
     assert diary(page.read_text()) == []
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
+def test_commits_appear_only_in_method_tables_and_upgrade_notes(page: Path) -> None:
+    assert page == UPGRADE_NOTES or stray_commits(page.read_text()) == []
+
+
+def test_a_commit_is_found_outside_its_table() -> None:
+    table = "| What | Commit of labrys |\n| --- | --- |\n| Hunts | `fa279be6` |\n"
+    assert stray_commits(table) == []
+    assert stray_commits(table.replace("Commit of labrys", "Before")) == ["`fa279be6`"]
+    assert stray_commits(f"{table}\n--before fd9ee7b2, 50000000 steps") == ["fd9ee7b2"]
+
+
+def test_goals_and_comparisons_with_the_past_are_a_diary() -> None:
+    assert len(diary("The goal is met. The previous\nrelease was slower on today's stores.")) == 3
 
 
 def test_a_diary_is_found_also_across_lines():
