@@ -268,7 +268,7 @@ class CauseSearch:
             return replace(control, faults=spec.faults)
         last = {fault.kind: _in_main_phase(fault) for fault in spec.fault_plan}
         too_late = [replace(fault, at_s=control.time_limit + 1) for fault in last.values()]
-        return replace(control, fault_plan=too_late)
+        return replace(control, fault_plan=too_late, regression=False)  # which would await them
 
 
 def _in_main_phase(fault: PlannedFault) -> PlannedFault:
