@@ -69,12 +69,13 @@ class MoveSearch:
         needs: Needs | None = None,
     ) -> "MoveSearch | None":
         """Return the search from a first list that fails like the run. Raises Over."""
-        whole = with_set_up_of(run, replace(run.spec(), moves=[m.move for m in moves_in(run)]))
+        exact = replace(run.spec(), moves=[each.move for each in moves_in(run)])
+        whole = with_set_up_of(run, exact)
         # The whole list comes early, so that there is a result when the time is up.
         found = _first_shorter(trials, whole, _lead(run, sighting).likeliest())
         if found is None and needs is not None:
             found = trials.search(needs.applied_to(whole), 1)
-        found = found or trials.search(whole, tries_max)
+        found = found or trials.search(whole, tries_max) or trials.search(exact, 1)
         return None if found is None else cls(found, trials, failed, tries_max=tries_max)
 
     def run(self) -> None:

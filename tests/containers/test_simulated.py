@@ -14,6 +14,7 @@ from tests.containers.engine import simulate_containers
 from tests.containers.images import built_from
 from tests.containers.own_cluster import docker
 from tests.control.hunt.dask_cluster import DaskCluster
+from tests.control.sim.snapshots.branching import compare_branches
 from tests.whole_runs import labrys
 
 MATRIX = Path(__file__).parents[1] / "matrix"
@@ -102,6 +103,18 @@ def test_a_bug_is_hunted_shrunk_drawn_shown_at_its_line_and_gone_after_the_fix(
     assert fixed.returncode == 0, fixed.stdout
     assert "compose.yaml (" in fixed.stdout
     assert [*Path("data").iterdir()] == [Path("data/mine")]
+
+
+@pytest.mark.always
+def test_a_container_continues_from_a_snapshot_with_the_files_that_it_had(write_compose, image):
+    traces = "echo $RANDOM >>/var/log/a; touch /usr/share/$RANDOM /run/$RANDOM; cat /var/log/a"
+    loop = f"while :; do {traces}; ls /run /usr/share; sleep 0.2; done &"
+    store = "exec python3 /store.py n1 n1 /data/lists/of/n1 none"
+    command = ["bash", "-c", f"{loop} {store}".replace("$", "$$")]
+    write_compose(command=command, user="0", tmpfs=["/run"])
+    fields = {"compose": "compose.yaml", "services": ["n1"], "system": "./system.py"}
+    kinds = ["kill", None, "power"]
+    assert compare_branches(fields | {"workload": "set"}, kinds, Path("runs")) == (3, 1)
 
 
 @pytest.mark.nightly

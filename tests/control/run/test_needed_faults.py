@@ -12,12 +12,16 @@ from tests.whole_runs import labrys
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.names import sentences_of
 from labrys.control.nemesis._timing.moves import Move
-from labrys.control.run._experiments import needed_faults
-from labrys.control.run._experiments.needed_faults import Needs, _Tried, prove_cause, work_allowed
+from labrys.control.run._experiments.cause import Needs
+from labrys.control.run._experiments.cause_search import work_allowed
+from labrys.control.run._experiments.needed_faults import prove_cause
+from labrys.control.run._experiments.runner import Runner, Tried
+from labrys.control.run._experiments.sightings import Sighting
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory
 
+SEEN = Sighting("", None, 0.0)
 CANCEL = [call(0.01, 0, "create"), call(0.05, 0, "cancel")]
 
 
@@ -48,22 +52,22 @@ def test_the_headline_blames_the_kill_and_not_the_pause_after_it(tmp_path):
 @pytest.mark.integration
 @pytest.mark.parametrize(
     ("control", "ending"),
-    [({"has_failed": True}, "This also fails without any fault."), ({}, None)],
+    [({"sighting": SEEN}, "This also fails without any fault."), ({}, None)],
     ids=["fails", "undecided"],
 )
 def test_no_fault_is_blamed_unless_a_control_with_the_same_checks_passes(
     tmp_path, monkeypatch, control, ending
 ):
-    def tried(failure, folder, spec, to_the_end):
+    def examine(runner, spec):
         is_injected = any(each.at_s < spec.time_limit for each in spec.fault_plan)
         if not spec.fault_kinds:  # Such a run gets fewer checks.
-            return _Tried(1, has_passed=True)
-        return _Tried(1, has_failed=True) if is_injected else _Tried(1, **control)
+            return Tried(1, has_passed=True)
+        return Tried(1, SEEN) if is_injected else Tried(1, **control)
 
     fields = {"env": "sim", "nodes": 3, "seed": 1, "workload_options": {"consistency": "stale"}}
     spec = resolve({**fields, "fault_plan": [fault(0, "pause")], "time_limit": 0.5, "rate": 300})
     outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
-    monkeypatch.setattr(needed_faults, "_try", tried)
+    monkeypatch.setattr(Runner, "examine", examine)
     name = next(iter(sentences_of(outcome.results)))
     headline = prove_cause(outcome.run, name, threading.Event())
     assert headline.endswith(ending) if ending else headline is None

@@ -11,7 +11,7 @@ from tests.promises.test_bugs import call
 
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, combine
 from labrys.control.interruption import Interruption
-from labrys.control.run._experiments import regression_search
+from labrys.control.run._experiments import player, regression_search
 from labrys.control.run._experiments.variations import WIDE, sort_of, variations_of
 from labrys.control.run.lifecycle import Outcome
 from labrys.control.spec._scenario import timing
@@ -140,7 +140,8 @@ def search(tmp_path, monkeypatch):
             played.append(sort_of(spec))
             return Outcome(RunDirectory(tmp_path / str(len(played))), results, 0)
 
-        monkeypatch.setattr(regression_search, "run_test", run_test)
+        monkeypatch.setattr(player, "run_test", run_test)
+        monkeypatch.setattr(regression_search, "with_other_faults", lambda spec, strikes: ())
         spec = resolve({**CLUSTER, "name": "lost", "env": env, "operations": [READ]})
         exact, hidden = run_test(spec, tmp_path), {}
         ended = regression_search.searched_around(

@@ -24,17 +24,19 @@ from labrys.control.commands.test import with_project_defaults
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.interruption import Interruption
 from labrys.control.run import lifecycle
+from labrys.control.run._experiments.runner import Runner
+from labrys.control.run._experiments.sightings import _planned
 from labrys.control.run._experiments.unfinished import unfinished_runs
+from labrys.control.run._experiments.written import as_written
 from labrys.control.run.lifecycle import run_test
 from labrys.control.shrinking import smaller
-from labrys.control.shrinking._simulated import SimulatedRuns
 from labrys.control.shrinking.command import _chosen, _in_few_rounds, _in_yaml, shrink_and_print
 from labrys.control.shrinking.ddmin import ddmin
-from labrys.control.shrinking.failure import Failure, Sighting, _planned, failure_of, sighting_of
+from labrys.control.shrinking.failure import Failure, Sighting, failure_of, sighting_of
 from labrys.control.shrinking.search import Search
 from labrys.control.shrinking.size import size_of_spec
 from labrys.control.shrinking.story import story
-from labrys.control.shrinking.trials import Attempt, Found, Over, Trials, as_written, simulated
+from labrys.control.shrinking.trials import Attempt, Found, Over, Trials, simulated
 from labrys.control.spec.spec import Spec, read_spec, resolve
 from labrys.control.store.run_directory import RunDirectory
 
@@ -525,7 +527,7 @@ def test_a_failure_after_many_rounds_is_looked_for_in_few(tmp_path: Path) -> Non
     long = next(each for each in outcomes if each.results["verdict"] == "invalid")
     failure = failure_of(long.results)
     with unfinished_runs("shrink") as begun:
-        runs = SimulatedRuns(failure, tmp_path, begun, jobs=1, stop=Event(), to_the_end=True)
+        runs = Runner(failure, tmp_path, begun, jobs=1, stop=Event(), to_the_end=True)
         with closing(runs):
             *_, short = _in_few_rounds(
                 long.run.spec(), runs, Trials(lambda s: runs.attempt_all([s])[0])

@@ -1,0 +1,143 @@
+"""Bugs that break one promise get different causes and names, and stay red after a partial fix."""
+
+import json
+import shutil
+import threading
+from pathlib import Path
+
+import pytest
+from tests.whole_runs import labrys
+
+from labrys.control.interruption import Interruption
+from labrys.control.judging._failures.names import named_failures
+from labrys.control.run._experiments.needed_faults import needs_in_words, prove_cause
+from labrys.control.run.lifecycle import run_test
+from labrys.control.spec.spec import resolve
+
+pytestmark = pytest.mark.integration(needs="native")
+
+NAME = "linearizable:no-order:count:wrong-result"
+TEST = {"env": "sim", "system": "./notes.py", "seed": 1, "time_limit": 2, "concurrency": 2}
+PAUSE = {"at_s": 0.5, "hold_s": 0.1, "kind": "pause"}
+RESTART = {**PAUSE, "kind": "restart"}
+HUNT = ("hunt", "--system", "./notes.py", "--seed", "1", "--seeds", "1", "--jobs", "1")
+KILLS = ("--no-swarm", "--faults", "kill", "--fault-rounds", "2", "--rate", "10")
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("notes.py", "notes_service.py"):
+        shutil.copy(Path(__file__).with_name(name), name)
+
+
+def calls(*steps):
+    return [
+        {"at_s": at_s, "worker": number % 2, "f": f, "key": key}
+        for number, (at_s, f, key) in enumerate(steps)
+    ]
+
+
+IN_TURN = calls(*((n / 10, "add", "k0") for n in (1, 2, 3)), (0.4, "count", "k1"))
+AT_ONCE = calls((0.1, "add", "k0"), (0.1, "add", "k0"))
+
+
+@pytest.mark.always
+@pytest.mark.parametrize(
+    ("mode", "operations", "fault", "label", "sentence"),
+    [
+        (
+            "forgets",
+            IN_TURN,
+            RESTART,
+            "after-kill",
+            "with a graceful restart of n1 or a kill of n1",
+        ),
+        ("saves-at-exit", IN_TURN, {**PAUSE, "kind": "kill"}, "after-kill", "needs a kill of n1."),
+        ("stops-at-two", IN_TURN, PAUSE, "without-faults", "fails without any fault. One request"),
+        ("leaks", IN_TURN, PAUSE, "with-other-objects", "for other objects"),
+        ("races", AT_ONCE, PAUSE, "in-a-race", "only when requests overlap"),
+    ],
+)
+def test_the_cause_is_what_the_experiments_have_shown(mode, operations, fault, label, sentence):
+    steps = {"operations": operations, "fault_plan": [fault], "system_options": {"mode": mode}}
+    run = run_test(resolve(TEST | steps), Path(), interruption=Interruption(), say=print).run
+    assert prove_cause(run, NAME, threading.Event())
+    assert sentence in needs_in_words(run.read_results(), NAME)
+    assert [each.narrow_name for each in named_failures(run.read_results())] == [f"{NAME}:{label}"]
+
+
+def test_a_race_that_a_pause_has_shown_is_not_blamed_on_the_pause():
+    operations = calls((0.52, "add", "k0"), (0.56, "add", "k0"))
+    steps = {"operations": operations, "fault_plan": [PAUSE], "system_options": {"mode": "races"}}
+    run = run_test(resolve(TEST | steps), Path(), interruption=Interruption(), say=print).run
+    assert "also fails without any fault" in prove_cause(run, NAME, threading.Event())
+    assert named_failures(run.read_results())[0].label == "in-a-race"
+
+
+@pytest.mark.always
+@pytest.mark.parametrize(
+    ("mode", "settings", "code"),
+    [("saves-at-exit", "", 1), ("none", "", 0), ("saves-at-exit", "faults: restart", 0)],
+)
+def test_a_regression_test_injects_the_faults_that_the_system_should_survive(mode, settings, code):
+    steps = {"operations": IN_TURN, "fault_plan": [RESTART], "regression": True, "faults": []}
+    Path("test.yaml").write_text(json.dumps(TEST | steps | {"system_options": {"mode": mode}}))
+    Path("labrys.yaml").write_text(settings or "{}")
+    done = labrys("test", "test.yaml")
+    assert done.returncode == code, done.stdout + done.stderr
+    assert ("it injects kill" in done.stdout) == bool(code)
+
+
+@pytest.mark.always
+@pytest.mark.parametrize(("mode", "code"), [("forgets", 0), ("stops-at-two", 1)])
+def test_a_narrow_name_accepts_only_the_bug_with_that_cause(mode, code):
+    Path("labrys.yaml").write_text(f"known_bugs: ['{NAME}:after-kill']")
+    done = labrys(*HUNT, *KILLS, "--system-option", f"mode={mode}")
+    assert done.returncode == code, done.stdout + done.stderr
+    assert ("did not appear" in done.stdout, f"{NAME}:after-kill" in done.stdout) == (
+        False,
+        not code,
+    )
+
+
+@pytest.mark.parametrize("how", ["known_bugs", "--set-aside"])
+def test_a_name_without_a_cause_still_accepts_and_gets_a_narrower_one(how):
+    is_flag = how.startswith("--")
+    Path("labrys.yaml").write_text("{}" if is_flag else f"known_bugs: ['{NAME}']")
+    done = labrys(*HUNT, *KILLS, "--system-option", "mode=forgets", *(how, NAME) * is_flag)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert f"narrower: {'--set-aside ' * is_flag}{NAME}:after-kill" in done.stdout
+
+
+@pytest.mark.parametrize(("mode", "code"), [("forgets", 0), ("stops-at-two", 1)])
+def test_a_suite_tells_the_two_apart_too(mode, code):
+    steps = {"operations": IN_TURN, "fault_plan": [{**PAUSE, "kind": "kill"}]}
+    test = TEST | steps | {"system_options": {"mode": mode}}
+    Path("suite.yaml").write_text(json.dumps({"test": test, "include": [{"name": "notes"}]}))
+    Path("labrys.yaml").write_text(f"known_bugs: ['{NAME}:after-kill']")
+    done = labrys("suite", "suite.yaml", "--jobs", "1")
+    assert done.returncode == code, done.stdout + done.stderr
+    assert (f"list {NAME}:without-faults" in done.stdout) == bool(code)
+
+
+def test_a_shrunk_test_ends_at_the_first_proof():
+    steps = {"operations": [*IN_TURN, *calls((1, "count", "k0"), (1.2, "count", "k0"))]}
+    Path("test.yaml").write_text(
+        json.dumps(TEST | steps | {"system_options": {"mode": "stops-at-two"}})
+    )
+    assert labrys("test", "test.yaml", "--to-the-end").returncode == 1
+    shrunk = json.loads(labrys("shrink", "latest", "--json", "--jobs", "1", "--tries", "1").stdout)
+    assert shrunk["after"]["operations"] == 4
+    assert "the model returns 3" in shrunk["story"][-1]
+    assert shrunk["cause"] in Path(shrunk["spec"]).read_text()
+
+
+@pytest.mark.integration(needs="netns")
+def test_a_failure_of_real_nodes_is_shrunk_in_the_simulator():
+    steps = {"env": "netns", "operations": IN_TURN, "system_options": {"mode": "stops-at-two"}}
+    Path("test.yaml").write_text(json.dumps(TEST | steps | {"time_limit": 0.5}))
+    assert labrys("test", "test.yaml").returncode == 1
+    shrunk = json.loads(labrys("shrink", "latest", "--json", "--jobs", "1", "--tries", "1").stdout)
+    assert "env: sim" in Path(shrunk["spec"]).read_text()
+    assert len([*Path("runs").glob("*/*Z-*")]) == 2

@@ -1,0 +1,36 @@
+"""Plays tests both as branches and from nothing."""
+
+from contextlib import closing
+
+from labrys.control.interruption import Interruption
+from labrys.control.run._deployment.branches import Branches
+from labrys.control.run.lifecycle import run_test
+from labrys.control.run.replay import compared
+from labrys.control.spec.spec import fetch_for, resolve
+
+SHORT = {"env": "sim", "time_limit": 1.5, "rate": 15, "concurrency": 2, "setup_seed": 1}
+
+
+def played(spec, folder, branches=None, interruption=None, **more):
+    fetch_for(spec)
+    interruption = interruption or Interruption()
+    return run_test(
+        spec, folder, interruption=interruption, say=print, draw=False, _branches=branches, **more
+    )
+
+
+def spec_of(fields, seed, kind):
+    plan = [{"at_s": 0.6, "hold_s": 0.2, "kind": kind}] if kind else []
+    return resolve({**SHORT, **fields, "seed": seed, "fault_plan": plan})
+
+
+def compare_branches(fields, kinds, folder):
+    """Assert that each branch equals its straight run. Return the numbers of branches and set-ups."""
+    with closing(Branches()) as branches:
+        for seed, kind in enumerate(kinds, start=1):
+            spec = spec_of(fields, seed, kind)
+            branch, straight = played(spec, folder, branches), played(spec, folder)
+            assert (branch.results["errors"], straight.results["errors"]) == ([], [])
+            assert (straight.run.path / "digests.jsonl").exists()
+            assert compared(straight.run, branch.run) == f"identical to {straight.run.path}"
+        return branches.count, branches.set_ups
