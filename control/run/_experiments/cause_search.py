@@ -211,7 +211,7 @@ class CauseSearch:
             nodes = [node for each in own for node in each.nodes]
             group = [Trigger(kind, nodes, own[0].sides if len(own) == 1 else "")]
             for trigger, tried in self._swapped(found, kind, group):
-                if tried.sighting is not None:
+                if tried.has_failed and tried.related in ("", found.tried.related):
                     group.append(trigger)
                 has_missed = any(each.has_missed for each in tried.strikes)
                 is_complete &= tried.has_passed and not has_missed

@@ -27,7 +27,7 @@ from labrys.control.run._experiments.strikes import Strike, strikes_of
 from labrys.control.run._experiments.trials import Found, Over
 from labrys.control.run._experiments.unfinished import remove_runs, taken, unfinished_runs
 from labrys.control.run._experiments.work import work_of
-from labrys.control.run._experiments.written import as_written
+from labrys.control.run._experiments.written import as_written, is_control
 from labrys.control.run.lifecycle import Outcome
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
@@ -178,7 +178,7 @@ class Runner:
                 )
             except UsageError:
                 return Tried()  # Some faults check their options only when they are created.
-            return _matched(self.failure, outcome)
+            return _matched(self.failure, job.spec, outcome)
 
     def _link(self, spec: Spec) -> Path:
         return self._begun / str(spec.seed)
@@ -197,9 +197,13 @@ def runner_for(
             runner.close()
 
 
-def _matched(failure: Failure, outcome: Outcome) -> Tried:
+def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
     results = outcome.results
-    sighting = sighting_of(failure, outcome.run, results)
+    if is_control(spec):  # Its stored spec cannot be read, and nothing is shrunk from it.
+        same = (finding for other, finding in findings_of(results) if failure.is_shown_by(other))
+        sighting = next((Sighting(each.message, each.key, 0.0) for each in same), None)
+    else:
+        sighting = sighting_of(failure, outcome.run, results)
     related = [
         (other, finding)
         for other, finding in findings_of(results)

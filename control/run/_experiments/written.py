@@ -9,8 +9,12 @@ def as_written(spec: Spec) -> Spec:
     """Return the test that `shrunk.yaml` would state for this spec. Raises UsageError.
 
     Every try runs in this form, because a regression test does not end like other tests.
-    A control, whose faults are due only after its end, stays as it is.
     """
-    if spec.fault_plan and all(fault.at_s > spec.time_limit for fault in spec.fault_plan):
+    if is_control(spec):
         return spec
     return resolve(msgspec.to_builtins(spec) | {"regression": spec._is_listed})
+
+
+def is_control(spec: Spec) -> bool:
+    """Whether all faults of a test are due only after its end. No file can state such a test."""
+    return bool(spec.fault_plan) and all(fault.at_s > spec.time_limit for fault in spec.fault_plan)

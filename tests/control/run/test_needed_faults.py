@@ -14,9 +14,9 @@ from labrys.control.judging._failures.names import sentences_of
 from labrys.control.nemesis._timing.moves import Move
 from labrys.control.run._experiments.cause import Needs
 from labrys.control.run._experiments.cause_search import work_allowed
-from labrys.control.run._experiments.needed_faults import prove_cause
+from labrys.control.run._experiments.needed_faults import needs_of, prove_cause
 from labrys.control.run._experiments.runner import Runner, Tried
-from labrys.control.run._experiments.sightings import Sighting
+from labrys.control.run._experiments.sightings import Sighting, failure_of
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory
@@ -44,7 +44,7 @@ def test_the_headline_blames_the_kill_and_not_the_pause_after_it(tmp_path):
     name, before = next(iter(sentences_of(run.read_results()).items()))
     assert "pause" in before
     headline = prove_cause(run, name, threading.Event())
-    assert headline.endswith("This needs a kill of n1.")
+    assert headline.endswith("This happens with a kill of n1 or a graceful restart of n1.")
     assert "pause" not in headline
     assert sentences_of(run.read_results())[name] == headline
 
@@ -91,7 +91,7 @@ def test_the_headline_names_the_sides_of_the_one_partition_that_is_needed(tmp_pa
     outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
     name = next(iter(sentences_of(outcome.results)))
     headline = prove_cause(outcome.run, name, threading.Event())
-    assert re.search(r"This needs a partition \([n1-3,]+ \| [n1-3,]+\)", headline), headline
+    assert re.search(r"This (needs|happens with) a partition \([n1-3,]+ \| [n1-3,]+\)", headline), headline
 
 
 @pytest.mark.integration
@@ -102,7 +102,10 @@ def test_a_short_list_of_moves_clears_the_faults_that_only_happened_to_be_there(
     spec = resolve({**fields, "moves": moves, "follow_leader": True})
     outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
     name = next(iter(sentences_of(outcome.results)))
-    assert prove_cause(outcome.run, name, threading.Event()).endswith("This needs a partition.")
+    assert prove_cause(outcome.run, name, threading.Event())
+    needs = needs_of(outcome.run.read_results(), failure_of(outcome.results))
+    assert needs.kinds == ("partition",)
+    assert "kill" in needs.also_with
 
 
 @pytest.mark.integration

@@ -112,7 +112,7 @@ def test_a_name_without_a_cause_still_accepts_and_gets_a_narrower_one(how):
 
 @pytest.mark.parametrize(("mode", "code"), [("forgets", 0), ("stops-at-two", 1)])
 def test_a_suite_tells_the_two_apart_too(mode, code):
-    steps = {"operations": IN_TURN, "fault_plan": [{**PAUSE, "kind": "kill"}]}
+    steps = {"rate": 30, "fault_plan": [{**PAUSE, "kind": "kill"}]}
     test = TEST | steps | {"system_options": {"mode": mode}}
     Path("suite.yaml").write_text(json.dumps({"test": test, "include": [{"name": "notes"}]}))
     Path("labrys.yaml").write_text(f"known_bugs: ['{NAME}:after-kill']")
