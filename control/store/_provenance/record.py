@@ -53,9 +53,8 @@ def write_tested(
 def record_of(run_dir: Path, spec: Spec, used: Iterable[Path] = ()) -> Tested:
     """Return what a run of this test has on this machine, with the further files `used`."""
     named, project = _named(spec), project_of(spec)
-    loaded = (Path(path) for file in named for path in sorted(own_file._read.get(str(file), ())))
     code = with_imported(file for file in named if file.suffix == ".py")
-    others = (Path(os.path.normpath(file)) for file in (*code, *used, *loaded))
+    others = (Path(os.path.normpath(file)) for file in (*code, *used, *read_at_load(spec)))
     checksums = _checksums(
         [
             *(Path(os.path.normpath(file)) for file in named),
@@ -81,6 +80,12 @@ def record_of(run_dir: Path, spec: Spec, used: Iterable[Path] = ()) -> Tested:
         files=files,
         programs=executables,
     )
+
+
+def read_at_load(spec: Spec) -> list[Path]:
+    """Return the paths that the Python files of a test tried to read when they were loaded."""
+    read = (sorted(own_file._read.get(str(file), ())) for file in _named(spec))
+    return [Path(path) for paths in read for path in paths]
 
 
 def project_of(spec: Spec) -> Path:
