@@ -244,6 +244,10 @@ def _write_job_here(
     for path in _write(files | dict([new_ci._job(service, suite, needs)])):
         yield "wrote", path
     yield "it tests", ", ".join(sorted({short_name(spec.system) for spec in specs}))
+    drivers = [package.requirement for package in needs.packages[1:]]
+    for tool, names in (("pip", drivers), ("apt", needs.programs.debian)):
+        if names:
+            yield "installs", f"{', '.join(names)} (with {tool})"
     for doubt in needs.doubts:
         yield "warning", doubt
     yield "try it", f"labrys suite {suite}"

@@ -9,13 +9,16 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing
 from importlib.metadata import distributions
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 from docker.errors import DockerException
 
 from labrys.control.commands import _nightly_suite
-from labrys.control.commands._drivers import drivers_of
+from labrys.control.commands._ci.programs import Programs, programs_for
+from labrys.control.commands._ci.python_packages import REQUIREMENTS, packages_for
+from labrys.control.commands._ci.sources import Sources
+from labrys.control.commands._ci.trial import try_out
 from labrys.control.commands._origins import Origin, origin_of
 from labrys.control.environments._backends.table import AUTO, NETNS
 from labrys.control.environments.docker import engine
@@ -23,6 +26,7 @@ from labrys.control.spec._project.compose_model import files_of
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.compose_file import cluster_of
 from labrys.control.spec.spec import Spec
+from labrys.control.store._provenance.record import read_at_load
 from labrys.control.systems import file_names
 from labrys.control.systems._roles.stack import images_of
 from labrys.control.systems.registry import find_system
@@ -107,6 +111,7 @@ FILES: Final = {
     "gitlab": (Path(".gitlab-ci.yml"), _GITLAB),
 }
 _STEP: Final = {"github": "      - run: ", "gitlab": "    - "}
+_APT: Final = {"github": "sudo apt-get", "gitlab": "apt-get"}
 _ALLOW_NAMESPACES: Final = {
     "github": "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0",
     "gitlab": "(apt-get update && apt-get install --yes iproute2 iptables)",
@@ -123,8 +128,8 @@ _RUNNER_FOR_DOCKER: Final = """\
 # Clients connect to the containers, so Docker has to be on the machine of the job: choose a runner
 # with the shell executor, using `tags`. The docker:dind service does not work.
 """
+_ENV_FILE: Final = re.compile(r"[\w./-]*\.env\b[\w.-]*")
 _EFFORT: Final = "--time-budget 45m --shrink 10m"
-_REQUIREMENTS: Final = Path("requirements.txt")
 _UNKNOWN: Final = Origin(
     "${LABRYS_SOURCE:?set it to the git URL or a wheel of labrys}",
     "cannot find the source that labrys was installed from. In the CI job, set LABRYS_SOURCE to "
@@ -138,6 +143,7 @@ class _Needs(msgspec.Struct, frozen=True):
 
     packages: Sequence[Origin]
     has_requirements: bool = False
+    programs: Programs = msgspec.field(default_factory=Programs)
     namespaces: bool = True
     simulation: bool = False
     docker: bool = False
@@ -161,44 +167,38 @@ def source() -> str:
 
 def _needs_of(specs: Sequence[Spec]) -> _Needs:
     """Return what these tests need in the project of the current folder."""
-    names = {name for spec in specs for name in (spec.system, spec.workload)}
-    files = [Path(file_names.split(name)[0]) for name in names if file_names.is_file(name)]
-    listed = _REQUIREMENTS.read_text(errors="replace") if _REQUIREMENTS.is_file() else None
-    drivers, absent = drivers_of(files, listed or "")
-    packages = [
-        _labrys(),
-        *(origin_of(each, Path()) or Origin(f"{each.name}=={each.version}") for each in drivers),
-    ]
-    images = sorted({image for spec in specs for image in images_of(find_system(spec.system))})
-    built = [image for image in images if Path("Dockerfile").is_file() and _is_built_here(image)]
+    files = _python_files(specs)
+    trial, sources = try_out(specs), Sources(files)
     composed = sorted({file for spec in specs for file in files_of(spec.compose)})
     started = {str((s.compose, s.services, s.without)): s for s in specs if s.compose}.values()
-    outside = [
-        path for path in (*files, *composed) if not path.resolve().is_relative_to(Path.cwd())
-    ]
-    programs = {
+    named = [*files, *composed, *(file for spec in started for file in _files_of_services(spec))]
+    loaded = {file for spec in specs for file in read_at_load(spec)}
+    used = {Path(os.path.realpath(file)) for file in (*named, *filter(os.path.isfile, loaded))}
+    python = packages_for(
+        used | trial.files | Sources(_python_files(trial.failed)).likely_programs(),
+        sources.imported | (sources.likely_modules() if trial.doubts else set()),
+    )
+    packages = [_labrys(), *python.origins]
+    programs = programs_for(python.other_files)
+    images = sorted({image for spec in specs for image in images_of(find_system(spec.system))})
+    built = [image for image in images if Path("Dockerfile").is_file() and _is_built_here(image)]
+    binaries = {
         spec.system_options["bin"]: None for spec in specs if find_system(spec.system)._speaks_lines
     }
     backends = [NETNS if spec.env == AUTO else Scenario.of(spec).backend for spec in specs]
     return _Needs(
         packages,
-        has_requirements=listed is not None,
+        has_requirements=REQUIREMENTS.is_file(),
+        programs=programs,
         namespaces=any(backend.uses_namespaces for backend in backends),
         simulation=any(backend.is_simulated and backend.runs_programs for backend in backends),
         docker=any(backend.uses_docker or backend.simulates_containers for backend in backends),
         images=built,
         doubts=[
             *(package.doubt for package in packages if package.doubt),
-            *(
-                f"{name} is imported, but not installed here; add its package to the CI job's "
-                "`pip install` line"
-                for name in absent
-            ),
-            *(
-                f"{path} is outside the project, so it will be missing in CI; move it into the "
-                "project"
-                for path in outside
-            ),
+            *trial.doubts,
+            *python.doubts,
+            *programs.doubts,
             *(
                 f"add a step to the CI job that pulls or builds {image}"
                 for image in images
@@ -206,12 +206,38 @@ def _needs_of(specs: Sequence[Spec]) -> _Needs:
             ),
             *(
                 f"add a step to the CI job that builds {each} or installs its runtime"
-                for each in programs
+                for each in binaries
             ),
             *(doubt for file in composed for doubt in _doubts_about(file)),
             *dict.fromkeys(doubt for spec in started for doubt in _doubts_about_images(spec)),
         ],
     )
+
+
+def _python_files(specs: Sequence[Spec]) -> list[Path]:
+    names = sorted({name for spec in specs for name in (spec.system, spec.workload)})
+    return [Path(file_names.split(name)[0]) for name in names if file_names.is_file(name)]
+
+
+def _files_of_services(spec: Spec) -> Iterator[Path]:
+    """Yield the environment files of a compose project, and what its services build and mount."""
+    files = files_of(spec.compose)
+    folder = files[0].parent
+    yield folder / ".env"
+    for file in files:  # The model that compose prints no longer names them.
+        yield from (folder / name for name in _ENV_FILE.findall(file.read_text(errors="replace")))
+    for service in _services(spec):
+        if build := service.get("build"):
+            yield folder / str(build.get("context", ".") if isinstance(build, dict) else build)
+        for volume in service.get("volumes") or ():
+            source = volume.get("source") if isinstance(volume, dict) else str(volume).split(":")[0]
+            if str(source).startswith((".", "/", "~")):  # Any other source names a volume.
+                yield folder / os.path.expanduser(str(source))
+
+
+def _services(spec: Spec) -> list[dict[str, Any]]:
+    cluster = cluster_of(spec)
+    return [*cluster.model["services"].values()] if cluster and cluster.model else []
 
 
 def _doubts_about(compose: Path) -> Iterator[str]:
@@ -222,8 +248,7 @@ def _doubts_about(compose: Path) -> Iterator[str]:
 
 
 def _doubts_about_images(spec: Spec) -> Iterator[str]:
-    cluster = cluster_of(spec)
-    services = cluster.model["services"].values() if cluster and cluster.model else ()
+    services = _services(spec)
     built = {each.get("image") for each in services if "build" in each}
     for image in sorted({each["image"] for each in services if "image" in each} - built):
         if _is_built_here(image):
@@ -257,8 +282,19 @@ def _job(service: str, suite: Path, needs: _Needs) -> tuple[Path, str]:
         python=f"{sys.version_info.major}.{sys.version_info.minor}",
         runner=runner + _RUNNER_FOR_DOCKER * needs.docker,
         steps="\n".join(_STEP[service] + _in_yaml(step) for step in _steps(service, needs)),
-        command=f"labrys suite {suite} {_EFFORT}",
+        command=f"{_path_with(needs.programs.folders)}labrys suite {suite} {_EFFORT}",
     )
+
+
+def _path_with(folders: Sequence[str]) -> str:
+    """Return the shell assignment that adds these folders to the PATH of a command."""
+    words = (
+        "*".join(map(shlex.quote, each.split("*")))
+        if os.path.isabs(each)
+        else f'"$PWD"/{shlex.quote(each)}'
+        for each in folders
+    )
+    return f"""PATH="$PATH$(printf ':%s' {" ".join(words)})" """ if folders else ""
 
 
 def _steps(service: str, needs: _Needs) -> Iterator[str]:
@@ -266,10 +302,14 @@ def _steps(service: str, needs: _Needs) -> Iterator[str]:
         f'"{package.requirement}"' if package is _UNKNOWN else shlex.quote(package.requirement)
         for package in needs.packages
     ]
+    if needs.programs.debian or needs.programs.downloads_debian:
+        yield f"{_APT[service]} update"
+    if needs.programs.debian:
+        yield f"{_APT[service]} install --yes {' '.join(needs.programs.debian)}"
     # First, so that a `labrys` among the requirements is there already, and not looked up.
     yield f"pip install {' '.join(words)}"
     if needs.has_requirements:
-        yield f"pip install -r {_REQUIREMENTS}"
+        yield f"pip install -r {REQUIREMENTS}"
     if needs.namespaces:
         yield f"labrys doctor --quiet netns || {_ALLOW_NAMESPACES[service]}"
     elif needs.simulation and service == "github":

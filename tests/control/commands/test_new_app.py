@@ -8,6 +8,7 @@ from click.testing import CliRunner
 from tests.whole_runs import WholeRun
 
 from labrys.control.commands import new_ci
+from labrys.control.commands._ci.trial import Trial
 from labrys.control.commands.cli import cli
 from labrys.control.environments.docker import compose, from_image
 from labrys.control.spec.spec import resolve
@@ -26,6 +27,7 @@ def new(tmp_path, monkeypatch):
     monkeypatch.setattr(compose, "command", lambda: None)
     monkeypatch.setattr(from_image, "ports", lambda image: [])
     monkeypatch.setattr(new_ci, "_is_built_here", lambda image: False)
+    monkeypatch.setattr(new_ci, "try_out", lambda specs: Trial(set(), ()))
     monkeypatch.chdir(tmp_path)
 
     def run(*words, services=None):

@@ -17,6 +17,7 @@ import yaml
 from tests.ci_runner import BIN, Runner, git
 
 from labrys.control.commands import new_ci
+from labrys.control.commands._ci.trial import Trial, try_out
 from labrys.control.commands.cli import main
 from labrys.control.commands.new_ci import FILES
 from labrys.control.environments.docker import compose, from_image
@@ -37,6 +38,7 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(compose, "command", lambda: None)
     monkeypatch.setattr(from_image, "ports", lambda image: [])
     monkeypatch.setattr(new_ci, "_is_built_here", lambda image: image == "mine")
+    monkeypatch.setattr(new_ci, "try_out", lambda specs: Trial(set(), ()))
     return folder
 
 
@@ -184,7 +186,10 @@ def test_a_job_that_could_not_run_is_refused_and_nothing_is_written(
 
 @pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize("service", ["github", pytest.param("gitlab", marks=pytest.mark.nightly)])
-def test_a_job_runs_in_a_fresh_clone(project: Path, service: str) -> None:
+def test_a_job_runs_in_a_fresh_clone(
+    project: Path, service: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(new_ci, "try_out", try_out)
     defaults = "system_options: {strict: true}, workload: register}"
     Path("labrys.yaml").write_text(SHORT + defaults)
     assert new("mydb", "--ci", service) == 0

@@ -11,7 +11,8 @@ import yaml
 from tests.ci_runner import commit_all, git
 
 from labrys.control.commands import new_ci
-from labrys.control.commands._drivers import drivers_of
+from labrys.control.commands._ci.python_packages import packages_for
+from labrys.control.commands._ci.sources import Sources
 from labrys.control.commands._origins import Origin, origin_of
 
 pytestmark = pytest.mark.integration
@@ -92,15 +93,19 @@ def test_without_an_origin_the_job_stops_and_asks_no_index(
     assert subprocess.check_output(script, env={"LABRYS_SOURCE": "a b"}) == b"install a b\n"
 
 
-def test_drivers_are_what_the_files_import_beside_labrys(tmp_path: Path) -> None:
+def test_drivers_are_what_the_files_import_beside_labrys(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
     (tmp_path / "db.py").write_text(
         "import json, requests, helper\nfrom labrys.system import Op\nPROGRAM = 'server.py'\n"
         "def client():\n    import absent_driver, listed_driver\n"
     )
     (tmp_path / "helper.py").write_text("import db\nfrom hypothesis.strategies import text")
     (tmp_path / "server.py").write_text("import xmlschema, pytest")
-    drivers, absent = drivers_of([tmp_path / "db.py"], "pytest>=8\nListed-Driver[fast]")
-    assert [(each.name, each.version) for each in drivers] == [
-        (name, version(name)) for name in ("hypothesis", "xmlschema")
+    (tmp_path / "requirements.txt").write_text("pytest>=8\nListed-Driver[fast]")
+    found = packages_for((), Sources([tmp_path / "db.py"]).imported)
+    assert found.origins == [
+        Origin(f"{name}=={version(name)}") for name in ("hypothesis", "xmlschema")
     ]
-    assert absent == ["absent_driver"]
+    assert [doubt.split()[0] for doubt in found.doubts] == ["absent_driver"]
