@@ -47,7 +47,7 @@ def with_causes(summary: Summary, folder: Path, interruption: Interruption) -> S
                 causes={**run.causes, bug.name: new},
                 why=run.why.replace(old, new),
                 told=run.told.replace(old, new),
-                notes=[*run.notes, *_narrow_names(directory, bug.name)],
+                remarks=[*run.remarks, *_narrow_names(directory, bug.name)],
             )
     return msgspec.structs.replace(summary, runs=runs)
 

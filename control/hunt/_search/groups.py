@@ -11,7 +11,7 @@ from labrys.control.hunt.trial import Hunted
 from labrys.control.judging._failures.causes import always_together
 from labrys.control.judging._failures.conclusion import from_current_folder
 from labrys.control.judging._failures.names import ERROR, is_among
-from labrys.control.run._experiments.needed_faults import can_be_narrowed
+from labrys.control.run._experiments.needed_faults import FINDINGS_MAX, can_be_narrowed
 from labrys.control.spec.spec import Spec
 
 
@@ -101,7 +101,7 @@ def _by_cause(failure: str, seeds: Sequence[Hunted]) -> dict[str, list[Hunted]]:
 
 
 def to_examine(findings: Sequence[Hunted], spec: Spec) -> list[Hunted]:
-    """Return the findings in the order in which their causes should be looked for.
+    """Return the findings whose causes should be looked for.
 
     The smallest seed of each failure comes first. Then comes the largest one, if it may turn out to
     show another bug with the same name.
@@ -109,8 +109,9 @@ def to_examine(findings: Sequence[Hunted], spec: Spec) -> list[Hunted]:
     new = [group for group in groups_of(findings, ()) if not group.is_set_aside]
     seeds = _by_failure(findings)
     largest = [seeds[g.failure][-1] for g in new if can_be_narrowed(spec, g.failure)]
-    due = [*(group.smallest for group in new), *largest]
-    return [hunted for place, hunted in enumerate(due) if hunted not in due[:place]]
+    due = dict.fromkeys(hunted.seed for hunted in (*(group.smallest for group in new), *largest))
+    # The first run has the number of the first seed.
+    return [hunted for seed in [*due][:FINDINGS_MAX] for hunted in findings if hunted.seed == seed]
 
 
 def known_bug_lines(groups: Sequence[Group], known: Sequence[str]) -> Iterator[str]:
