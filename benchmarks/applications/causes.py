@@ -40,9 +40,12 @@ _BUGS: Final = {
     "django": Bug(
         _PROGRAMS,
         ["--system=./django_accounts.py"],
-        "django_service.py",
-        '"ATOMIC_REQUESTS": True',
-        '"ATOMIC_REQUESTS": False',
+        "django_views.py",
+        "    return JsonResponse([group.name for group in groups], safe=False)\n",
+        # Without a transaction, a user can be left without a group, which is then listed as null.
+        "    names = User.objects.filter(username=name).values_list('groups__name', flat=True)\n"
+        "    return JsonResponse([*names], safe=False)\n"
+        "user._non_atomic_requests = {'default'}\n",
     ),
     "celery": Bug(
         _PROGRAMS,
