@@ -9,6 +9,8 @@ import os
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
+from multiprocessing.connection import Pipe, wait
 from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
@@ -18,6 +20,7 @@ from labrys.control.errors import LabrysError
 from labrys.control.forking import Died, _Child, _Pipe, _ready
 from labrys.control.interruption import Interruption
 from labrys.control.run._deployment.deployment import Deployment
+from labrys.control.run._deployment.siblings import Serve, Sibling, serve
 from labrys.control.spec._scenario import set_up
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
@@ -49,13 +52,15 @@ class Branches:
     def play(
         self,
         spec: Spec,
-        rest: Callable[[Deployment], _Result],
+        rest: Callable[[Deployment, Sibling], _Result],
+        of_sibling: Callable[[Deployment, Serve], None],
         interruption: Interruption,
         timeout_s: float,
     ) -> _Result | None:
         """Call `rest` in a forked process, with a deployment that has booted within `timeout_s`.
 
-        Returns None if the run has to start from nothing.
+        Each sibling that it asks for calls `of_sibling`. Returns None if the run has to start from
+        nothing.
         """
         scenario = Scenario.of(spec)
         if not set_up.can_be_shared(scenario) or interruption.asked.is_set():
@@ -64,7 +69,7 @@ class Branches:
             return None
         result = None
         try:
-            result = held.branch(rest, interruption)
+            result = held.branch(rest, of_sibling, interruption)
         finally:
             if result is None:
                 held.close()
@@ -84,15 +89,12 @@ class Branches:
         self, scenario: Scenario, interruption: Interruption, timeout_s: float
     ) -> "_SetUp | None":
         """Take the set-up of a test out of the list, or make it."""
-        from labrys.control.sim._snapshots.files import SnapshotError
-
         if (key := _key_of(scenario.spec)) in self._impossible:
             return None
         for held in self._held:
             if held.key == key and held.stage._has_guests_of(scenario.spec):
                 self._held.remove(held)
-                with suppress(SnapshotError, OSError):
-                    held.snapshot.restore_files()
+                if held.restore():
                     return held
                 held.close()
                 break
@@ -137,31 +139,37 @@ class _SetUp:
                 watching.callback(errors.stop)
                 if not deployment.boot(timeout_s) or events:
                     raise SnapshotError("the set-up belongs in the history of a run")
-                self.snapshot = Snapshot(self.stage._env)
+                self._snapshot = Snapshot(self.stage._env)
             self._core = os.sched_getaffinity(0)
             self._left = left.pop_all()
 
     def branch(
-        self, rest: Callable[[Deployment], _Result], interruption: Interruption
+        self,
+        rest: Callable[[Deployment, Sibling], _Result],
+        of_sibling: Callable[[Deployment, Serve], None],
+        interruption: Interruption,
     ) -> _Result | None:
         """Return the result of a branch, or None if it has died or was interrupted."""
+        of_branch, of_siblings = Pipe()
 
-        def play(pipe: _Pipe, signals: Interruption) -> None:
-            os.sched_setaffinity(0, self._core)
+        def play() -> tuple[_Result, list[str]]:
             known = {*sys.modules}
-            with suppress(Exception):  # The same run from nothing reports an error properly.
-                self.snapshot.begin_branch()
-                result = rest(self._deployment)
-                pipe.send((result, [name for name in sys.modules if name not in known]))
+            result = rest(self._deployment, Sibling(of_branch))
+            return result, [name for name in sys.modules if name not in known]
 
-        child = _Child(play)
-        try:
-            while not _ready([child], _POLL_S):
+        with of_branch, of_siblings, self._forked(play) as child:
+
+            def is_over() -> bool:
+                return interruption.asked.is_set() or child.has_ended()
+
+            while not _ready([child], 0):
                 if interruption.asked.is_set():
                     return None
+                if of_siblings in wait([child.pipe, of_siblings], _POLL_S):
+                    of_siblings.recv()
+                    if not self._play_sibling(of_sibling, of_siblings, is_over):
+                        return None
             answer = child.answer(None)
-        finally:
-            child.kill()
         if isinstance(answer, Died):
             return None
         result: _Result
@@ -170,6 +178,44 @@ class _SetUp:
             if name.startswith("labrys."):
                 importlib.import_module(name)
         return result
+
+    def _play_sibling(
+        self, work: Callable[[Deployment, Serve], None], pipe: _Pipe, is_over: Callable[[], bool]
+    ) -> bool:
+        """Play another branch while the first one waits. Return False if it has not ended well."""
+        if not self.restore():
+            pipe.send(False)
+            return True
+        with self._forked(lambda: work(self._deployment, partial(serve, pipe))) as child:
+            while not _ready([child], _POLL_S):
+                if is_over():
+                    return False
+            return not isinstance(child.answer(None), Died)
+
+    @contextmanager
+    def _forked(self, work: Callable[[], object]) -> Iterator[_Child]:
+        """Begin a branch in a process that answers with the result of `work`."""
+
+        def play(pipe: _Pipe, signals: Interruption) -> None:
+            os.sched_setaffinity(0, self._core)
+            with suppress(Exception):  # The same run from nothing reports an error properly.
+                self._snapshot.begin_branch()
+                pipe.send(work())
+
+        child = _Child(play)
+        try:
+            yield child
+        finally:
+            child.kill()
+
+    def restore(self) -> bool:
+        """Put the files back for the next branch. Return False if the snapshot is used up."""
+        from labrys.control.sim._snapshots.files import SnapshotError
+
+        with suppress(SnapshotError, OSError):
+            self._snapshot.restore_files()
+            return True
+        return False
 
     def close(self) -> None:
         with _same_cores(), suppress(LabrysError):

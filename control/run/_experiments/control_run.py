@@ -5,7 +5,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import partial
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Protocol
 
 from msgspec.structs import replace
 
@@ -17,6 +17,7 @@ from labrys.control.clients.router import Router
 from labrys.control.judging._rules.expiry import looks_gone
 from labrys.control.run._deployment.clients import Clients, interpreter_for
 from labrys.control.run._deployment.deployment import Deployment
+from labrys.control.run._deployment.siblings import Serve, Sibling
 from labrys.control.run._deployment.unrecorded import again, recording
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
@@ -109,12 +110,43 @@ class ControlRun:
         )
 
 
+class Control(Protocol):
+    """A control run, in this process or in another; see `ControlRun`."""
+
+    def play(self, calls: Sequence[Timed]) -> tuple[History, list[Operation | None]]: ...
+    def perform(self, source: Source) -> list[Operation]: ...
+
+
 @contextmanager
-def control_run(scenario: Scenario, give_up: Callable[[], bool]) -> Iterator[ControlRun]:
-    """Start the system of a simulated run again, with the same seed, and remove it afterwards."""
+def control_run(
+    scenario: Scenario, give_up: Callable[[], bool], sibling: Sibling | None = None
+) -> Iterator[Control]:
+    """Start the system of a simulated run again, with the same seed, and remove it afterwards.
+
+    A run that is a branch can ask for a `sibling`, which continues from the same snapshot.
+    """
+    if sibling is not None and sibling.begin():
+        try:
+            yield _InSibling(sibling)
+        finally:
+            sibling.end()
+    else:
+        with _started(Deployment, scenario, give_up) as run:
+            yield run
+
+
+def serve_control_run(scenario: Scenario, booted: Deployment, serve: Serve) -> None:
+    """Be the sibling of a branch."""
+    with _started(booted.take_over, scenario, bool) as run:
+        serve(run)
+
+
+@contextmanager
+def _started(
+    deploy: Callable[..., Deployment], scenario: Scenario, give_up: Callable[[], bool]
+) -> Iterator[ControlRun]:
     with temporary_folder("control") as folder:
-        directory = RunDirectory(folder)
-        deployment = Deployment(scenario, directory, lambda line: None, lambda: None, give_up)
+        deployment = deploy(scenario, RunDirectory(folder), _ignore, _ignore, give_up, _ignore)
         with deployment.stage.entered():
             try:
                 deployment.start(_STARTS_WITHIN_S, scenario.access(_MARGIN_S))
@@ -122,6 +154,23 @@ def control_run(scenario: Scenario, give_up: Callable[[], bool]) -> Iterator[Con
                 yield ControlRun(deployment, folder.name, give_up)
             finally:
                 deployment.tear_down(lambda name: nullcontext(), wants_data=bool)
+
+
+def _ignore(*_: object) -> None:
+    pass
+
+
+class _InSibling:
+    def __init__(self, sibling: Sibling) -> None:
+        self._sibling = sibling
+
+    def play(self, calls: Sequence[Timed]) -> tuple[History, list[Operation | None]]:
+        played: tuple[History, list[Operation | None]] = self._sibling.call("play", calls)
+        return played
+
+    def perform(self, source: Source) -> list[Operation]:
+        operations: list[Operation] = self._sibling.call("perform", source)
+        return operations
 
 
 class _Queue:

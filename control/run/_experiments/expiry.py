@@ -17,6 +17,8 @@ a third run tries a young one on the same date.
 
 import contextvars
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager
+from functools import partial
 from typing import Final
 
 from labrys.checkers._promises.promise import WRITES
@@ -41,8 +43,9 @@ from labrys.control.judging._rules.lifetimes import (
     can_expire,
 )
 from labrys.control.run._deployment.absence import Presence, presence_of
+from labrys.control.run._deployment.siblings import Sibling
 from labrys.control.run._deployment.unrecorded import again, outcomes
-from labrys.control.run._experiments.control_run import ControlRun, Timed, control_run
+from labrys.control.run._experiments.control_run import Control, Timed, control_run
 from labrys.control.spec._scenario.scenario import Scenario
 
 _LEAD_NS: Final = SECOND_NS
@@ -68,6 +71,7 @@ def expired_objects(
     faults: Sequence[FaultEvent],
     say: Callable[[str], None] = lambda line: None,
     give_up: Callable[[], bool] = bool,
+    sibling: Sibling | None = None,
 ) -> dict[str | None, int]:
     """Return, for each object that time alone has changed, the first call that showed it."""
     has_failed = any(
@@ -79,7 +83,9 @@ def expired_objects(
     lifetimes = Lifetimes(scenario, faults, whole)
     if not lifetimes.needs_control:
         return {}
-    experiment = _Experiment(scenario, whole, lifetimes, say, give_up)
+    experiment = _Experiment(
+        scenario, whole, lifetimes, say, partial(control_run, scenario, give_up, sibling)
+    )
     # In an empty context, so that a debugger or a tracer of this run does not see the control runs.
     return contextvars.Context().run(experiment.expired)
 
@@ -91,7 +97,7 @@ class _Experiment:
         history: History,
         lifetimes: Lifetimes,
         say: Callable[[str], None],
-        give_up: Callable[[], bool],
+        start: Callable[[], AbstractContextManager[Control]],
     ) -> None:
         self._scenario = scenario
         self._promise = scenario.declared.promise
@@ -99,7 +105,7 @@ class _Experiment:
         self._by_key = history.operations_by_key()
         self._lifetimes = lifetimes
         self._say = say
-        self._give_up = give_up
+        self._control_run = start
         spec = scenario.spec
         self._evidence = Evidence(limits=judge.limits(spec.check_timeout, spec.check_memory))
         self._in_place_of: dict[int, Operation | None] = {}
@@ -143,7 +149,7 @@ class _Experiment:
         calls = [self._timed(one, suspects) for one in self._calls(suspects)]
         calls += [poll for one in suspects.values() for poll in self._polls(one)]
         calls.sort(key=lambda each: each.at_ns)
-        with control_run(self._scenario, self._give_up) as run:
+        with self._control_run() as run:
             history, ends = run.play(calls)
             failures, twins = self._failures(history), _last_tries(calls, ends)
             alike = {
@@ -164,7 +170,7 @@ class _Experiment:
         if not self._depends_on_all(suspects):
             operations.sort(key=lambda one: self._by_key[one.key][0].call)
         calls = [Timed(0, one) for one in operations]
-        with control_run(self._scenario, self._give_up) as run:
+        with self._control_run() as run:
             history, ends = run.play(calls)
         twins = _last_tries(calls, ends)
         tried = {key for key, one in suspects.items() if _is_answered(twins.get(one.call))}
@@ -184,7 +190,7 @@ class _Experiment:
         self._say("control run: only the young objects")
         calls = [self._timed(one, {}) for one in young]
         calls.append(Timed(self._lifetimes.on_clocks_ns(ended(failure).time), failure))
-        with control_run(self._scenario, self._give_up) as run:
+        with self._control_run() as run:
             history, _ = run.play(calls)
         return None in self._failures(history)
 
@@ -201,14 +207,14 @@ class _Experiment:
             if each.operation != failure
         ]
         calls = [*sorted(calls, key=lambda each: each.at_ns), Timed(failed_ns, failure)]
-        with control_run(self._scenario, self._give_up) as run:
+        with self._control_run() as run:
             history, ends = run.play(calls)
             if (twin := ends[-1]) is None or not is_failed_assert(ended(twin)):
                 return False
             born_ns = history.operations_by_key()[twin.key][0].invoke.time
             return ended(twin).time - born_ns <= YOUNG_NS and not self._is_absent(twin, run)
 
-    def _is_absent(self, twin: Operation, run: ControlRun) -> bool:
+    def _is_absent(self, twin: Operation, run: Control) -> bool:
         """Whether the service answers this read as it does for keys that were never created."""
         is_read = self._scenario.workload.has_no_effect(twin.invoke)
         if not (is_read and self._promise and twin.key is not None):

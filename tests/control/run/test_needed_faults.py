@@ -91,7 +91,9 @@ def test_the_headline_names_the_sides_of_the_one_partition_that_is_needed(tmp_pa
     outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
     name = next(iter(sentences_of(outcome.results)))
     headline = prove_cause(outcome.run, name, threading.Event())
-    assert re.search(r"This (needs|happens with) a partition \([n1-3,]+ \| [n1-3,]+\)", headline), headline
+    assert re.search(r"This (needs|happens with) a partition \([n1-3,]+ \| [n1-3,]+\)", headline), (
+        headline
+    )
 
 
 @pytest.mark.integration

@@ -11,6 +11,7 @@ from pathlib import Path
 
 MODE, FILE = sys.argv[1], Path("counts.json")
 counts = json.loads(FILE.read_text()) if FILE.exists() else {}
+written = {}
 lock = threading.Lock()
 
 
@@ -20,6 +21,7 @@ def save():
 
 
 def add(key):
+    written[key] = time.monotonic()
     before = counts.get(key, 0)
     if MODE == "races":
         time.sleep(0.01)
@@ -31,6 +33,8 @@ def add(key):
 
 
 def count(key):
+    if MODE == "expires" and time.monotonic() > written.get(key, 0) + 7:
+        return 0
     return max(counts.values(), default=0) if MODE == "leaks" else counts.get(key, 0)
 
 

@@ -25,7 +25,7 @@ def spec_of(fields, seed, kind):
 
 
 def compare_branches(fields, kinds, folder):
-    """Assert that each branch equals its straight run. Return the numbers of branches and set-ups."""
+    """Assert that each branch equals its straight run. Count the branches and the set-ups."""
     with closing(Branches()) as branches:
         for seed, kind in enumerate(kinds, start=1):
             spec = spec_of(fields, seed, kind)
