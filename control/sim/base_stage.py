@@ -38,12 +38,6 @@ _spectator: "ContextVar[Callable[[BaseStage], None]]" = ContextVar("spectator")
 """Is called before the first step of a run, so that a replay can trace or stop it."""
 
 
-def now_in_ms() -> datetime:
-    """Return the time without microseconds, so that the times in logs match the run's clock."""
-    now = datetime.now(UTC)
-    return now.replace(microsecond=now.microsecond // 1000 * 1000)
-
-
 class BaseStage:
     """Implements `Stage`, once a subclass has added environment, system and faults."""
 
@@ -53,13 +47,18 @@ class BaseStage:
     def __init__(self, spec: Spec, say: Callable[[str], None]) -> None:
         """Create and enter it in the same greenlet."""
         assert spec.seed is not None, "only a resolved spec can be run"
-        self.started_at = now_in_ms()
+        self._note_start()
         self.world = World(set_up.seed_of(spec))
         if spec.date is not None:
             self.world._date_ms = calendar.timegm(spec.date.timetuple()) * 1000
         if Age.kind in spec.fault_kinds:
             self.world._date_ms = (self.world._date_ms or EPOCH_MS) + _AGE_OFFSET_MS
         self._say = say
+
+    def _note_start(self) -> None:
+        now = datetime.now(UTC)
+        # Logs have milliseconds; without microseconds their times match the run's clock exactly.
+        self.started_at = now.replace(microsecond=now.microsecond // 1000 * 1000)
 
     @contextmanager
     def entered(self) -> Iterator[None]:

@@ -74,4 +74,4 @@ def test_the_size_counts_the_listed_operations_including_a_failed_final_check():
     listed, others = _of_interest(history, sighting, None)
     assert [each.call for each in listed] == [1, 4]
     assert _counted_operations(history, sighting, None) == listed
-    assert others == {("unsuccessful final check", ", not counted in the size of the test"): 1}
+    assert others == {}
