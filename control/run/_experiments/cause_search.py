@@ -81,8 +81,17 @@ class CauseSearch:
     """The experiments on one finding of one run."""
 
     def __init__(
-        self, runner: Runner, run: RunDirectory, results: Mapping[str, Any], finding: Finding
+        self,
+        runner: Runner,
+        run: RunDirectory,
+        results: Mapping[str, Any],
+        finding: Finding,
+        known: Needs | None = None,
     ) -> None:
+        """`known` is what experiments have shown about the same failure in a larger run."""
+        is_single = known is not None and len(known.kinds) == 1
+        self._sufficient = (*known.kinds, *known.also_with) if known and is_single else ()
+        """The kinds of faults that have each caused it alone. A later miss does not undo that."""
         self._runner, self._run, self._finding = runner, run, finding
         spec = run.spec()
         if spec.moves is None:
@@ -101,8 +110,11 @@ class CauseSearch:
         self._untried: set[str] = set()
         """The kinds of faults without which no experiment has passed."""
 
-    def find(self) -> Cause | None:
-        """Return the cause, or None if the experiments prove nothing. Raises Over."""
+    def find(self, *, is_variant: bool = False) -> Cause | None:
+        """Return the cause, or None if the experiments prove nothing. Raises Over.
+
+        The failure of a run that `is_variant` has already survived a change, such as shrinking.
+        """
         if not self._kinds:
             return self._without_faults(Needs((), self._seed)) if self._is_application else None
         found = self._small_variant() if self._is_application else None
@@ -110,7 +122,12 @@ class CauseSearch:
             whole = self._examine(self._control(self._whole, self._seed))
             if whole.has_failed:
                 return self._without_faults(Needs((), self._seed), whole)
-            if not whole.has_passed or (found := self._large_variant()) is None:
+            if not whole.has_passed:
+                return None
+            found = self._large_variant()
+            if found is None and is_variant:
+                found = self._failing(Needs(self._kinds, self._seed), self._whole)
+            if found is None:
                 return None
         for seed in (found.needs.seed, found.needs.seed + 1):
             control = self._examine(self._control(found.spec, seed))
@@ -215,6 +232,9 @@ class CauseSearch:
                     group.append(trigger)
                 has_missed = any(each.has_missed for each in tried.strikes)
                 is_complete &= tried.has_passed and not has_missed
+            if len(kinds) == 1:
+                shown = [each.kind for each in group]
+                group += [Trigger(each, ()) for each in self._sufficient if each not in shown]
             groups.append(group)
         load = ""
         if (burst := burst_of(found.spec)) is not None:

@@ -58,11 +58,19 @@ def can_be_narrowed(spec: Spec, name: str) -> bool:
 
 
 def prove_cause(
-    run: RunDirectory, name: str, stop: threading.Event, runner: Runner | None = None
+    run: RunDirectory,
+    name: str,
+    stop: threading.Event,
+    runner: Runner | None = None,
+    *,
+    is_variant: bool = False,
+    known: Needs | None = None,
 ) -> str | None:
     """Put the cause of a run's failure into its headline, and return that; None without a cause.
 
     A `runner` that has shrunk the run already has its snapshots, and knows some of the answers.
+    `is_variant` says that the run is itself a changed form of another with the same failure, and
+    `known` is what experiments on that other run have shown.
     """
     results = run.read_results()
     if results is None or not backend_of(results["environment"]).is_simulated:
@@ -80,7 +88,7 @@ def prove_cause(
             runner = left.enter_context(
                 runner_for(failure, folder, jobs=1, stop=stop, to_the_end=to_the_end)
             )
-        cause = CauseSearch(runner, run, results, finding).find()
+        cause = CauseSearch(runner, run, results, finding, known).find(is_variant=is_variant)
         if cause is not None and cause.sentence():
             _amend(run, results, failure, cause)
             return sentences_of(results)[name]

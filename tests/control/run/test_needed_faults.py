@@ -97,6 +97,27 @@ def test_the_headline_names_the_sides_of_the_one_partition_that_is_needed(tmp_pa
 
 
 @pytest.mark.integration
+def test_a_shrunk_test_that_fails_only_with_its_own_seed_keeps_the_known_causes(
+    tmp_path, monkeypatch
+):
+    def examine(runner, spec):
+        is_injected = any(
+            each.kind == "pause" and each.at_s < spec.time_limit for each in spec.fault_plan
+        )
+        return Tried(1, SEEN) if is_injected and spec.seed == 1 else Tried(1, has_passed=True)
+
+    fields = {"env": "sim", "nodes": 3, "seed": 1, "workload_options": {"consistency": "stale"}}
+    spec = resolve({**fields, "fault_plan": [fault(0, "pause")], "time_limit": 0.5, "rate": 300})
+    outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+    monkeypatch.setattr(Runner, "examine", examine)
+    name = next(iter(sentences_of(outcome.results)))
+    assert prove_cause(outcome.run, name, threading.Event()) is None
+    known = Needs(("pause",), 1, also_with=("kill",))  # A kill passes here, but has failed before.
+    headline = prove_cause(outcome.run, name, threading.Event(), is_variant=True, known=known)
+    assert re.search("This happens with a pause.* or a kill", headline), headline
+
+
+@pytest.mark.integration
 def test_a_short_list_of_moves_clears_the_faults_that_only_happened_to_be_there(tmp_path):
     moves = [{"away": ["partition", "pause"], "restart": "kill"}, {"restart": "lose"}]
     moves += [{"away": ["partition"], "burst": 3, "read_last": True}] * 2

@@ -333,6 +333,23 @@ def test_the_last_fault_alone_is_found_in_few_tries_though_another_node_leads_th
     assert best.seconds < 1
 
 
+def test_a_fault_falls_sooner_in_a_request_that_no_longer_waits_for_others() -> None:
+    def attempt(spec: Spec) -> Sighting | None:
+        keys = [each.key for each in smaller.operations_of(spec)]
+        queued_s = 0.04 * ("k1" in keys)
+        delays = [fault.plan["after_s"] - queued_s for fault in spec.fault_plan]
+        has_hit = "k0" in keys and any(0.005 < delay_s < 0.02 for delay_s in delays)
+        writes = tuple(smaller.operations_of(spec))
+        return Sighting("it fails", "k0", spec.time_limit, writes=writes) if has_hit else None
+
+    fault = kill(0, "n1")
+    fault["plan"] |= {"at": "request", "within_s": 1, "after_s": 0.055}
+    spec = spec_of([fault], [write(0.1, 0, 1, "k1"), write(0.1, 1, 2, "k0")])
+    search = Search(Found(spec, attempt(spec)), Trials(attempt), tries_max=1)
+    search.run()
+    assert [each.key for each in smaller.operations_of(search.best.spec)] == ["k0"]
+
+
 @pytest.mark.parametrize(("count", "begins_anew"), [(12, False), (13, True)])
 def test_only_a_run_that_needs_many_faults_gives_way_to_another(count, begins_anew) -> None:
     long = spec_of([kill(turn / 2, "n1", hold_s=0.1) for turn in range(count)], [])
@@ -589,11 +606,13 @@ def test_story_of_a_long_run_has_what_shows_the_failure_and_counts_the_rest(
 def test_story_counts_failed_operations_and_equal_final_reads(tmp_path: Path) -> None:
     cas = {"at_s": 0.2, "worker": 1, "f": "cas", "key": "k0", "value": [7, 8]}
     done, results = run(tmp_path, operations=[write(0.1, 0), cas], time_limit=0.3)
-    lines = story(done, results, Sighting("it fails", "k0", 0.1))
+    reads = [each.call for each in done.read_history().operations if each.f == "read"]
+    assert len(reads) > 3, "the others play no part in the failure"
+    lines = story(done, results, Sighting("it fails", "k0", 9.0, ops=tuple(reads[:3])))
     assert [line.split()[5] for line in lines if ": process " in line] == ["write", "read"]
     assert lines[-2:] == [
         "... and 1 operation that failed",
-        "... and 9 final reads with the same result",
+        "... and 2 final reads with the same result",
     ]
 
 
