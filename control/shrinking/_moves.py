@@ -38,7 +38,7 @@ _PLAIN: Final = Move()
 _SMALL_CLUSTER: Final = 3
 _RARELY_NEEDED: Final = (
     *("until_sent", "until_heard", "linger", "pivot", "swap", "cut", "file_of", "during"),
-    *("slow_files", "hasty", "draw"),
+    *("settle", "slow_files", "hasty", "draw"),
 )
 
 _Moves = Iterator[Move]

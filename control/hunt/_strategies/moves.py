@@ -109,7 +109,9 @@ def with_moves(
         faults: dict[str, Fields] = {k: {} for k in subject.failures(nodes) if k in placed}
         fields |= seed.faults(faults | {kind: seed.extra(kind) for kind in others})
     own = {"threads_per_key": (clients,), "ops_per_key": (size.ops_per_key,), "keys": (2,)}
-    sessions = {"sessions": (None, True, True)}
+    # Unlike an append, the other writes have results that a retry can get wrong.
+    always_retries = spec.workload not in _APPEND and "session" in subject.scenario.system.offers
+    sessions = {"sessions": (True,) if always_retries else (None, True, True)}
     return fields | seed.options({**WORKLOAD_OPTIONS, **own, **sessions, **options})
 
 

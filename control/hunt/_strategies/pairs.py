@@ -46,7 +46,6 @@ _FIRST: Final = (
 create two majorities."""
 _OTHERS_EVERY: Final = 4
 """The interval between the turns of the other groups."""
-_LARGE_VALUES_EVERY: Final = 5
 _KINDS_MAX: Final = 4
 """The ten episodes for the pairs and single kinds of such a group fit into one seed."""
 
@@ -66,8 +65,11 @@ def fits_pivots(subject: Subject) -> bool:
 
 
 def workloads(turn: int) -> Mapping[str, int]:
-    """See `Strategy`. Only the register workloads write large values."""
-    if turn % _LARGE_VALUES_EVERY == _LARGE_VALUES_EVERY - 1:
+    """See `Strategy`. Only registers get large values, but their next write hides a lost one.
+
+    They are therefore left to the turns of the other groups.
+    """
+    if turn % _OTHERS_EVERY == _OTHERS_EVERY - 1:
         return {"read-write": 1000, "register": 100}
     return {"append": 300, "list-append": 100 * (turn > 1)}
 

@@ -7,7 +7,7 @@ most also have episodes of their own, which put the isolation and the crash wher
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from itertools import combinations
-from typing import Any, Final
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -43,7 +43,7 @@ Episode = Callable[[], Iterator[Move]]
 
 _CUT_ONLY: Final = (None,)
 """The minority keeps running, so that it can do harm."""
-_DAMAGES: Final = (*[conditions.FLIPPED_BITS] * 2, *[conditions.ANY_DAMAGE] * 3)
+_DAMAGES: Final = (*[conditions.FLIPPED_BIT] * 3, *[conditions.ANY_DAMAGE] * 3)
 """A flipped bit gets more turns, because it has to hit the right file."""
 _ROUND_TRIP: Final = 3
 """In latencies: enough for a request and its answer, but not for a slow flush."""
@@ -55,7 +55,7 @@ class ConditionEpisodes:
     def __init__(self, dice: Dice, kinds: Sequence[str], limited: Collection[str]) -> None:
         """The user has chosen the options of the kinds that are `limited`."""
         self._move, self._pick, self._chance = dice.move, dice.pick, dice.chance
-        self._kinds, self._limited, self._away = kinds, limited, dice.away
+        self._reunion, self._kinds, self._limited = dice.reunion, kinds, limited
         self._failures = [kind for kind in kinds if kind in conditions.FAILURES]
 
     def of_failures(self, themes: Sequence[Episode]) -> list[Episode]:
@@ -68,7 +68,7 @@ class ConditionEpisodes:
             MEMBERSHIP: [self._interrupted_removal] * 2 + [self._removed_nodes] * 2,
             CORRUPT: [partial(self._damaged_pivot, damage) for damage in _DAMAGES],
         }
-        own[DISK] += [self._failing_disk, self._full_leader]
+        own[DISK] += [self._failing_flush, self._failing_disk, self._full_leader]
         groups: list[Sequence[str]] = [*combinations(self._failures, 2)]
         groups += [(kind,) for kind in self._failures if kind not in own or not groups]
         held = [partial(self._held_through, self._pick(*themes), kinds) for kinds in groups]
@@ -136,14 +136,22 @@ class ConditionEpisodes:
         yield self._move(NEWCOMER)
 
     def _lost_flush(self) -> Iterator[Move]:
-        """A node loses the flush of its catch-up. It takes more writes, and then loses power."""
-        # A node that was only paused finds all entries waiting, and starts no election.
-        is_paused = PAUSE in self._away and self._chance(0.7)
-        paused: dict[str, Any] = {"away": (PAUSE,)} if is_paused else {}
-        yield self._move(LEADER, away=())
-        yield self._move(LEADER, writes=BULK[-1], on_top=(None, PAUSE), **paused)
-        yield self._move(LEADER, under=self._under(conditions.LOST_FLUSH), writes=2)
+        """A follower loses a large flush. It takes more writes, and then loses power.
+
+        The next write repairs the last page, so only a flush of several pages leaves a hole. The
+        entries for it pile up while the previous flush hangs.
+        """
+        hanging, lost = self._under(conditions.HANGING_FLUSH), self._under(conditions.LOST_FLUSH)
+        yield self._reunion()
+        yield self._move(away=(), under=hanging, writes=BULK[0], read_first=False, read_last=False)
+        yield self._move(RECOVERED, swap=False, on_top=_CUT_ONLY, under=lost, writes=2)
         yield self._move(RECOVERED, swap=False, writes=2)
+        yield self._move(RECOVERED, restart=1.0, crashes=(LOSE,))
+
+    def _failing_flush(self) -> Iterator[Move]:
+        """A node loses power while its flushes fail, and has to carry the writes alone."""
+        under = self._under(conditions.FAILING_FLUSH)
+        yield self._move(self._pick(FOLLOWER, LEADER), under=under, writes=2)
         yield self._move(RECOVERED, restart=1.0, crashes=(LOSE,))
 
     def _failing_disk(self) -> Iterator[Move]:
@@ -181,7 +189,7 @@ class ConditionEpisodes:
     def _two_candidates(self) -> Iterator[Move]:
         """Candidates who cannot reach each other ask the same node, which hears them late."""
         slow = self._pick(conditions.LAGGING_VOTER, conditions.LAGGING_VOTER, conditions.DEAF_ALL)
-        yield self._move(LEADER, away=())
+        yield self._reunion()
         yield self._move(
             LEADER,
             restart=1.0,
@@ -210,7 +218,7 @@ class ConditionEpisodes:
         """The leader hands over. It hears of its successor late, or the transfer is broken off."""
         lagging = self._under(conditions.LAGGING_LEADER) if self._chance(0.7) else ()
         under = (*lagging, *self._under(conditions.TRANSFER))
-        yield self._move(LEADER, away=(), under=lagging)
+        yield self._move(LEADER, away=(), under=lagging, settle=True)
         if lagging:
             yield self._move(away=(), under=under, read_first=False)
         else:

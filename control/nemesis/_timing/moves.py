@@ -86,6 +86,8 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     """How many writes go to a leader that has just been cut off."""
     wait_s: float = 0.0
     """How long the clients wait before they ask the majority, instead of being refused."""
+    settle: bool = False
+    """Whether the clients wait long enough for returning nodes to reconnect and catch up."""
     read_first: bool = False
     """Whether the majority has to answer a read before it gets a write."""
     writes: int = 1

@@ -25,6 +25,8 @@ _IN_FLIGHT_MAX: Final = 8
 """How many writes of a move are in flight at once."""
 _AWAY_TRIES: Final = 3
 """The last try comes after two usual outages, which a slow election does not outlast."""
+_SETTLING_OUTAGES: Final = 2
+"""A returning node needs time to reconnect, and may then force an election."""
 _REFUSALS_SPARE: Final = 4
 """A move also ends when refusals outnumber its writes by this much, as on an empty account."""
 
@@ -133,8 +135,9 @@ class Asking:
         self._wait_for(lambda: not any(load.open[node] for node in awake), self.outage_ns)
 
     def hold_back(self, move: Move) -> None:
-        """Ask nothing for the `wait_s` of a move."""
-        self._wait_for(self._is_over, round(move.wait_s * SECOND_NS))
+        """Ask nothing for the `wait_s` of a move, or while its cluster settles."""
+        settling_ns = _SETTLING_OUTAGES * self.outage_ns if move.settle else 0
+        self._wait_for(self._is_over, max(round(move.wait_s * SECOND_NS), settling_ns))
 
     def until_written(
         self, move: Move, nodes: Sequence[str], *, first: Sequence[str], patience_ns: int
