@@ -25,9 +25,12 @@ from labrys.control.judging._failures.suspects import is_otherwise_valid, unknow
 from labrys.control.judging._failures.triage import Judgement, Standing, triage
 from labrys.control.report import text
 from labrys.control.report.page import write_report
+from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.needed_faults import with_narrow_names
 from labrys.control.run._experiments.player import Player, with_set_up_of
 from labrys.control.run._experiments.strikes import strikes_of
+from labrys.control.run._experiments.survivable import doubtful_kinds
+from labrys.control.run._experiments.swaps import crashed_at_rest
 from labrys.control.run._experiments.variations import (
     NEAR,
     WIDE,
@@ -36,6 +39,7 @@ from labrys.control.run._experiments.variations import (
     with_other_faults,
 )
 from labrys.control.run._experiments.work import work_of
+from labrys.control.run._experiments.written import as_written
 from labrys.control.run.lifecycle import Outcome
 from labrys.control.spec.spec import Spec
 
@@ -122,6 +126,8 @@ class _Search:
         self._stand_ins: list[Outcome] = []
         self._other_kinds: list[str] = []
         """The faults that the test lacks, and that conclusive variations have had."""
+        self._left_out: set[str] = set()
+        """The crashes in which the system loses its data even when it is idle."""
         self.played: list[Outcome] = []
 
     def decide(self) -> Outcome:
@@ -133,6 +139,8 @@ class _Search:
             sorted_out = triage(judgement := Judgement.of(outcome.results), self._known)
             which = f"variation {len(self.played)}"
             if sorted_out.standing is Standing.NEW_BUG:
+                if sort == _OTHER and self._leave_out_crashes(outcome):
+                    continue
                 self._tell(f"the exact steps did not fail, but {which} does")
                 if added := [k for k in variation.fault_kinds if k not in self._spec.fault_kinds]:
                     self._tell(
@@ -159,8 +167,40 @@ class _Search:
         for variation in variations_of(self._spec):
             if self._is_due(sort := sort_of(variation)):
                 yield variation, sort
-        for variation in with_other_faults(self._spec, strikes_of(self._exact.run)):
-            yield variation, _OTHER
+        strikes, done = strikes_of(self._exact.run), list[Spec]()
+        while True:  # A kind that is left out meanwhile changes the variation with all faults.
+            variations = with_other_faults(self._spec, strikes, self._left_out)
+            if (due := next((each for each in variations if each not in done), None)) is None:
+                return
+            done.append(due)
+            yield due, _OTHER
+
+    def _leave_out_crashes(self, failed: Outcome) -> bool:
+        """Stop adding the crashes of a failed variation that the system does not survive at rest.
+
+        Returns whether there are any.
+        """
+        strikes, listed = strikes_of(failed.run), with_listed_steps(failed.run)
+        kinds = sorted(doubtful_kinds(self._spec) & {each.kind for each in strikes})
+        for kind in kinds:
+            nodes = sorted({node for each in strikes if each.kind == kind for node in each.nodes})
+            crashed, control = crashed_at_rest(listed, kind, nodes)
+            fails_at_rest = self._standing_of(crashed) is Standing.NEW_BUG
+            if fails_at_rest and self._standing_of(control) is Standing.PASSED:
+                self._left_out.add(kind)
+                self._tell(
+                    f"left out the fault {kind}, which the system does not survive even when it is "
+                    "idle; if it should, list that fault in survives_faults"
+                )
+        return not self._left_out.isdisjoint(kinds)
+
+    def _standing_of(self, spec: Spec) -> Standing | None:
+        """Judge a test that is not a variation, and remove its run. None: it cannot run."""
+        with suppress(UsageError):
+            if (outcome := self._run(as_written(spec))) is not None:
+                outcome.run.remove()
+                return triage(Judgement.of(outcome.results), self._known).standing
+        return None
 
     def _is_due(self, sort: str) -> bool:
         is_wanted = self._conclusive[sort] < _WANTED[sort]
@@ -170,16 +210,19 @@ class _Search:
 
     def _play(self, variation: Spec, sort: str) -> Outcome | None:
         """Run a variation. Returns None if the system refuses its faults."""
+        if (outcome := self._run(variation)) is not None:
+            self.played.append(outcome)
+            self._by_sort[sort].append(outcome)
+        return outcome
+
+    def _run(self, spec: Spec) -> Outcome | None:
         self._clear_stop()
         try:
-            outcome = self._player.play(variation, self._interruption, to_the_end=bool(self._known))
+            outcome = self._player.play(spec, self._interruption, to_the_end=bool(self._known))
         except UsageError:
             return None
         self._clear_stop()
-        outcome = with_narrow_names(outcome, self._known, self._interruption.asked)
-        self.played.append(outcome)
-        self._by_sort[sort].append(outcome)
-        return outcome
+        return with_narrow_names(outcome, self._known, self._interruption.asked)
 
     def _clear_stop(self) -> None:
         """Take back the request to stop that a run makes at its first violation."""

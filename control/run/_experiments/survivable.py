@@ -13,6 +13,7 @@ from labrys.control.spec.spec import Spec, read_project_defaults
 
 _USUAL: Final = ("kill", "restart", "answers", "pause", "partition", "reset", "power", "disk")
 """What any system meets. Rarer kinds are added only if the system or its project lists them."""
+_CRASHES: Final = ("kill", "restart", "power")
 
 
 def survivable_kinds(spec: Spec) -> list[str]:
@@ -31,6 +32,19 @@ def survivable_kinds(spec: Spec) -> list[str]:
         and kind not in backend.refused_faults
         and (has_signals or kind != "restart")
     ]
+
+
+def doubtful_kinds(spec: Spec) -> set[str]:
+    """Return the crashes through which a system has never promised to keep its data.
+
+    A cache may be meant to lose everything in a kill, and a store that does not flush may be meant
+    to lose its last writes in a power failure. A list of faults settles the question, and so does a
+    test that already stops the program.
+    """
+    if _of_project() is not None or Scenario.of(spec).system.survives_faults is not None:
+        return set()
+    stops_program = not {*_CRASHES, "restart-storm", "oom"}.isdisjoint(spec.fault_kinds)
+    return ({"power"} if stops_program else {*_CRASHES}) - {*spec.fault_kinds}
 
 
 def fair_options(spec: Spec, kind: str) -> dict[str, Any]:

@@ -77,6 +77,15 @@ def swaps_of(spec: Spec, kind: str, strikes: Sequence[Strike]) -> Iterator[Swap]
             yield Swap("kill", callers, _with_room(spec, faults, kills))
 
 
+def crashed_at_rest(spec: Spec, kind: str, nodes: Sequence[str]) -> tuple[Spec, Spec]:
+    """Return two tests with only the listed operations. The first then crashes the idle nodes."""
+    at_s = max((op.at_s for op in spec.operations or ()), default=0.0) + _STALL_S
+    options = {**_OPTIONS.get(kind, {}), "targets": [[*nodes]]}
+    crash = PlannedFault(at_s=at_s, hold_s=0.1, kind=kind, options=options)
+    control = replace(spec, fault_plan=[], time_limit=at_s + _RECOVERY_S)
+    return replace(control, fault_plan=[crash]), control
+
+
 def _can_hit(spec: Spec, kind: str, nodes: Sequence[str]) -> bool:
     package, system = packages_for(spec.system)[kind], Scenario.of(spec).deployed_system
     roles = {*map(role_of, nodes)}

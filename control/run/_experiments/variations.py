@@ -9,7 +9,7 @@ A partial fix often copes only with the fault that happened to show the bug. So 
 inject the *other* faults that the system should survive: at the same places, and with new steps.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from itertools import chain, combinations, count, cycle
 from typing import Any, Final
@@ -87,10 +87,13 @@ def variations_of(spec: Spec) -> Iterator[Spec]:
                 break
 
 
-def with_other_faults(spec: Spec, strikes: Sequence[Strike]) -> Iterator[Spec]:
-    """Yield the resolved variations with faults that a test lacks; `strikes` are of its run."""
-    swaps = (swap.spec for kind in spec.fault_kinds for swap in swaps_of(spec, kind, strikes))
-    for fields in chain(map(_fields, swaps), _with_all_faults(spec)):
+def with_other_faults(
+    spec: Spec, strikes: Sequence[Strike], left_out: Collection[str]
+) -> Iterator[Spec]:
+    """Yield the resolved variations with faults that a test lacks; `strikes` come from its run."""
+    swaps = (swap for kind in spec.fault_kinds for swap in swaps_of(spec, kind, strikes))
+    swapped = (_fields(swap.spec) for swap in swaps if swap.kind not in left_out)
+    for fields in chain(swapped, _with_all_faults(spec, left_out)):
         with suppress(UsageError):
             yield resolve(fields)
 
@@ -105,8 +108,8 @@ def burst_of(spec: Spec) -> Spec | None:
     return None
 
 
-def _with_all_faults(spec: Spec) -> Iterator[_Fields]:
-    kinds = [kind for kind in survivable_kinds(spec) if kind not in spec.fault_kinds]
+def _with_all_faults(spec: Spec, left_out: Collection[str]) -> Iterator[_Fields]:
+    kinds = [kind for kind in survivable_kinds(spec) if kind not in (*spec.fault_kinds, *left_out)]
     fields = _without_steps(replace(spec, seed=(spec.seed or 0) + _VARIATIONS_MAX + 1))
     if isinstance(spec.moves, list):
         if of_moves := [kind for kind in kinds if kind in moves.KINDS]:

@@ -141,7 +141,7 @@ def search(tmp_path, monkeypatch):
             return Outcome(RunDirectory(tmp_path / str(len(played))), results, 0)
 
         monkeypatch.setattr(player, "run_test", run_test)
-        monkeypatch.setattr(regression_search, "with_other_faults", lambda spec, strikes: ())
+        monkeypatch.setattr(regression_search, "with_other_faults", lambda *_: ())
         spec = resolve({**CLUSTER, "name": "lost", "env": env, "operations": [READ]})
         exact, hidden = run_test(spec, tmp_path), {}
         ended = regression_search.searched_around(

@@ -26,6 +26,9 @@ def add(key):
     if MODE == "races":
         time.sleep(0.01)
     with lock:
+        if MODE == "removes-first":
+            FILE.unlink(missing_ok=True)
+            time.sleep(0.05)
         before = before if MODE == "races" else counts.get(key, 0)
         counts[key] = before + (MODE != "stops-at-two" or before != 2)
         if MODE not in ("forgets", "saves-at-exit"):

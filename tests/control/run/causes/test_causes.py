@@ -90,6 +90,21 @@ def test_a_regression_test_injects_the_faults_that_the_system_should_survive(mod
 
 
 @pytest.mark.always
+@pytest.mark.parametrize(
+    ("mode", "settings", "code"),
+    [("forgets", "{}", 0), ("forgets", "faults: [pause, kill]", 1), ("removes-first", "{}", 1)],
+)
+def test_a_regression_test_does_not_ask_a_cache_to_survive_a_kill(mode, settings, code):
+    during_add = {**PAUSE, "at_s": 0.32}
+    steps = {"operations": IN_TURN, "fault_plan": [during_add], "regression": True, "faults": []}
+    Path("test.yaml").write_text(json.dumps(TEST | steps | {"system_options": {"mode": mode}}))
+    Path("labrys.yaml").write_text(settings)
+    done = labrys("test", "test.yaml")
+    assert done.returncode == code, done.stdout + done.stderr
+    assert ("left out the fault kill" in done.stdout) == (not code)
+
+
+@pytest.mark.always
 @pytest.mark.parametrize(("mode", "code"), [("forgets", 0), ("stops-at-two", 1)])
 def test_a_narrow_name_accepts_only_the_bug_with_that_cause(mode, code):
     Path("labrys.yaml").write_text(f"known_bugs: ['{NAME}:after-kill']")
