@@ -179,7 +179,8 @@ def _at_their_places(
         at = {} if plan.get("at", events.TIME) == events.TIME else next(waits, {})
         if "after_s" in at:  # of all requests of that name it has to be the same
             plan = plan | {"matching": f"^{re.escape(at['place'])}$", "after_s": at["after_s"]}
-            fault = _later(fault, max(0, at["waited_s"] - at["after_s"] - _MOMENT_S), plan)
+            if plan != fault.plan:  # Otherwise it has been placed before.
+                fault = _later(fault, max(0, at["waited_s"] - at["after_s"] - _MOMENT_S), plan)
         elif "place" in at:
             fault = msgspec.structs.replace(fault, plan=plan | {"matching": re.escape(at["place"])})
         elif at and not events.is_in_first_start(fault.plan):

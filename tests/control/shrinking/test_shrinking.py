@@ -350,6 +350,27 @@ def test_a_fault_falls_sooner_in_a_request_that_no_longer_waits_for_others() -> 
     assert [each.key for each in smaller.operations_of(search.best.spec)] == ["k0"]
 
 
+def test_the_search_ends_although_placing_a_fault_and_rounding_its_time_undo_each_other() -> None:
+    def attempt(spec: Spec) -> Sighting | None:
+        at = {"place": "write on k0", "waited_s": 0.4, "after_s": 0.01 + trials.count / 1e6}
+        waits = (FaultEvent(1, FaultStage.PLANNED, 0, "kill", at=at),)
+        has_both = spec.fault_plan and spec.operations
+        return Sighting("it fails", "k0", spec.time_limit, waits=waits) if has_both else None
+
+    fault = kill(0, "n1")
+    fault["plan"] |= {"at": "request", "within_s": 1}
+    spec = spec_of([fault], [write(0.1, 0, 1, "k0")])
+    trials = Trials(attempt, is_over=lambda: trials.count >= 200)
+    Search(Found(spec, attempt(spec)), trials, tries_max=1).run()
+    assert trials.count < 50
+
+
+@pytest.mark.parametrize(("faults", "delays"), [([kill(0, "n1")], [None]), ([], [])])
+def test_only_a_test_with_faults_is_tried_without_thread_delays(faults, delays) -> None:
+    spec = msgspec.structs.replace(spec_of(faults, []), stall_every=300)
+    assert [each.stall_every for each in smaller.plainer(spec)] == delays
+
+
 @pytest.mark.parametrize(("count", "begins_anew"), [(12, False), (13, True)])
 def test_only_a_run_that_needs_many_faults_gives_way_to_another(count, begins_anew) -> None:
     long = spec_of([kill(turn / 2, "n1", hold_s=0.1) for turn in range(count)], [])
