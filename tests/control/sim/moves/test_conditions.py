@@ -1,6 +1,8 @@
 """Faults that last across moves, and the activities of a node that a crash interrupts."""
 
 import json
+import random
+from datetime import datetime
 from pathlib import Path
 
 import pytest
@@ -11,8 +13,11 @@ from tests.whole_runs import labrys
 
 from labrys.checkers.fault import FaultStage
 from labrys.control.hunt._search.covered import Covered
+from labrys.control.nemesis._timing.condition_episodes import ConditionEpisodes
+from labrys.control.nemesis._timing.move_dice import Dice
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.replay import as_recorded
+from labrys.control.shrinking._leaders import raftkv_roles
 from labrys.control.spec.spec import read_spec, resolve
 from labrys.control.store.plans import moves_in
 
@@ -68,6 +73,29 @@ def test_removed_nodes_side_with_the_minority_and_a_majority_of_the_others_serve
     assert len(side) == 2
     assert {each.invoke.node for each in main_operations(outcome)[-3:] if each.is_ok} <= {*side}
     assert "membership+partition" in covered(outcome).pairs
+
+
+@pytest.mark.parametrize("settle", [False, True])
+def test_a_killed_node_is_back_before_the_next_move_only_if_the_cluster_settles(settle, tmp_path):
+    away = {"away": ["kill"], "pivot": "leader", "swap": False}
+    outcome = played(spec_of([away, {"pivot": "leader", "settle": settle}, {}]), tmp_path)
+    assert outcome.results["verdict"] == "valid"
+    (node,) = planned(outcome, "kill")[0].targets
+    zero = datetime.fromisoformat(outcome.results["started_at"])
+    *_, rejoined = raftkv_roles({node: outcome.run.node_logs()[node]}, zero)
+    assert (rejoined.time < main_operations(outcome)[-1].invoke.time) == settle
+
+
+@pytest.mark.parametrize(
+    ("bug", "kind", "episode"),
+    [("vote-twice", "delay", "_two_candidates"), ("ignore-flush-error", "disk", "_failing_flush")],
+)
+def test_an_episode_shows_the_bug_that_it_is_meant_for(bug, kind, episode, tmp_path):
+    dice = Dice([*ALL_FOUR, kind], random.Random(1), has_minority=True, has_files=False)
+    draw = getattr(ConditionEpisodes(dice, [kind], ()), episode)
+    spec = spec_of([move.given for _ in range(12) for move in draw()], no_invariants=True)
+    assert played(spec, tmp_path).results["verdict"] == "valid"
+    assert played(replace(spec, bug=bug), tmp_path).results["verdict"] == "invalid"
 
 
 @pytest.mark.parametrize(("cut", "droppers"), [("complete", 3), ("one-way", 2), ("bridge", 2)])
