@@ -1,6 +1,7 @@
 """The suite that the job of `labrys new --ci` runs."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from copy import deepcopy
 from pathlib import Path
 from typing import Any, Final
 
@@ -78,7 +79,12 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
             for name in matrix.get("workload", [spec.workload])
         ]
     if len(together := matrix.get("faults", [])) > 1:
-        parts["include"] += _faults_that_meet(together, matrix, fields | test)
+        faults: dict[str, Any] = {kind: {} for kind in together}
+        if scenario.is_application and not spec.roles and "partition" in together:
+            # Its nodes may never talk to each other, and a test without an effect cannot pass.
+            faults["partition"] = {"optional": True}
+            together.remove("partition")
+        parts["include"] += _faults_that_meet(faults, matrix, fields | test)
     if starts_containers or is_built_in:
         parts["hunt"] = {**tested, "env": "docker"}
     elif suits("env", "sim"):
@@ -87,7 +93,7 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
 
 
 def _faults_that_meet(
-    kinds: Sequence[str], matrix: Mapping[str, Sequence[str]], fields: Mapping[str, Any]
+    faults: Mapping[str, Any], matrix: Mapping[str, Sequence[str]], fields: Mapping[str, Any]
 ) -> Iterator[dict[str, Any]]:
     """Yield a test for each environment in which these faults overlap, if the system has peers."""
     overlap = {"pivots": "logs", "fault_rounds": _ROUNDS, "time_limit": _ROUNDS_WITHIN_S}
@@ -96,10 +102,11 @@ def _faults_that_meet(
     for env in [{"env": env} for env in matrix.get("env", ())] or [{}]:
         test = {**env, **({"workload": workloads[0]} if workloads else {}), **overlap}
         try:
-            resolve({**fields, **test, "faults": [*kinds]})
+            resolve({**fields, **test, "faults": faults})
         except UsageError:
             continue
-        yield {**test, "faults": ",".join(kinds)}
+        # Without a copy, YAML would write the second test's faults as an alias.
+        yield {**test, "faults": deepcopy(faults) if any(faults.values()) else ",".join(faults)}
 
 
 def _survives_power(scenario: Scenario) -> bool:

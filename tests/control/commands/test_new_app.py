@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 from tests.whole_runs import WholeRun
 
-from labrys.control.commands import new_ci
+from labrys.control.commands import _nightly_suite, new_ci
 from labrys.control.commands._ci.trial import Trial
 from labrys.control.commands.cli import cli
 from labrys.control.environments.docker import compose, from_image
@@ -116,3 +116,13 @@ def test_the_nightly_suite_of_the_example_has_only_faults_that_one_node_can_have
     assert {spec.workload for spec in specs} == {MARKED}
     assert {kind for spec in specs for kind in spec.faults} == {"kill", "pause"}
     assert "myapp" not in "".join(path.read_text() for path in Path().glob("*.py")).lower()
+
+
+def test_the_nightly_suite_does_not_depend_on_traffic_between_the_nodes_of_an_application(new):
+    new("--app")
+    system = Path("shop.py")
+    system.write_text(system.read_text().replace("only_nodes = 1", "only_nodes = 3"))
+    Path("suite.yaml").write_text(_nightly_suite.text({"system": "./shop.py"}, {"env": "sim"}))
+    *alone, together = (cell.spec for cell in read_suite(Path("suite.yaml")).cells)
+    assert [spec.fault_kinds for spec in alone] == [("kill",), ("pause",)]
+    assert together.faults == {"partition": {"optional": True}, "kill": {}, "pause": {}}
