@@ -100,7 +100,7 @@ def with_other_faults(
 
 def burst_of(spec: Spec) -> Spec | None:
     """Return a test without faults whose requests race, if its threads can be delayed."""
-    if not (delays := _thread_delays(spec)):
+    if not (delays := thread_delays(spec)):
         return None
     fields = _without_steps(spec) | delays | {"faults": [], "fault_timing": APPLICATION}
     with suppress(UsageError):
@@ -119,7 +119,7 @@ def _with_all_faults(spec: Spec, left_out: Collection[str]) -> Iterator[_Fields]
     elif kinds:
         yield (
             fields
-            | _thread_delays(spec)
+            | thread_delays(spec)
             | {
                 "faults": {kind: fair_options(spec, kind) for kind in kinds},
                 "fault_timing": APPLICATION,
@@ -129,7 +129,7 @@ def _with_all_faults(spec: Spec, left_out: Collection[str]) -> Iterator[_Fields]
         )
 
 
-def _thread_delays(spec: Spec) -> _Fields:
+def thread_delays(spec: Spec) -> _Fields:
     """Return the fields that delay threads where they synchronize, if that is possible."""
     backend = Scenario.of(spec).backend
     if not (backend.is_simulated and backend.runs_programs) or requirements.obstacle():

@@ -12,6 +12,9 @@ from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.names import named_failures
 from labrys.control.run._experiments.needed_faults import needs_in_words, prove_cause
 from labrys.control.run.lifecycle import run_test
+from labrys.control.shrinking.failure import Sighting
+from labrys.control.shrinking.search import Search
+from labrys.control.shrinking.trials import Found, Trials
 from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.integration(needs="native")
@@ -146,6 +149,47 @@ def test_a_shrunk_test_ends_at_the_first_proof():
     assert shrunk["after"]["operations"] == 4
     assert "the model returns 3" in shrunk["story"][-1]
     assert shrunk["cause"] in Path(shrunk["spec"]).read_text()
+
+
+def test_an_error_page_in_the_story_leaves_the_shrunk_test_readable():
+    system = (
+        Path("notes.py")
+        .read_text()
+        .replace("import JsonClient,", "import IndefiniteError, JsonClient,")
+    )
+    call = 'self.call("POST", f"/{key}")'
+    page = r'; raise IndefiniteError("http-500", "<html>\n<h1>Server Error: x</h1>\x1b")'
+    Path("notes.py").write_text(system.replace(call, call + page))
+    steps = {"operations": IN_TURN, "system_options": {"mode": "leaks"}}
+    Path("test.yaml").write_text(json.dumps(TEST | steps))
+    assert labrys("test", "test.yaml").returncode == 1
+    shrunk = json.loads(labrys("shrink", "latest", "--json", "--jobs", "1", "--tries", "1").stdout)
+    assert any(r"<html>\n<h1>" in line for line in shrunk["story"])
+    assert labrys("test", shrunk["spec"]).returncode == 1
+
+
+def searched(operations, fails):
+    """Shrink without running anything. Return the smallest test and the number of tries."""
+    spec, sighting = resolve(TEST | {"operations": operations}), Sighting("it fails", "k0", 0.3)
+    trials = Trials(lambda test: sighting if fails(test) else None)
+    search = Search(Found(spec, sighting), trials, tries_max=1)
+    search.run()
+    return search.best.spec, trials.count
+
+
+def test_a_race_sheds_its_other_keys_under_thread_delays():
+    def fails(test):
+        keys = [op.key for op in test.operations]
+        return keys.count("k0") == 2 and (len(keys) == 3 or (test.stall_every and test.seed == 3))
+
+    best, _ = searched([*AT_ONCE, *calls((0.2, "add", "k1"))], fails)
+    assert [op.key for op in best.operations] == ["k0", "k0"]
+
+
+def test_few_tries_are_spent_on_the_times_of_a_brief_application_test():
+    best, tries = searched(calls((0.2, "add", "k0")), lambda test: test.operations)
+    assert len(best.operations) == 1
+    assert tries <= 3
 
 
 @pytest.mark.integration(needs="netns")
