@@ -151,15 +151,16 @@ def test_a_shrunk_test_ends_at_the_first_proof():
     assert shrunk["cause"] in Path(shrunk["spec"]).read_text()
 
 
+ERROR_PAGE = r"""
+        if key == "k0" and self.count(key) == 1:
+            raise IndefiniteError("http-500", "<html>\n<h1>Server Error: x</h1>\x1b")
+
+    @query"""
+
+
 def test_an_error_page_in_the_story_leaves_the_shrunk_test_readable():
-    system = (
-        Path("notes.py")
-        .read_text()
-        .replace("import JsonClient,", "import IndefiniteError, JsonClient,")
-    )
-    call = 'self.call("POST", f"/{key}")'
-    page = r'; raise IndefiniteError("http-500", "<html>\n<h1>Server Error: x</h1>\x1b")'
-    Path("notes.py").write_text(system.replace(call, call + page))
+    system = Path("notes.py").read_text().replace("\n\n    @query", ERROR_PAGE)
+    Path("notes.py").write_text(f"from labrys.system import IndefiniteError\n{system}")
     steps = {"operations": IN_TURN, "system_options": {"mode": "leaks"}}
     Path("test.yaml").write_text(json.dumps(TEST | steps))
     assert labrys("test", "test.yaml").returncode == 1
