@@ -55,7 +55,7 @@ class ConditionEpisodes:
     def __init__(self, dice: Dice, kinds: Sequence[str], limited: Collection[str]) -> None:
         """The user has chosen the options of the kinds that are `limited`."""
         self._move, self._pick, self._chance = dice.move, dice.pick, dice.chance
-        self._reunion, self._kinds, self._limited = dice.reunion, kinds, limited
+        self._kinds, self._limited = kinds, limited
         self._failures = [kind for kind in kinds if kind in conditions.FAILURES]
 
     def of_failures(self, themes: Sequence[Episode]) -> list[Episode]:
@@ -93,6 +93,10 @@ class ConditionEpisodes:
             for each in wanted
             if each.kind in self._kinds
         )
+
+    def _reunion(self) -> Move:
+        """Return a move after which all nodes know the leader and have its log."""
+        return self._move(LEADER, away=(), settle=True)
 
     def _held_through(self, theme: Episode, kinds: Sequence[str]) -> Iterator[Move]:
         """Conditions begin with an ordinary episode, and last until its end."""

@@ -142,7 +142,7 @@ class _Themes:
 
     def _late_request(self) -> Iterator[Move]:
         """A paused node passes writes on long after their clients have repeated them elsewhere."""
-        yield self._dice.reunion()
+        yield self._move(LEADER, away=())  # It has to know the leader.
         yield self._move(LEADER, swap=False, on_top=(PAUSE,), write_away=True)
         yield self._move(away=(), writes=2)
 

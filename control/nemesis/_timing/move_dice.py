@@ -11,7 +11,6 @@ from labrys.control.nemesis._timing.moves import (
     FOLLOWER,
     KILL,
     KINDS,
-    LEADER,
     PARTITION,
     PAUSE,
     Move,
@@ -82,10 +81,6 @@ class Dice:
         draw = self.rng.randrange(10**6)
         move = Move(pivot=pivot, draw=draw, **usual | fields)
         return move.with_away(fields.get("away", away))
-
-    def reunion(self) -> Move:
-        """Return a move after which all nodes know the leader and have its log."""
-        return self.move(LEADER, away=(), settle=True)
 
     def pick(self, *among: Any) -> Any:
         """Return one of the arguments."""
