@@ -49,7 +49,8 @@ class Consul(PackagedSystem):
         settings = {
             "server": True,
             "bootstrap_expect": len(self.nodes),
-            "retry_join": [self.address(name) for name in self.nodes],
+            # A server that is cut off would otherwise join itself, and stop looking for its peers.
+            "retry_join": [self.address(name) for name in self.nodes if name != node],
             "retry_interval": "1s",
             "node_name": node,
             "bind_addr": self.address(node),

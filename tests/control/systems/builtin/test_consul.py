@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 from tests.control.run.loopback import LoopbackEnvironment
 from tests.control.systems.answering import Answering, answering
+from tests.control.systems.needs import needs_package_of
+from tests.whole_runs import labrys
 
 from labrys.control.systems.builtin.consul import Consul, ConsulClient
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
@@ -176,3 +178,18 @@ def test_servers_are_compared_at_the_end(system: Saying) -> None:
     assert states["n1"]["applied"] == states["n2"]["applied"] == 7
     assert states["n1"]["state_hash"] != states["n2"]["state_hash"]
     assert states["n3"] is None
+
+
+@pytest.mark.nightly
+@pytest.mark.integration(needs="native")
+def test_a_server_that_restarts_while_it_is_cut_off_joins_again(tmp_path: Path) -> None:
+    needs_package_of("consul")
+    cut = {"shape": "halves", "grudge": {"n2": ["n1", "n3"], "n1": ["n2"], "n3": ["n2"]}}
+    faults = [
+        {"at_s": 1, "hold_s": 70, "kind": "partition", "plan": cut},
+        {"at_s": 2, "hold_s": 0.1, "kind": "kill", "options": {"targets": [["n2"]]}},
+    ]
+    words = ("--env=sim", "--system=consul", "--nodes=3", "--cores=1", "--rate=1", "--seed=1")
+    plan = ("--time-limit=75", "--fault-plan", json.dumps(faults))
+    done = labrys("test", *words, *plan, "--runs-dir", str(tmp_path))
+    assert done.returncode == 0, done.stdout + done.stderr
