@@ -15,11 +15,11 @@ import msgspec
 from docker.errors import DockerException
 
 from labrys.control.commands import _nightly_suite
+from labrys.control.commands._ci.origins import Origin, origin_of
 from labrys.control.commands._ci.programs import Programs, programs_for
 from labrys.control.commands._ci.python_packages import REQUIREMENTS, packages_for
 from labrys.control.commands._ci.sources import Sources
 from labrys.control.commands._ci.trial import try_out
-from labrys.control.commands._origins import Origin, origin_of
 from labrys.control.environments._backends.table import AUTO, NETNS
 from labrys.control.environments.docker import engine
 from labrys.control.spec._project.compose_model import files_of

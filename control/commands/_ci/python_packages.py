@@ -15,7 +15,7 @@ from urllib.parse import unquote, urlsplit
 
 import msgspec
 
-from labrys.control.commands._origins import Origin, origin_of
+from labrys.control.commands._ci.origins import Origin, origin_of
 
 REQUIREMENTS: Final = Path("requirements.txt")
 _SITES: Final = ("site-packages", "dist-packages")

@@ -15,7 +15,7 @@ from typing import Final
 from labrys.control.sim._containers.container import ContainerMachine
 from labrys.control.sim._native.process import NativeProcess
 from labrys.control.sim._snapshots.files import Content, SavedFolder, SavedOverlay, SnapshotError
-from labrys.control.sim.own._recording import RecordedProcess
+from labrys.control.sim.kernel._programs.recording import RecordedProcess
 from labrys.control.sim.own.environment import OwnEnvironment
 
 _LINKS: Final = "locks/snapshot"

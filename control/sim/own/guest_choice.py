@@ -8,7 +8,7 @@ from typing import Any, Final, NoReturn, Protocol
 
 from labrys.control.environments.supervisor import Launch
 from labrys.control.errors import ClusterError, MachineError
-from labrys.control.sim.own._recording import RecordedProcess
+from labrys.control.sim.kernel._programs.recording import RecordedProcess
 from labrys.control.sim.own.machine import OwnMachine
 from labrys.control.sim.own.process import OwnProcess
 from labrys.control.spec.spec import Spec

@@ -11,9 +11,9 @@ import yaml
 from tests.ci_runner import commit_all, git
 
 from labrys.control.commands import new_ci
+from labrys.control.commands._ci.origins import Origin, origin_of
 from labrys.control.commands._ci.python_packages import packages_for
 from labrys.control.commands._ci.sources import Sources
-from labrys.control.commands._origins import Origin, origin_of
 
 pytestmark = pytest.mark.integration
 

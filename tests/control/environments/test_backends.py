@@ -17,7 +17,7 @@ CONTROL = Path(table.__file__).parents[2]
 NAMES = {backend.env for backend in table.BACKENDS}
 NOT_ABOUT_A_BACKEND = {
     "_compose/supported.py": "the driver of a volume",
-    "commands/_origins.py": "the scheme of a URL",
+    "commands/_ci/origins.py": "the scheme of a URL",
     "environments/docker/_containers/isolation.py": "the driver of a volume",
     "systems/own_file.py": "validates only_env",
 }
