@@ -190,7 +190,10 @@ class _SetUp:
             while not _ready([child], _POLL_S):
                 if is_over():
                     return False
-            return not isinstance(child.answer(None), Died)
+            if isinstance(child.answer(None), Died):
+                return False
+        pipe.send(None)
+        return True
 
     @contextmanager
     def _forked(self, work: Callable[[], object]) -> Iterator[_Child]:

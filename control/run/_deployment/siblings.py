@@ -30,8 +30,9 @@ class Sibling:
         return self._pipe.recv()
 
     def end(self) -> None:
-        """Let the sibling remove its nodes."""
+        """Wait for the sibling to remove its nodes. A branch that ends first counts as dead."""
         self._pipe.send(None)
+        self._pipe.recv()
 
 
 def serve(pipe: _Pipe, served: object) -> None:

@@ -5,6 +5,7 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 from contextlib import closing
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from tests.whole_runs import eventually, labrys
 
 from labrys.control.interruption import Interruption
 from labrys.control.run._deployment.branches import Branches
+from labrys.control.run._deployment.siblings import serve
 from labrys.control.run.replay import compared
 from labrys.control.temporary import _COMMAND, _folders
 
@@ -119,6 +121,9 @@ def test_the_control_runs_of_a_branch_continue_from_its_snapshot(tmp_path, monke
     ]
     fields = {"system": "./notes.py", "system_options": {"mode": "expires"}, "cores": 1}
     spec = spec_of(fields | {"operations": calls, "time_limit": 10, "regression": True}, 2, None)
+    # A control run may take longer to end than the rest of its branch.
+    slowly = "labrys.control.run._deployment.branches.serve"
+    monkeypatch.setattr(slowly, lambda *both: (serve(*both), time.sleep(1)))
     with closing(Branches()) as branches:
         outcome = played(spec, tmp_path, branches)  # A second installation would fail.
     assert (outcome.results["verdict"], branches.count) == ("valid", 1)
