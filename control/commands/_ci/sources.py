@@ -28,7 +28,7 @@ class Sources:
             try:
                 source = file.read_bytes()
             except OSError:
-                continue  # only a name like that of a file
+                continue  # The string only looks like a file name.
             self._nodes += (nodes := [*ast.walk(parsed(source))])
             others = [root / text for text in _texts(nodes) if re.fullmatch(r"[\w/-]+\.py", text)]
             for module in (name.partition(".")[0] for up, name in imports_in(source) if not up):
