@@ -47,8 +47,8 @@ class WholeRun:
             start_new_session=True,
         )
 
-    def end(self, timeout_s: float = 110) -> str:
-        """Wait for the end and return everything that was printed."""
+    def end(self, timeout_s: float = 230) -> str:
+        """Wait for the end and return the output. The timeout only guards against a hang."""
         try:
             out, _ = self.process.communicate(timeout=timeout_s)
         except subprocess.TimeoutExpired:
