@@ -31,6 +31,13 @@ class SimClock(AlwaysAvailable, real.Clock, InVirtualTime):
     def set_up(self) -> None:
         """Nothing to prepare."""
 
+    def begin(self) -> None:
+        """Leave the clocks alone.
+
+        Setting them rounds their time. A run that ended before its first clock fault would then
+        differ from the list of its steps, which lacks this kind.
+        """
+
     def tear_down(self) -> None:
         """Correct all clocks."""
         for machine in simulated(self.env).machines.values():
