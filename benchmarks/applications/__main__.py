@@ -15,7 +15,6 @@ The share of the final phase covers everything from the heal to the end of a see
 is sampled ten times a second, from the seed's `run.log`.
 """
 
-import argparse
 import json
 import os
 import re
@@ -23,25 +22,24 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, chdir, contextmanager, suppress
+from contextlib import ExitStack, chdir, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import IO, Any, Final, NamedTuple
 
-from benchmarks._measuring.command_line import add_seed_options, first_seeds, positive, run_main
+from benchmarks._measuring.command_line import first_seeds, run_main
 from benchmarks._measuring.results import described, verdicts
-from benchmarks._measuring.rig import Labrys, rigs
+from benchmarks._measuring.rig import Labrys
 from benchmarks._measuring.running import json_lines
+from benchmarks.applications._command_line import BOOKING, PROGRAMS, installed, parsed
 
 from labrys.control.node_names import role_of
 
-_PROGRAMS: Final = Path(__file__).with_name("programs")
-_BOOKING: Final = Path(__file__).parents[2] / "docs/examples/booking"
 _APPLICATIONS: Final = {
     "shop": {"system": "./shop.py"},
-    "celery": {"system": str(_PROGRAMS / "celery_jobs.py")},
-    "django": {"system": str(_PROGRAMS / "django_accounts.py")},
-    "compose": {"system": str(_BOOKING / "shop.py"), "compose": str(_BOOKING / "compose.yaml")},
+    "celery": {"system": str(PROGRAMS / "celery_jobs.py")},
+    "django": {"system": str(PROGRAMS / "django_accounts.py")},
+    "compose": {"system": str(BOOKING / "shop.py"), "compose": str(BOOKING / "compose.yaml")},
 }
 _STEPS: Final = re.compile(r"^ *[\d.]+  (heal:|control run:|simulated)", re.MULTILINE)
 _WARM_UP: Final = {"time_limit": 1, "rate": 20, "seed": 1, "native": True}
@@ -151,22 +149,6 @@ def _write_shop() -> None:
     service.write_text(re.sub(r".*# BUG: .*\n", "", service.read_text()))
 
 
-@contextmanager
-def _stand_in_images(folder: Path) -> Iterator[None]:
-    """Let the compose file use images that are made from this machine's packages."""
-    from tests.containers import compose_command, images
-
-    compose_command.put_on_path()
-    with ExitStack() as stack:
-        for variable, build in ("POSTGRES_IMAGE", images.postgres), ("PYTHON_IMAGE", images.python):
-            (folder / variable).mkdir()
-            os.environ[variable] = stack.enter_context(contextmanager(build)(folder / variable))
-        earlier = {*images.built_from(os.environ["PYTHON_IMAGE"])}
-        yield
-        if built := {*images.built_from(os.environ["PYTHON_IMAGE"])} - earlier:
-            images.docker("rmi", "-f", *built)
-
-
 def _warm_up(rig: Labrys, name: str) -> None:
     if (run := rig.test(_APPLICATIONS[name] | _WARM_UP)).verdict == "error":
         sys.exit(f"{name} does not run with labrys {rig.name}: {run.why}")
@@ -174,30 +156,14 @@ def _warm_up(rig: Labrys, name: str) -> None:
 
 def main(arguments: Sequence[str]) -> int:
     """Print a line for each hunt, and how today's labrys compares."""
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.applications",
-        description=__doc__,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-    )
-    add = parser.add_argument
-    add("names", nargs="*", metavar="NAME", help=f"{', '.join(_APPLICATIONS)} (default: all)")
-    add("--cpu-seconds", type=positive, default=120, metavar="S", help="default: %(default)s")
-    add_seed_options(parser, 1)
-    options = parser.parse_args(arguments)
-    if unknown := {*options.names} - {*_APPLICATIONS}:
-        parser.error(f"no such application: {', '.join(sorted(unknown))}")
-    names = options.names or [*_APPLICATIONS]
-    with TemporaryDirectory(prefix="applications-") as folder, ExitStack() as stack:
-        compared = rigs(options.before, Path(folder))
-        if "compose" in names:
-            stack.enter_context(_stand_in_images(Path(folder)))
-        stack.enter_context(chdir(folder))
+    options = parsed(arguments, "benchmarks.applications", __doc__, _APPLICATIONS, 120)
+    with installed(options) as compared, TemporaryDirectory(prefix="shop-") as shop, chdir(shop):
         _write_shop()
         print(
             "application labrys     from  CPU s  faults  per minute  final phase  pairs  last s  "
             "seeds; faults by kind"
         )
-        for name in names:
+        for name in options.names:
             hunts = []
             for rig in compared:
                 _warm_up(rig, name)

@@ -26,6 +26,7 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("part", choices=("find", "edit", "month", "correct"))
     names = [bug.name for bug in known.bugs]
     parser.add_argument("--bug", action="append", choices=names, metavar="NAME", help="only this")
+    parser.add_argument("--aside", action="store_true", help="the bugs that were set aside")
     parser.add_argument("--seed", type=int, default=1, help="the first seed (default: 1)")
     parser.add_argument(
         "--tests",
@@ -41,7 +42,8 @@ def main(arguments: Sequence[str]) -> int:
         "--runs", type=positive, default=1000, help="of correct systems (default: %(default)s)"
     )
     options = parser.parse_args(arguments)
-    bugs = [bug for bug in known.bugs if bug.name in (options.bug or names)]
+    wanted = options.bug or [bug.name for bug in known.bugs if bug.is_aside == options.aside]
+    bugs = [bug for bug in known.bugs if bug.name in wanted]
     if options.part == "find":
         is_met = _regressions.find(known, bugs, options.tests, options.seed)
     elif options.part == "edit":

@@ -35,6 +35,8 @@ class Bug(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     required: str = ""
     """One of these kinds, which `|` separates, must be part of its cause."""
     harmless: dict[str, Edits] = {}
+    is_aside: bool = False
+    """Whether it only measures headlines and partial fixes, and has guided neither."""
 
     def is_caused_by(self, kinds: Iterable[str]) -> bool:
         """Whether these kinds of faults agree with its cause."""
@@ -51,7 +53,7 @@ class Catalogue(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def harmless_edits(self, bug: Bug) -> dict[str, Edits]:
         """Return the harmless edits of a bug's program, by name."""
-        return self.programs[bug.program].harmless | bug.harmless
+        return {} if bug.is_aside else self.programs[bug.program].harmless | bug.harmless
 
     def write(self, bug: Bug, edits: Edits, folder: Path) -> None:
         """Copy the correct program of a bug into a folder, and edit it."""

@@ -16,7 +16,7 @@ from benchmarks.nights._projects import Bug, Catalogue, Edits
 
 from labrys.control.judging._failures.names import failures_of, sentences_of
 
-_HUNT_S, _SHRINK_S = 120, 20
+_HUNT_S, _SHRINK_S = 180, 20
 """The CPU time for hunting and for shrinking one bug."""
 _GOALS: Final = {"harmless edits": 0.98, "partial fixes": 11 / 12, "right fixes": 1.0}
 _HEADLINES: Final = 11 / 12

@@ -173,3 +173,114 @@ bugs:
     partial_fix: # An empty file no longer stops the start, but its data is still lost.
       - [pickle_store_service.py, "import sys\n", "import os\nimport sys\n"]
       - [pickle_store_service.py, "if hasattr(pickledb, \"load\"):", "if os.path.exists(path) and not os.path.getsize(path):\n    os.remove(path)\nif hasattr(pickledb, \"load\"):"]
+
+  # These have not guided the search for causes. Their partial fixes follow their headlines.
+  - name: portalocker-unlinks-late
+    is_aside: true
+    program: published
+    system: temporary_lock.py
+    cause: Two threads lock different files of one name. This needs no fault.
+    faults: []
+    bug:
+      - [temporary_lock.py, '"4.0.0"', '"3.2.0"']
+    partial_fix: []
+  - name: huey-file-lock-race
+    is_aside: true
+    program: published
+    system: task_locks.py
+    cause: Two threads both see that the lock is free. This needs no fault.
+    faults: []
+    bug:
+      - [task_locks.py, '"3.0.2"', '"3.0.1"']
+    partial_fix: []
+  - name: arq-status-not-found
+    is_aside: true
+    program: published
+    system: arq_jobs.py
+    cause: A job ends between the commands that read its status. This needs no fault.
+    faults: []
+    bug:
+      - [arq_jobs.py, '"0.25.0"', '"0.24.0"']
+    partial_fix: []
+  - name: redis-py-cancelled-request
+    is_aside: true
+    program: published
+    system: redis_client.py
+    cause: Redis responds so late that a request is cancelled, and the next one reads that response.
+    faults: [pause, answers, partition, flap, delay, loss, bandwidth, slow-cpu, freeze, silence, disk]
+    bug:
+      - [redis_client.py, '"5.0.2"', '"4.5.1"']
+    partial_fix: []
+  - name: redis-py-pool-deadlock
+    is_aside: true
+    program: published
+    system: redis_client.py
+    cause: The pool fails to connect, because Redis is down or cannot be reached.
+    faults: [kill, restart, power, restart-storm, oom, reset, pause, answers, partition, flap, delay, loss, bandwidth, slow-cpu, freeze, silence]
+    bug:
+      - [redis_client.py, '"5.0.2"', '"5.0.1"']
+    partial_fix: []
+  - name: httpcore-pool-timeout
+    is_aside: true
+    program: published
+    system: http_gateway.py
+    cause: The backend is so slow that a request times out while it waits for a connection.
+    faults: [pause, answers, partition, flap, delay, loss, bandwidth, slow-cpu, freeze, silence]
+    bug:
+      - [http_gateway.py, '"0.14.7"', '"0.14.6"']
+    partial_fix: []
+  - name: rq-worker-exits
+    is_aside: true
+    program: published
+    system: rq_jobs.py
+    cause: The worker loses its connection to Redis.
+    faults: [kill, restart, power, restart-storm, oom, reset]
+    bug:
+      - [rq_jobs.py, '"1.8.0"', '"1.7.0"']
+    partial_fix: []
+  - name: persist-queue-forgets-taken
+    is_aside: true
+    program: published
+    system: ack_queue.py
+    cause: The process ends between taking a job and finishing it.
+    faults: [kill, restart, power, restart-storm, oom]
+    bug:
+      - [ack_queue.py, '"0.4.1"', '"0.4.0"']
+    partial_fix: []
+  - name: turso-loses-first-log
+    is_aside: true
+    program: published
+    system: turso_store.py
+    cause: The power fails before the first page of the database has been flushed.
+    faults: [power]
+    bug:
+      - [turso_store.py, '"0.8.0"', '"0.7.2"']
+    partial_fix: []
+  - name: deposed-refuses
+    is_aside: true
+    program: raft
+    system: system.py
+    cause: A leader steps down with a pending write, which is committed later.
+    faults: [partition, pause, kill, power]
+    bug:
+      - [system.py, '{"flaw": None}', '{"flaw": "deposed-refuses"}']
+    partial_fix: []
+  - name: leftover-draft
+    is_aside: true
+    program: raft
+    system: system.py
+    cause: A node crashes while it writes a snapshot, and later writes another one.
+    faults: [kill, power, partition, pause]
+    required: kill|power
+    bug:
+      - [system.py, '{"flaw": None}', '{"flaw": "leftover-draft"}']
+    partial_fix: []
+  - name: manifest-without-log
+    is_aside: true
+    program: lsm
+    system: system.py
+    cause: The node stops in any way after it has rewritten its manifest, and before the next flush.
+    faults: [kill, power, restart, disk]
+    bug:
+      - [system.py, '{"flaw": None}', '{"flaw": "manifest-without-log"}']
+    partial_fix: []
