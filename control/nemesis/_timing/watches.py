@@ -135,7 +135,7 @@ class RequestWatch(Watch):
         self._has_begun = threading.Event()
 
     def see(self, op: Op, *, is_write: bool) -> None:
-        now_s = self._system.monotonic_s()
+        now_s = self._time_of(op)
         if op.type is OpType.INVOKE:
             self._in_flight[op.process] = _Request(op, now_s, is_write)
             self._asked_nodes.add(op.node)
@@ -172,6 +172,10 @@ class RequestWatch(Watch):
     def _draw_s(self, f: str, rng: random.Random) -> float:
         """Draw a moment within a request."""
         return round(rng.random() * rng.choice([*self._durations_s[f]] or [_FIRST_DURATION_S]), 6)
+
+    def _time_of(self, op: Op) -> float:
+        """Return when an event of the history has happened, on the clock of the system."""
+        return self._system.monotonic_s()
 
     def _wake(self) -> None:
         self._has_begun.set()

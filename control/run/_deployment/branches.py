@@ -1,5 +1,8 @@
 """Lets runs with the same set-up continue from a snapshot of it, instead of repeating it.
 
+If several runs also begin with the same operations, there is a second snapshot before their first
+fault; see `lead_in`. A node can have only one snapshot, so that costs another set-up.
+
 A branch makes the same system calls as the same run without a snapshot. So whenever a snapshot
 cannot be taken or returned to, or its branch dies, the run simply starts from nothing.
 """
@@ -7,11 +10,13 @@ cannot be taken or returned to, or its branch dies, the run simply starts from n
 import importlib
 import os
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
+from hashlib import sha256
 from multiprocessing.connection import Pipe, wait
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final, Generic, NamedTuple, TypeVar
 
 import msgspec
 
@@ -21,7 +26,7 @@ from labrys.control.forking import Died, _Child, _Pipe, _ready
 from labrys.control.interruption import Interruption
 from labrys.control.run._deployment.deployment import Deployment
 from labrys.control.run._deployment.siblings import Serve, Sibling, serve
-from labrys.control.spec._scenario import set_up
+from labrys.control.spec._scenario import lead_in, set_up
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
@@ -34,7 +39,19 @@ _Result = TypeVar("_Result")
 
 _SNAPSHOTS_MAX: Final = 3
 """The seeds of a hunt alternate between a few set-ups. Each holds the memory of all nodes."""
+_REPEATED_OPERATIONS: Final = 200
+"""This many operations of an application cost about as much as its set-up."""
 _POLL_S: Final = 0.1
+
+
+class Parts(NamedTuple, Generic[_Result]):
+    """The parts of a run. Each gets a deployment that has booted."""
+
+    lead_in: Callable[[Deployment, RunDirectory, float, Callable[[], bool]], None]
+    """Plays the test up to a time, unless it is told to stop, and pauses the deployment."""
+    rest: Callable[[Deployment, Sibling], _Result]
+    of_sibling: Callable[[Deployment, Serve], None]
+    """Is called for each sibling that the rest asks for."""
 
 
 class Branches:
@@ -43,41 +60,42 @@ class Branches:
     def __init__(self) -> None:
         self._held: list[_SetUp] = []
         """The most recently used one is last."""
-        self._impossible: set[bytes] = set()
+        self._impossible: set[bytes | None] = set()
+        self._lead_ins: Counter[bytes | None] = Counter()
+        """How many operations have been played in each lead-in, in all runs together."""
         self.set_ups = 0
         """How many snapshots were attempted."""
         self.count = 0
         """How many runs have been branches."""
+        self.skipped_s = 0.0
+        """The length of the lead-ins that they did not have to play."""
 
     def play(
-        self,
-        spec: Spec,
-        rest: Callable[[Deployment, Sibling], _Result],
-        of_sibling: Callable[[Deployment, Serve], None],
-        interruption: Interruption,
-        timeout_s: float,
+        self, spec: Spec, parts: Parts[_Result], interruption: Interruption, timeout_s: float
     ) -> _Result | None:
-        """Call `rest` in a forked process, with a deployment that has booted within `timeout_s`.
+        """Play the rest of a run in a forked process. Its system has to boot within `timeout_s`.
 
-        Each sibling that it asks for calls `of_sibling`. Returns None if the run has to start from
-        nothing.
+        Returns None if the run has to start from nothing.
         """
         scenario = Scenario.of(spec)
         if not set_up.can_be_shared(scenario) or interruption.asked.is_set():
             return None
-        if (held := self._set_up_for(scenario, interruption, timeout_s)) is None:
+        make = partial(_SetUp, scenario, parts, interruption, timeout_s)
+        if (held := self._set_up_for(spec, make, interruption)) is None:
             return None
+        booted = next((s for s in (held, *self._held) if not s.until_s and s.fits(spec)), None)
         result = None
         try:
-            result = held.branch(rest, of_sibling, interruption)
+            result = held.branch(parts, booted, interruption)
         finally:
             if result is None:
                 held.close()
             else:
                 self._held.append(held)
+                self.count += 1
+                self.skipped_s += held.until_s
         if result is None and not interruption.asked.is_set():
             self._impossible.add(held.key)
-        self.count += result is not None
         return result
 
     def close(self) -> None:
@@ -86,40 +104,56 @@ class Branches:
             self._held.pop().close()
 
     def _set_up_for(
-        self, scenario: Scenario, interruption: Interruption, timeout_s: float
+        self, spec: Spec, make: Callable[[float], "_SetUp"], interruption: Interruption
     ) -> "_SetUp | None":
-        """Take the set-up of a test out of the list, or make it."""
-        if (key := _key_of(scenario.spec)) in self._impossible:
+        """Take the latest snapshot that fits a test out of the list, or make one."""
+        if _key_of(spec, 0.0) in self._impossible:
             return None
-        for held in self._held:
-            if held.key == key and held.stage._has_guests_of(scenario.spec):
+        fitting = {held.until_s: held for held in self._held if held.fits(spec)}
+        latest_s = max(fitting, default=0.0) or self._worthwhile_s(spec)
+        for until_s in dict.fromkeys((latest_s, 0.0)):
+            if (held := fitting.get(until_s)) is not None:
                 self._held.remove(held)
                 if held.restore():
                     return held
                 held.close()
+            spare = [each for each in self._held if each not in fitting.values()]
+            if spare and len(self._held) >= _SNAPSHOTS_MAX:
+                self._held.remove(spare[0])
+                spare[0].close()
+            self.set_ups += 1
+            with suppress(Exception, SystemExit):  # The run meets the same error, and reports it.
+                return make(until_s)
+            if interruption.asked.is_set():
                 break
-        if len(self._held) >= _SNAPSHOTS_MAX:
-            self._held.pop(0).close()
-        self.set_ups += 1
-        try:
-            return _SetUp(scenario, key, interruption, timeout_s)
-        except (Exception, SystemExit):  # The run meets the same error, if any, and reports it.
-            if not interruption.asked.is_set():
-                self._impossible.add(key)
-            return None
+            self._impossible.add(_key_of(spec, until_s))
+        return None
+
+    def _worthwhile_s(self, spec: Spec) -> float:
+        """Return the end of a test's lead-in if it has been repeated often enough, or else 0."""
+        until_s = lead_in.end_s(spec)
+        key, operations = _key_of(spec, until_s), len(lead_in.operations_before(spec, until_s))
+        is_due = self._lead_ins[key] >= _REPEATED_OPERATIONS and key not in self._impossible
+        self._lead_ins[key] += operations
+        return until_s if is_due else 0.0
 
 
 class _SetUp:
-    """A deployment that has booted, and its snapshot."""
+    """A deployment that has booted and played until `until_s`, and its snapshot."""
 
     def __init__(
-        self, scenario: Scenario, key: bytes, interruption: Interruption, timeout_s: float
+        self,
+        scenario: Scenario,
+        parts: Parts[_Result],
+        interruption: Interruption,
+        timeout_s: float,
+        until_s: float,
     ) -> None:
         """Raises whatever prevents the set-up or the snapshot."""
         from labrys.control.sim._snapshots.files import SnapshotError
         from labrys.control.sim._snapshots.snapshot import Snapshot
 
-        self.key = key
+        self.key, self.until_s = _key_of(scenario.spec, until_s), until_s
         events: list[object] = []
         with _same_cores(), ExitStack() as left:
             folder = RunDirectory(left.enter_context(temporary_folder("set-up")))
@@ -139,22 +173,30 @@ class _SetUp:
                 watching.callback(errors.stop)
                 if not deployment.boot(timeout_s) or events:
                     raise SnapshotError("the set-up belongs in the history of a run")
+                if until_s:
+                    parts.lead_in(deployment, folder, until_s, interruption.asked.is_set)
+                    if deployment.paused is None:
+                        raise SnapshotError("the run has ended before its first fault")
                 self._snapshot = Snapshot(self.stage._env)
             self._core = os.sched_getaffinity(0)
             self._left = left.pop_all()
 
+    def fits(self, spec: Spec) -> bool:
+        """Whether a test would have come to the same state."""
+        return self.key == _key_of(spec, self.until_s) and self.stage._has_guests_of(spec)
+
     def branch(
-        self,
-        rest: Callable[[Deployment, Sibling], _Result],
-        of_sibling: Callable[[Deployment, Serve], None],
-        interruption: Interruption,
+        self, parts: Parts[_Result], booted: "_SetUp | None", interruption: Interruption
     ) -> _Result | None:
-        """Return the result of a branch, or None if it has died or was interrupted."""
+        """Return the result of a branch, or None if it has died or was interrupted.
+
+        Its siblings continue from `booted`, which has played no operation.
+        """
         of_branch, of_siblings = Pipe()
 
         def play() -> tuple[_Result, list[str]]:
             known = {*sys.modules}
-            result = rest(self._deployment, Sibling(of_branch))
+            result = parts.rest(self._deployment, Sibling(of_branch))
             return result, [name for name in sys.modules if name not in known]
 
         with of_branch, of_siblings, self._forked(play) as child:
@@ -167,7 +209,9 @@ class _SetUp:
                     return None
                 if of_siblings in wait([child.pipe, of_siblings], _POLL_S):
                     of_siblings.recv()
-                    if not self._play_sibling(of_sibling, of_siblings, is_over):
+                    if booted is None:
+                        of_siblings.send(False)
+                    elif not booted._play_sibling(parts.of_sibling, of_siblings, is_over):
                         return None
             answer = child.answer(None)
         if isinstance(answer, Died):
@@ -225,11 +269,15 @@ class _SetUp:
             self._left.close()
 
 
-def _key_of(spec: Spec) -> bytes:
-    """Return what is equal for two tests whose set-ups make the same system calls."""
+def _key_of(spec: Spec, until_s: float) -> bytes | None:
+    """Return what is equal for two tests that make the same system calls until this time."""
     from labrys.control.sim._native.guest import schedule_of_set_up
 
-    return msgspec.json.encode([set_up.facts_of(spec), schedule_of_set_up(spec)])
+    key = msgspec.json.encode([set_up.facts_of(spec), schedule_of_set_up(spec)])
+    if not until_s:
+        return key
+    start = lead_in.key_of(spec, until_s)
+    return start and sha256(key + start).digest()
 
 
 @contextmanager

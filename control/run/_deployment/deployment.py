@@ -22,6 +22,7 @@ from labrys.control.judging._rules.remarks import Awaited, Remark
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.run._deployment.patience import Patience
+from labrys.control.run._deployment.paused import Paused
 from labrys.control.run._deployment.probing import HarmedError, accepted_by_system
 from labrys.control.run._deployment.recovery import Recovery
 from labrys.control.run._deployment.supervision import Supervision
@@ -32,7 +33,7 @@ from labrys.control.run._diagnostics.packets import PacketCapture
 from labrys.control.run._diagnostics.tested import files_read_by, record_tested
 from labrys.control.run.stage import make_stage
 from labrys.control.spec._project.secret_options import with_secrets
-from labrys.control.spec._scenario import set_up
+from labrys.control.spec._scenario import lead_in, set_up
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, stream
 from labrys.control.store._files.masked import mask_logs
@@ -74,6 +75,7 @@ class Deployment:
         """The lines of the backend, for a run that takes the deployment over."""
         self.stage = stage = make_stage(scenario, directory.path, self._tell, lambda: self._stop())
         self.system = stage.system
+        self.leaders = LeaderWatch(scenario.spec.system, stage, directory.path)
         self._prepare_faults(scenario, directory)
         self.supervisor = Supervision(stage, self.nemesis)
         self._connect(give_up, remark)
@@ -83,6 +85,8 @@ class Deployment:
         self._is_harmed_by_text = False
         self._has_booted = False
         self._began_at = time.time()
+        self.paused: Paused | None = None
+        """The main phase, if it waits for another run to take the deployment over."""
         self.has_nodes = False
         self.started_ns = 0
         """When the system was started."""
@@ -101,6 +105,9 @@ class Deployment:
         """Become the deployment of another run, which would have booted in the same way."""
         self._say, self._stop = say, stop
         cast("OwnStage", self.stage)._take_over(scenario, directory)
+        self._ledger.close()
+        scenario.accepted = self.scenario.accepted
+        self.leaders.move_to(directory.path)
         self._prepare_faults(scenario, directory)
         self.supervisor.follow(self.nemesis)
         self._connect(give_up, remark)
@@ -110,7 +117,6 @@ class Deployment:
         stage, seed = self.stage, scenario.spec.seed
         assert seed is not None, "only a resolved spec can be run"
         self.scenario, self._directory = scenario, directory
-        self.leaders = LeaderWatch(scenario.spec.system, stage, directory.path)
         self._ledger = Ledger(directory.ledger, stage.clock_ns, is_durable=stage.is_real)
         self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"))
 
@@ -192,6 +198,17 @@ class Deployment:
             assert_has(first, sorted(needs), scenario.spec.workload, where)
         send_first_requests(scenario, lambda node: system.client(node, access))
         return not needs or self._probe(access)
+
+    def pause(self, paused: Paused | None) -> None:
+        """Leave the deployment to other runs. Raises InternalError like the tear-down."""
+        self.paused = paused
+        self._own_errors.stop()
+
+    def resume(self) -> None:
+        """Get ready for the rest of a paused main phase, instead of `start`."""
+        self._own_errors.start()
+        with _one_by_one():
+            self.nemesis._set_up_only(lead_in.PASSIVE_KINDS)
 
     def _probe(self, access: Access) -> bool:
         """Find out which unusual operations the system takes, and return whether it survived."""

@@ -118,11 +118,12 @@ class MarkedChecks:
         return any(self._promise.is_answer(one.completion) for one in tries)
 
     def _may_change_late(self, patience: Patience, *, has_faults: bool) -> bool:
-        """Whether a later change could be a bug. The fault `age` has let hours pass already."""
+        """Whether to look for later changes. The fault `age` has let hours pass already."""
         scenario = self._scenario
         may_be_bug = has_faults or scenario.system.keeps_data_s is not None
         is_aged = Age.kind in scenario.spec.fault_kinds
-        return patience.can_skip and (self._has_waited or (may_be_bug and not is_aged))
+        is_due = patience.can_skip and (self._has_waited or (may_be_bug and not is_aged))
+        return is_due and not patience.hurries()
 
     def _record_late_changes(self, patience: Patience, hurt: Collection[str | None]) -> None:
         before, system = self._final_reads(), self._scenario.system

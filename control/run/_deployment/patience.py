@@ -50,6 +50,7 @@ _MARGIN_S: Final = 0.001
 _PAUSE_MIN_S: Final = 5.0
 _PAUSE_SHARE: Final = 0.25
 """Each pause is this part of the time so far, which is also the error of a reported time."""
+_HASTY_PAUSE_SHARE: Final = 3.0
 _UNSKIPPED_EVENTS: Final = 200
 """A pause is simulated exactly until it has cost this many events. The rest of it is skipped."""
 _IDLE_EVENTS: Final = 2000
@@ -76,6 +77,15 @@ class Patience:
         self._began_s = dict.fromkeys(Awaited, 0.0)
         self.failed: dict[Awaited, Wait] = {}
         """The waits that were in vain. They are not repeated."""
+        self.is_hasty = False
+        """Whether the waits of the final phase are cut short. Such a run is only a guess."""
+        self.has_hurried = False
+        """Whether that has happened."""
+
+    def hurries(self) -> bool:
+        """Return whether to cut a long wait short, and note that."""
+        self.has_hurried |= self.is_hasty
+        return self.is_hasty
 
     @property
     def can_skip(self) -> bool:
@@ -129,7 +139,12 @@ class Patience:
             # A service that only comes back when TCP gives up has hung.
             ends_s = self.now_s - began_s + self._stage._retransmits_for_s() - _BEFORE_TCP_S
             limit = limit._replace(allowed_s=min(limit.allowed_s, max(ends_s, LATE_S)))
-        if awaited is Awaited.RECOVERY and self._has_quorum_role:
+        must_not_skip = awaited is Awaited.RECOVERY and self._has_quorum_role
+        if self.hurries():
+            limit = _Limit(self.now_s - began_s if must_not_skip else limit.allowed_s, 0)
+            is_over = self._repeat(lambda: attempt(False), began_s, limit.allowed_s)
+            is_over = is_over or attempt(True)
+        elif must_not_skip:
             is_over = self._repeat_without_skipping(attempt, began_s, limit.allowed_s)
             limit = limit if is_over else _Limit(self.now_s - began_s, 0)
         else:
@@ -211,8 +226,9 @@ class Patience:
         return Passage(env, Traffic(), lambda is_held: None, self._supervisor)
 
     def _repeat(self, has_ended: Callable[[], bool], began_s: float, limit_s: float) -> bool:
+        share = _HASTY_PAUSE_SHARE if self.is_hasty else _PAUSE_SHARE
         while (waited_s := self.now_s - began_s) < limit_s and not self._give_up():
-            self.pass_time(max(_PAUSE_MIN_S, min(waited_s * _PAUSE_SHARE, limit_s - waited_s)))
+            self.pass_time(max(_PAUSE_MIN_S, min(waited_s * share, limit_s - waited_s)))
             if has_ended():
                 return True
         return False

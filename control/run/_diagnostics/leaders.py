@@ -17,7 +17,13 @@ from labrys.checkers.run.raft_log import Events
 from labrys.control._own_errors.watch import report_if_own
 from labrys.control.run._diagnostics.background import in_background
 from labrys.control.run.stage import Stage
-from labrys.control.store._files.roles import LEADER, RoleChange, append_roles, forget_roles
+from labrys.control.store._files.roles import (
+    LEADER,
+    RoleChange,
+    append_roles,
+    forget_roles,
+    read_roles,
+)
 from labrys.control.store.run_files import wall_time
 from labrys.control.systems.base import KnowsLeaders
 from labrys.control.systems.observed_leader import _Logs
@@ -44,6 +50,12 @@ class LeaderWatch:
         self._leaders: Sequence[str] = ()
         self._has_failed = False
         forget_roles(run_dir)  # of a run that begins again
+
+    def move_to(self, run_dir: Path) -> None:
+        """Go on for another run, which continues this one from a snapshot."""
+        if changes := read_roles(self._run_dir):
+            append_roles(run_dir, changes)
+        self._run_dir = run_dir
 
     def begin(self) -> None:
         """Begin to ask, unless the logs will tell, or nothing can."""

@@ -2,6 +2,7 @@
 
 from typing import Protocol, runtime_checkable
 
+from labrys.checkers.op import Op
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis._timing.events import ACK, LOG, REQUEST
 from labrys.control.nemesis._timing.watches import AckWatch, LogWatch, RequestWatch, Watch
@@ -33,6 +34,9 @@ class _SimRequestWatch(RequestWatch):
         super().__init__(system)
         self._world = world
         self._news = Signal()
+
+    def _time_of(self, op: Op) -> float:
+        return op.time / SECOND_NS  # A branch sees the events of its lead-in only later.
 
     def _wake(self) -> None:
         self._world.set(self._news)

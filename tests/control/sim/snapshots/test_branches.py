@@ -4,14 +4,19 @@ import json
 import os
 import shutil
 import signal
-import subprocess
 import time
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
-from tests.control.sim.snapshots.branching import compare_branches, played, spec_of
+from tests.control.sim.snapshots.branching import (
+    KEEPER,
+    compare_branches,
+    java_store,
+    played,
+    spec_of,
+)
 from tests.control.systems.needs import needs_package_of
 from tests.whole_runs import eventually, labrys
 
@@ -24,13 +29,6 @@ from labrys.control.temporary import _COMMAND, _folders
 pytestmark = pytest.mark.integration(needs="native")
 
 HERE = Path(__file__).parent
-STORES = HERE.parent / "native" / "stores"
-KEEPER = {
-    "system": str(HERE / "keeper_system.py"),
-    "workload": "read-write",
-    "workload_options": {"texts": False},
-    "cores": 2,
-}
 
 
 def kernels():
@@ -64,11 +62,8 @@ def test_databases_come_back(tmp_path, system, nodes):
 def test_a_jvm_comes_back(tmp_path):
     if shutil.which("javac") is None:
         pytest.skip("there is no javac")
-    subprocess.run(["javac", "-d", tmp_path / "built", STORES / "Store.java"], check=True)
-    options = {"built": str(tmp_path / "built"), "start": "java Store"}
-    fields = {"system": str(STORES / "stores.py"), "nodes": 2, "system_options": options}
     kinds = ["kill", "power", "pause"]
-    assert compare_branches(fields | {"workload": "read-write"}, kinds, tmp_path) == (3, 1)
+    assert compare_branches(java_store(tmp_path), kinds, tmp_path) == (3, 1)
 
 
 @pytest.mark.parametrize(("habit", "counts"), [("removes-a-folder", (2, 2)), ("advises", (0, 1))])
@@ -81,6 +76,17 @@ def test_a_run_is_the_same_if_it_names_its_own_seed_for_the_set_up(tmp_path):
     spec = spec_of(KEEPER, 1, "kill")
     named, plain = played(spec, tmp_path), played(replace(spec, setup_seed=None), tmp_path)
     assert compared(plain.run, named.run).startswith("identical")
+
+
+def test_a_kind_of_fault_that_never_comes_does_not_change_the_run(tmp_path):
+    def digests(*kinds):
+        spec = spec_of(KEEPER | {"stall_every": 100_000, "time_limit": 4}, 1, "pause")
+        late = [replace(spec.fault_plan[0], at_s=99, kind=kind) for kind in kinds]
+        run = played(replace(spec, fault_plan=[*spec.fault_plan, *late]), tmp_path).run
+        ops = run.read_history().ops
+        return json.loads((run.path / "digests.jsonl").read_text())["marks"][0], ops[:30]
+
+    assert digests("clock", "power", "disk", "freeze", "slow-cpu") == digests()
 
 
 @pytest.mark.parametrize("how", ["dies", "is interrupted"])
