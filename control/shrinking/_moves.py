@@ -83,6 +83,7 @@ class MoveSearch:
 
         Raises Over when the time is up.
         """
+        self._end_at_failure()
         if len(self._moves) > _FEW_MOVES:
             self._shorten()
         while True:
@@ -117,6 +118,12 @@ class MoveSearch:
 
     def _attempt_moves(self, moves: Sequence[Move], tries: int | None = None) -> bool:
         return self._attempt(_with_moves(self.best.spec, moves), tries)
+
+    def _end_at_failure(self) -> None:
+        """Drop the moves after the one in which the failure shows."""
+        played = _lead(self._failed, self.best.sighting).played
+        if 0 < len(played) < len(self._moves):
+            self._attempt_moves(played, 1)
 
     def _shorten(self) -> None:
         """Find the move that does the harm, and try short lists that end there."""
@@ -158,7 +165,12 @@ class MoveSearch:
                     break
                 tried.append(_changes(move, plain))
                 moves[place] = plain
-                self._attempt_moves(moves, tries)
+                if not self._lacks_proof(moves):
+                    self._attempt_moves(moves, tries)
+
+    def _lacks_proof(self, moves: Sequence[Move]) -> bool:
+        """Whether a list has lost its last read, so that the final checks would have to pad it."""
+        return bool(self.best.sighting.ops) and self._moves[-1].read_last > moves[-1].read_last
 
     def _drop_refusals(self) -> None:
         """Let the clients wait for the majority instead of asking it in vain."""
@@ -259,7 +271,7 @@ def _with_fewer_faults(move: Move) -> _Moves:
 def _with_fewer_operations(move: Move) -> _Moves:
     for field in ("burst", "writes"):
         count, least = getattr(move, field), getattr(_PLAIN, field)
-        for fewer in (least, least + 1, count // 2):
+        for fewer in (least, least + 1, count // 2, count * 3 // 4):
             if least <= fewer < count:
                 yield replace(move, **{field: fewer})
     for field in ("write_away", "read_last", "read_first"):

@@ -61,7 +61,7 @@ def _counted_operations(
 ) -> list[Operation]:
     """Return the operations of a run, without the final checks that play no part in its failure.
 
-    Final writes count only if the failure shows after them, and concerns their key.
+    Final writes count only if they may have taken effect on the key of a failure that follows them.
     """
     phase_of = phases_of(promise, history)
     failed_ns = (main_began_s(history) + sighting.ended_s) * 1e9
@@ -72,7 +72,7 @@ def _counted_operations(
         if operation.call in sighting.ops or phase not in (FINAL, FINAL_WRITES, REREADS):
             return True
         is_before = operation.invoke.time < failed_ns and sighting.key in (None, operation.key)
-        return fails_late and phase == FINAL_WRITES and is_before
+        return fails_late and phase == FINAL_WRITES and is_before and not operation.is_fail
 
     return [*filter(counts, history.operations)]
 

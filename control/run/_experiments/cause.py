@@ -40,17 +40,19 @@ class Needs(msgspec.Struct, frozen=True):
     kinds: tuple[str, ...]
     seed: int
     fault: int | None = None
-    """The position of the only fault that is left, if that is enough."""
+    """The position of the only fault that is left. An excerpt may have its whole episode."""
     excerpt: int | None = None
     """If few operations are enough too: the number of that test among those of `Excerpts`."""
     also_with: tuple[str, ...] = ()
     """Other kinds of faults that have shown the failure in the place of these."""
 
     def applied_to(self, spec: Spec) -> Spec:
-        """Return the variant of a test that lists its faults or its moves, with all operations."""
+        """Return the variant of a test that lists its faults or its moves, or of its excerpt."""
         spec = replace(spec, seed=self.seed)
         if not isinstance(spec.moves, list):
-            faults = spec.fault_plan if self.fault is None else [spec.fault_plan[self.fault]]
+            faults = spec.fault_plan
+            if self.fault is not None and self.excerpt is None:
+                faults = [faults[self.fault]]
             return replace(spec, fault_plan=[each for each in faults if each.kind in self.kinds])
         given = spec.faults if isinstance(spec.faults, dict) else {}
         left = [_with_only(self.kinds, move) for move in spec.moves]
@@ -90,6 +92,8 @@ class Cause(NamedTuple):
     related: str = ""
     """The name of a related failure that a rerun has shown in its place."""
     had_faults: bool = True
+    in_a_row: int = 0
+    """The number of faults, if it took several that directly follow each other."""
 
     def sentence(self) -> str:
         """Return what was proved, and no more."""
@@ -102,7 +106,10 @@ class Cause(NamedTuple):
         has_choice = any(len(group) > 1 for group in groups)
         told = [_listed(group, "or") for group in groups]
         faults = ", together with ".join(told) if has_choice else _listed(told, "and")
-        faults += self.moment if is_single else ""
+        if self.in_a_row:
+            faults += f" ({self.in_a_row} faults in a row)"
+        elif is_single:
+            faults += self.moment
         if self.load:
             return f"This also fails without any fault, when requests overlap, and with {faults}."
         verb = "needs" if self.is_complete and not has_choice else "happens with"

@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
+from labrys.checkers.kinds import CRASH
 from labrys.checkers.op import OpType
 from labrys.checkers.verdict import Finding
 from labrys.control.judging._failures import names
@@ -20,6 +21,7 @@ from labrys.control.nemesis._timing.events import is_in_first_start
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.run._experiments.cause import Cause, Needs, Trigger
 from labrys.control.run._experiments.excerpts import Excerpts
+from labrys.control.run._experiments.haste import can_hurry
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.moments import shown_s
 from labrys.control.run._experiments.player import with_set_up_of
@@ -39,6 +41,9 @@ _WORK: Final = 8_000
 """The work for the experiments of one failure, unless its run is too long for that."""
 _SPARE_RUNS: Final = 4
 """Experiments may always do the work of one run for each kind of fault, and of this many more."""
+_APPLICATION_RUNS: Final = 2
+"""A seed of an application is too long to try without each of its many kinds. The search for a
+variant that fails ends after the work of this many."""
 _WORK_MAX: Final = 150_000
 _SEEDS_MAX: Final = 3
 """A kind of fault counts as needed once this many seeds have passed without it."""
@@ -59,7 +64,8 @@ def variant_of(run: RunDirectory, whole: Spec, finding: Finding, needs: Needs) -
     if needs.excerpt is None:
         return needs.applied_to(whole)
     ended_s = shown_s(run, run.read_results() or {}, run.read_history(), finding)
-    return _excerpts(Excerpts(run, whole, finding, ended_s), needs.fault)[needs.excerpt]
+    excerpts = _excerpts(Excerpts(run, whole, finding, ended_s), needs.fault)
+    return needs.applied_to(excerpts[needs.excerpt])
 
 
 def _excerpts(excerpts: Excerpts, fault: int | None) -> list[Spec]:
@@ -106,7 +112,12 @@ class CauseSearch:
         self._is_application = Scenario.of(spec).is_application and spec.moves is None
         self._shown_s = shown_s(run, results, run.read_history(), finding)
         self._excerpts = Excerpts(run, self._whole, finding, self._shown_s)
-        self._work_max = runner.work + work_allowed(work_of(results), len(self._kinds))
+        self._is_hasty = finding.kind == CRASH and can_hurry(run, finding, self._shown_s)
+        """A crash that came at once needs no wait for unfinished jobs and late changes."""
+        self._all_work_max = runner.work + work_allowed(work_of(results), len(self._kinds))
+        self._work_max = self._all_work_max
+        if self._is_application:
+            self._work_max = runner.work + max(_WORK, _APPLICATION_RUNS * work_of(results))
         self._untried: set[str] = set()
         """The kinds of faults without which no experiment has passed."""
 
@@ -119,6 +130,8 @@ class CauseSearch:
             return self._without_faults(Needs((), self._seed)) if self._is_application else None
         found = self._small_variant() if self._is_application else None
         if found is None:
+            if self._is_application and (raced := self._raced(self._whole)).sighting is not None:
+                return self._without_faults(Needs((), self._seed), raced)
             whole = self._examine(self._control(self._whole, self._seed))
             if whole.has_failed:
                 return self._without_faults(Needs((), self._seed), whole)
@@ -135,19 +148,20 @@ class CauseSearch:
                 return self._without_faults(Needs((), seed), control)
             if not control.has_passed:
                 return None
+        self._work_max = self._all_work_max
         return self._with_alternatives(found)
 
     # ---- a variant that fails ---------------------------------------------------------------
 
     def _small_variant(self) -> _Failing | None:
-        """Look for a single fault that is enough, with few of the operations."""
+        """Look for a single fault or episode that is enough, with few of the operations."""
         suspects = self._excerpts.suspects()
         tests = {number: _excerpts(self._excerpts, number) for number in suspects}
         for size in range(max(map(len, tests.values()), default=0)):
             for number in (each for each in suspects if size < len(tests[each])):
-                needs = Needs((self._whole.fault_plan[number].kind,), self._seed, number, size)
-                if found := self._failing(needs, tests[number][size]):
-                    return found
+                spec = tests[number][size]
+                if found := self._failing(Needs(spec.fault_kinds, self._seed, number, size), spec):
+                    return self._fewest_kinds(spec, found)
         return None
 
     def _large_variant(self) -> _Failing | None:
@@ -162,6 +176,8 @@ class CauseSearch:
             needs = Needs((whole.fault_plan[number].kind,), seed, number)
             if found := self._failing(needs, needs.applied_to(whole)):
                 return found
+            if not self._has_budget:
+                break
         return self._fewest_kinds(whole, None)
 
     def _short_list(self, role: str | None) -> _Failing | None:
@@ -181,7 +197,9 @@ class CauseSearch:
             for kind in kinds:
                 others = tuple(each for each in kinds if each != kind)
                 if others and self._has_budget:
-                    needs = Needs(others, seed)
+                    needs = replace(
+                        found.needs if found else Needs((), seed), kinds=others, seed=seed
+                    )
                     tried = self._examine(variant := needs.applied_to(spec))
                     if tried.has_failed:
                         found, kinds = _Failing(needs, variant, tried), others
@@ -236,20 +254,23 @@ class CauseSearch:
                 shown = [each.kind for each in group]
                 group += [Trigger(each, ()) for each in self._sufficient if each not in shown]
             groups.append(group)
-        load = ""
-        if (burst := burst_of(found.spec)) is not None:
-            tried = self._examine(burst)
-            load = names.RACE if tried.sighting is not None else ""
-            is_complete &= tried.has_passed
+        raced = self._raced(found.spec)
+        is_episode = found.needs.fault is not None and len(strikes) > 1
         also_with = dict.fromkeys(each.kind for its in groups for each in its[1:])
         return Cause(
             replace(found.needs, also_with=tuple(kind for kind in also_with if kind not in kinds)),
             groups,
             strikes[0].moment if strikes else "",
-            is_complete,
-            load,
+            is_complete and raced.has_passed,
+            names.RACE if raced.sighting is not None else "",
             found.tried.related,
+            in_a_row=len(strikes) if is_episode else 0,
         )
+
+    def _raced(self, spec: Spec) -> Tried:
+        """Send bursts of requests without a fault. Without threads to delay, there is no race."""
+        burst = burst_of(spec)
+        return Tried(has_passed=True) if burst is None else self._examine(burst)
 
     def _swapped(
         self, found: _Failing, kind: str, working: list[Trigger]
@@ -273,7 +294,7 @@ class CauseSearch:
 
     def _examine(self, spec: Spec) -> Tried:
         """Run a variant. Raises Over, also after an error, which leaves nothing to trust."""
-        if (tried := self._runner.examine(spec)).has_error:
+        if (tried := self._runner.examine(spec, is_hasty=self._is_hasty)).has_error:
             raise Over
         return tried
 

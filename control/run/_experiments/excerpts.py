@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from labrys.checkers.history import MAIN
 from labrys.checkers.verdict import Finding
 from labrys.checkers.wording import ended
-from labrys.control.nemesis._timing.events import is_in_first_start
+from labrys.control.nemesis._timing.events import DURING, JOB, REQUEST, is_in_first_start
 from labrys.control.nemesis.fault_plan import PlannedFault, _at_their_places
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._experiments import times
@@ -61,14 +61,17 @@ class Excerpts:
         return sorted(begun, key=suspicion, reverse=True)[:_SUSPECTS_MAX]
 
     def with_fault(self, number: int) -> Iterator[Spec]:
-        """Yield tests with only this fault: first with the failing objects, then with those that
-        were in use at the time."""
+        """Yield tests with only this fault, and with only its episode.
+
+        They have the failing objects first, and then those that were in use at the time.
+        """
         placed = self._placed[number]
-        if self.has_objects:
-            yield self._excerpt([placed], self._of(self._keys))
-        near = self._nearest(placed.at_s)
+        loads, near = [self._of(self._keys)] * self.has_objects, self._nearest(placed.at_s)
         if (keys := {*self._keys, *(op.key for op in near)}) != self._keys:
-            yield self._excerpt([placed], [op for op in self._of(keys) if op.key or op in near])
+            loads.append([op for op in self._of(keys) if op.key or op in near])
+        for operations in loads:
+            yield self._excerpt([placed], operations)
+            yield self._excerpt(self._episode_of(number), operations)
 
     def likeliest(self) -> Iterator[Spec]:
         """Yield the excerpts that most often fail, the smallest one first."""
@@ -104,6 +107,23 @@ class Excerpts:
             (op.at_s, op.worker): min((ended(one).time - one.invoke.time) / 1e9, _DURATION_MAX_S)
             for op, one in pairs
         }
+
+    def _episode_of(self, number: int) -> list[PlannedFault]:
+        """Return a fault and those that directly precede or follow it, as in a recovery."""
+        faults, first, last = self._listed.fault_plan, number, number
+
+        def follows(later: int) -> bool:
+            ended_s = max(each.until_s for each in faults[:later])
+            is_second = (faults[later].plan or {}).get(DURING) not in (None, REQUEST, JOB)
+            return (is_second or faults[later].at_s < ended_s) and faults[
+                later
+            ].at_s <= self._shown_s
+
+        while first > 0 and follows(first):
+            first -= 1
+        while last + 1 < len(faults) and follows(last + 1):
+            last += 1
+        return self._placed[first : last + 1]
 
     def _of(self, keys: Collection[str | None]) -> list[PlannedOperation]:
         """Return the operations on these objects until the failure has shown."""

@@ -19,8 +19,9 @@ from labrys.control.judging._failures.names import (
     sentences_of,
 )
 from labrys.control.report.page import write_report
-from labrys.control.run._experiments.cause import Cause, Needs
-from labrys.control.run._experiments.cause_search import CauseSearch, is_affordable
+from labrys.control.run._experiments.cause import Needs
+from labrys.control.run._experiments.cause_search import CauseSearch, is_affordable, variant_of
+from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.runner import Runner, runner_for
 from labrys.control.run._experiments.trials import Over
 from labrys.control.run.lifecycle import Outcome
@@ -90,9 +91,33 @@ def prove_cause(
             )
         cause = CauseSearch(runner, run, results, finding, known).find(is_variant=is_variant)
         if cause is not None and cause.sentence():
-            _amend(run, results, failure, cause)
+            _amend(run, results, failure, cause.needs, masked(cause.sentence()), cause.label())
             return sentences_of(results)[name]
     return None
+
+
+def inherit_cause(shrunk: RunDirectory, original: RunDirectory, failure: Failure) -> bool:
+    """Copy the cause of a run to its shrunk form, if it was proved with those very steps."""
+    earlier, results = original.read_results() or {}, shrunk.read_results() or {}
+    finding, needs = failures_of(earlier)[failure], needs_of(earlier, failure)
+    if needs is None or needs.excerpt is None or failure not in failures_of(results):
+        return False
+    examined, spec = (
+        variant_of(original, with_listed_steps(original), finding, needs),
+        shrunk.spec(),
+    )
+    if _steps_of(examined) != _steps_of(spec):
+        return False
+    own = Needs(needs.kinds, spec.seed or 0, also_with=needs.also_with)
+    data = finding.data
+    _amend(shrunk, results, failure, own, data["needs_in_words"], data.get(LABEL, ""))
+    return True
+
+
+def _steps_of(spec: Spec) -> list[tuple[str, object]]:
+    """Return the faults and the operations of a test, without their times and workers."""
+    faults = ((fault.kind, fault.plan) for fault in spec.fault_plan)
+    return [*faults, *((op.f, op.key) for op in spec.operations or ())]
 
 
 def with_narrow_names(outcome: Outcome, given: Collection[str], stop: threading.Event) -> Outcome:
@@ -104,12 +129,19 @@ def with_narrow_names(outcome: Outcome, given: Collection[str], stop: threading.
     return msgspec.structs.replace(outcome, results=outcome.run.read_results() or outcome.results)
 
 
-def _amend(run: RunDirectory, results: dict[str, Any], failure: Failure, cause: Cause) -> None:
+def _amend(
+    run: RunDirectory,
+    results: dict[str, Any],
+    failure: Failure,
+    needs: Needs,
+    sentence: str,
+    label: str,
+) -> None:
     """Replace the list of faults in the headline of a failure, in the results and the report."""
-    finding, sentence = failures_of(results)[failure], masked(cause.sentence())
-    proof = {"needs": msgspec.to_builtins(cause.needs), "needs_in_words": sentence}
-    if cause.label() and can_be_narrowed(run.spec(), failure.name):
-        proof[LABEL] = cause.label()
+    finding = failures_of(results)[failure]
+    proof = {"needs": msgspec.to_builtins(needs), "needs_in_words": sentence}
+    if label and can_be_narrowed(run.spec(), failure.name):
+        proof[LABEL] = label
     for stored in results["checkers"][failure.checker].get("findings", ()):
         if stored["message"] == finding.message:
             head, newline, rest = finding.message.partition("\n")

@@ -41,11 +41,13 @@ class Player:
         to_the_end: bool,
         link: Path | None = None,
         final_s: float = math.inf,
+        is_hasty: bool = False,
         moves: int = Limits().moves,
     ) -> Outcome:
         """Run a test without drawing its report; see `run_test`.
 
-        `link` will point to the run directory. The final reads are broken off after `final_s`.
+        `link` will point to the run directory. The final reads are broken off after `final_s`,
+        and a run that `is_hasty` cuts its long waits short.
         """
         until_ns = math.inf
 
@@ -68,6 +70,7 @@ class Player:
             moves=moves,
             made=(lambda path: None) if link is None else link.symlink_to,
             _branches=self._branches,
+            _is_hasty=is_hasty,
         )
 
 

@@ -50,6 +50,7 @@ class Tried(NamedTuple):
     """Whether the run came to its end, and was checked for the failure without showing it."""
     has_error: bool = False
     strikes: tuple[Strike, ...] = ()
+    has_hurried: bool = False
 
     @property
     def has_failed(self) -> bool:
@@ -60,7 +61,8 @@ class Tried(NamedTuple):
 class _Job(NamedTuple):
     spec: Spec
     to_the_end: bool
-    final_s: float
+    final_s: float = math.inf
+    is_hasty: bool = False
 
 
 class Runner:
@@ -90,14 +92,18 @@ class Runner:
         """The work of all runs so far."""
         self.went_to_the_end = to_the_end
         """Whether the run of the last test that failed went on after its first violation."""
+        self.is_hasty = False
+        """Whether attempts cut the long waits of their final phase short."""
+        self.has_hurried = False
+        """Whether the last attempt that failed has done so. `complete` then has to confirm it."""
         self.errors: list[str] = []
         """What ended each try whose process died."""
 
-    def examine(self, spec: Spec) -> Tried:
+    def examine(self, spec: Spec, *, is_hasty: bool = False) -> Tried:
         """Run a variant with all its final checks, and keep nothing. Raises Over when stopped."""
-        job = _Job(spec, self._to_the_end, math.inf)
-        known = self._tried.get(_key_of(job._replace(final_s=self._hasty_s)))
-        if known is not None and known.sighting is not None:
+        job = _Job(spec, self._to_the_end, is_hasty=is_hasty)
+        known = self._tried.get(_key_of(self._attempt_of(spec)))
+        if known is not None and known.sighting is not None and not known.has_hurried:
             return known
         if (key := _key_of(job)) not in self._tried:
             self._run_all([job])
@@ -106,7 +112,7 @@ class Runner:
 
     def attempt_all(self, specs: Sequence[Spec]) -> list[Sighting | None]:
         """Try tests with different seeds, and keep the first run that fails. Raises Over."""
-        return self._attempt_all([_Job(spec, self._to_the_end, self._hasty_s) for spec in specs])
+        return self._attempt_all([*map(self._attempt_of, specs)])
 
     @property
     def has_met_error(self) -> bool:
@@ -125,13 +131,13 @@ class Runner:
         instead. Raises Over when stopped.
         """
         results = self.failed.read_results() or {}
-        is_cut = results["timings"].get("final_s", 0) >= self._hasty_s
+        is_cut = self.has_hurried or results["timings"].get("final_s", 0) >= self._hasty_s
         is_whole = not is_cut and self.failed.spec()._is_listed
         endings = [False] if self._to_the_end else []
         if not is_whole:
             endings.append(self._to_the_end)
         for ending in endings:
-            (sighting,) = self._attempt_all([_Job(found.spec, ending, math.inf)])
+            (sighting,) = self._attempt_all([_Job(found.spec, ending)])
             if sighting is not None:
                 return Found(found.spec, sighting)
         return found
@@ -144,6 +150,9 @@ class Runner:
         """End the workers, and with them their snapshots."""
         self._pool.close()
 
+    def _attempt_of(self, spec: Spec) -> _Job:
+        return _Job(spec, self._to_the_end, self._hasty_s, self.is_hasty)
+
     def _attempt_all(self, jobs: Sequence[_Job]) -> list[Sighting | None]:
         sightings = [each.sighting for each in self._run_all(jobs)]
         failed = [job for job, seen in zip(jobs, sightings, strict=True) if seen is not None]
@@ -152,6 +161,7 @@ class Runner:
         if failed:
             kept.rename(self._failed)
             self.went_to_the_end = failed[0].to_the_end
+            self.has_hurried = self._tried[_key_of(failed[0])].has_hurried
         return sightings
 
     def _run_all(self, jobs: Sequence[_Job]) -> list[Tried]:
@@ -175,6 +185,7 @@ class Runner:
                     to_the_end=job.to_the_end,
                     link=self._link(job.spec),
                     final_s=job.final_s,
+                    is_hasty=job.is_hasty,
                 )
             except UsageError:
                 return Tried()  # Some faults check their options only when they are created.
@@ -219,6 +230,7 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
         has_passed=not has_failed and _could_have_shown(failure, outcome),
         has_error=bool(results["errors"]),
         strikes=strikes_of(outcome.run, key, with_calls=has_failed),
+        has_hurried=outcome._has_hurried,
     )
 
 

@@ -12,10 +12,10 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from labrys.checkers.history import HEAL, PHASE, History
-from labrys.control.disks.volume import LOSE
+from labrys.control.disks.volume import ALWAYS_TEAR, LOSE
 from labrys.control.judging.live import Onlooker
 from labrys.control.nemesis._timing import moves
-from labrys.control.nemesis._timing.moves import AWAY, KILL, NEWCOMER, POWER, Move
+from labrys.control.nemesis._timing.moves import ANY_PLACE, AWAY, KILL, NEWCOMER, POWER, Move
 from labrys.control.run._experiments.moments import main_began_s
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.plans import moves_in
@@ -25,6 +25,8 @@ _NEAR: Final = 3
 """How many moves a crash at a file operation may lie before a failure that it has caused."""
 _BURST: Final = 3
 """Enough writes to make a deposed leader's log longer than its successor's."""
+_CRASHES: Final = 8
+"""About as many as a plain write has places for a crash, on the leader and on a follower."""
 _BACK: Final = (2, 4, 6, 9, 12, 15, 18)
 """How far before the failure further windows end. The damage of a node shows only once it leads."""
 
@@ -40,6 +42,8 @@ class Lead(NamedTuple):
     """Otherwise it has shown only after the last move, and may have happened in any of them."""
     compares_reads: bool
     """Whether it takes two reads to show it. Otherwise an early read might change its name."""
+    is_of_data: bool = True
+    """Whether operations show it. Otherwise a node has crashed, or has not recovered."""
 
     @classmethod
     def of(cls, run: RunDirectory, ended_s: float, ops: Collection[int]) -> "Lead":
@@ -53,11 +57,16 @@ class Lead(NamedTuple):
         listed = [each.effective for each in played[: min(end, shown_in or end)]]
         reads = sum(scenario.workload.has_no_effect(history.ops[index]) for index in ops)
         healed_s = history.phases.began_ns.get(HEAL, 0) / 1e9 - main_began_s(history)
-        return cls(listed, shown_in is not None or ended_s < healed_s, reads > 1)
+        return cls(listed, shown_in is not None or ended_s < healed_s, reads > 1, bool(ops))
 
     def likeliest(self) -> Lists:
         """Yield the lists that are tried first."""
-        for each in (*self._last_crash(), *self._patterns()):
+        crashes, patterns = [*self._last_crash()], [*self._patterns()]
+        if self.is_of_data:
+            lists = [*patterns, *crashes]
+        else:
+            lists = [*self._crashes_in_writes(), *crashes, *patterns]
+        for each in lists:
             yield self._with_reads(each), 1
         yield from self._windows((3, 1), (5, 1), (3, 2), (5, 2))
 
@@ -101,6 +110,12 @@ class Lead(NamedTuple):
         yield [alone.with_away(())]
         if away := self._swap.away:
             yield [alone.with_away(away), self._swap]
+
+    def _crashes_in_writes(self) -> Iterator[list[Move]]:
+        """Yield crashes at each step of a write. The first node that stays down ends that run."""
+        if any(each.until_file for each in self.played[-_NEAR:]):
+            how = ALWAYS_TEAR if POWER in moves.kinds_of(self.played) else KILL
+            yield [Move(until_file=ANY_PLACE, crash=how, writes=2, draw=n) for n in range(_CRASHES)]
 
     def _patterns(self) -> Iterator[list[Move]]:
         """Yield the plainest ways to lose a write, with the kinds of faults of the run."""

@@ -39,10 +39,12 @@ def test_no_guess_has_a_kind_of_fault_that_the_run_lacks():
     assert {kind for moves in guesses for kind in kinds_of(moves)} == {"pause"}
 
 
-def test_the_last_crash_at_a_file_is_first_tried_alone():
+def test_the_last_crash_at_a_file_is_tried_alone_and_at_other_places():
     crash = Move(away=("pause",), restart="kill", until_file="before flush log", crash="lose")
-    first, *_ = lists_of(Lead([SWAP, crash, SWAP], is_certain=True, compares_reads=False))
-    assert first == [Move(until_file="before flush log", crash="lose", writes=4)]
+    lead = Lead([SWAP, crash, SWAP], is_certain=True, compares_reads=False, is_of_data=False)
+    anywhere, alone, *_ = lists_of(lead)
+    assert {(move.until_file, move.away) for move in anywhere} == {("any", ())}
+    assert alone == [Move(until_file="before flush log", crash="lose", writes=4)]
 
 
 def test_one_move_without_faults_can_stand_for_the_writes_of_the_earlier_ones():

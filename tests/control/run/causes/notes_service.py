@@ -56,6 +56,10 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
+if MODE == "rewrites-at-start":
+    FILE.unlink(missing_ok=True)
+    time.sleep(1)
+    save()
 if MODE == "saves-at-exit":
     signal.signal(signal.SIGTERM, lambda *_: (save(), os._exit(0)))
 ThreadingHTTPServer(("", 8000), Handler).serve_forever()

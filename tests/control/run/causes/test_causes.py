@@ -70,6 +70,30 @@ def test_the_cause_is_what_the_experiments_have_shown(mode, operations, fault, l
     assert [each.narrow_name for each in named_failures(run.read_results())] == [f"{NAME}:{label}"]
 
 
+@pytest.mark.always
+def test_a_crash_in_a_recovery_is_examined_with_only_its_episode():
+    plan = {"targets": "named", "nodes": ["n1"]}
+    first = {"at_s": 1.0, "hold_s": 0.1, "kind": "kill", "plan": plan}
+    second = {**first, "at_s": 1.8, "plan": {**plan, "during": "recovery"}}
+    steps = {"operations": IN_TURN, "fault_plan": [PAUSE, first, second]}
+    spec = resolve(TEST | steps | {"system_options": {"mode": "rewrites-at-start"}})
+    run = run_test(spec, Path(), interruption=Interruption(), say=print).run
+    assert "a kill of n1 (2 faults in a row)" in prove_cause(run, NAME, threading.Event())
+
+
+def test_a_minimal_excerpt_is_only_tidied_and_keeps_its_cause():
+    steps = {"operations": IN_TURN[1:2], "fault_plan": [RESTART]}
+    spec = resolve(TEST | steps | {"system_options": {"mode": "forgets"}})
+    run = run_test(spec, Path("runs"), interruption=Interruption(), say=print).run
+    prove_cause(run, NAME, threading.Event())
+    # Further experiments would not come to this sentence.
+    run.results.write_text(run.results.read_text().replace("This happens", "It happened"))
+    shrunk = json.loads(labrys("shrink", "latest", "--json", "--jobs", "1").stdout)
+    assert shrunk["cause"].startswith("It happened with a graceful restart")
+    assert shrunk["tries"] <= 3
+    assert "concurrency: 1" in Path(shrunk["spec"]).read_text()
+
+
 def test_a_race_that_a_pause_has_shown_is_not_blamed_on_the_pause():
     operations = calls((0.52, "add", "k0"), (0.56, "add", "k0"))
     steps = {"operations": operations, "fault_plan": [PAUSE], "system_options": {"mode": "races"}}
