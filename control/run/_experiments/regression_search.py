@@ -23,6 +23,7 @@ from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.known_bugs import hidden_line, known_bugs
 from labrys.control.judging._failures.suspects import is_otherwise_valid, unknown_checks
 from labrys.control.judging._failures.triage import Judgement, Standing, triage
+from labrys.control.node_names import role_of
 from labrys.control.report import text
 from labrys.control.report.page import write_report
 from labrys.control.run._experiments.listed import with_listed_steps
@@ -183,7 +184,9 @@ class _Search:
         strikes, listed = strikes_of(failed.run), with_listed_steps(failed.run)
         kinds = sorted(doubtful_kinds(self._spec) & {each.kind for each in strikes})
         for kind in kinds:
-            nodes = sorted({node for each in strikes if each.kind == kind for node in each.nodes})
+            # A replica that stays up would hide that nothing is stored.
+            hit = {role_of(node) for each in strikes if each.kind == kind for node in each.nodes}
+            nodes = [node for node in listed.node_names if role_of(node) in hit]
             crashed, control = crashed_at_rest(listed, kind, nodes)
             fails_at_rest = self._standing_of(crashed) is Standing.NEW_BUG
             if fails_at_rest and self._standing_of(control) is Standing.PASSED:

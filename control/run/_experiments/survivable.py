@@ -49,7 +49,7 @@ def doubtful_kinds(spec: Spec) -> set[str]:
 
 def fair_options(spec: Spec, kind: str) -> dict[str, Any]:
     """Return the options with which a hunt injects a kind that the user has not asked for."""
-    options: dict[str, Any] = {"optional": True}
+    options: dict[str, Any] = {"optional": True} if spec.moves is None else {}  # Moves refuse it.
     if kind == "disk":
         options["modes"] = [fuse.ERROR, fuse.FULL, fuse.READONLY]
     if kind == "power" and Scenario.of(spec).backend.runs_programs:
