@@ -30,6 +30,6 @@ def labrys(
 
     command = ["env", "-C", str(folder), sys.executable, "-P", "-m", "labrys", *words, "--json"]
     ended = run_until(is_over, command, folder)
-    if not (lines := json_lines(ended.printed)):
+    if not (lines := json_lines(ended.printed)) and not ended.was_stopped:
         sys.exit(f"labrys {' '.join(words)}: {ended.errors.strip()}")
     return Printed(lines, ended.cpu_s)

@@ -36,8 +36,9 @@ def find(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path, seed: int) -> b
             if not (test := tests / f"{bug.name}.yaml").exists():
                 words = ["shrink", str(run), "--jobs", "1", "--time", "3600"]
                 shrunk = labrys(folder, words, _SHRINK_S)
-                shutil.copy(folder / shrunk.lines[-1]["spec"], test)
-                print(f"  shrunk in {shrunk.cpu_s:.1f} CPU s")
+                for line in shrunk.lines:
+                    shutil.copy(folder / line["spec"], test)
+                print(f"  {'shrunk' if shrunk.lines else 'NOT shrunk'} in {shrunk.cpu_s:.1f} CPU s")
     print(f"{agreeing} of {len(bugs)} headlines blame the faults of the true cause")
     return agreeing >= _HEADLINES * len(bugs)
 

@@ -145,7 +145,7 @@ bugs:
       rename:
         - [locked_files.py, '{key}.json', '{key}.value']
         - [file_lock_service.py, store.lock, all-keys.lock]
-    partial_fix: # A thread lock guards each write, but not the read before it.
+    partial_fix: &guarded-write # A thread lock guards each write, but not the read before it.
       - [locked_files.py, "import os\n", "import os\nimport threading\n"]
       - [locked_files.py, "def _write(key: str, value: Any) -> None:\n", "def _write(key, value, guard=threading.Lock()):\n    with guard:\n        _replace(key, value)\n\n\ndef _replace(key, value):\n"]
   - name: sqlitedict-early-autocommit
@@ -183,7 +183,7 @@ bugs:
     faults: []
     bug:
       - [temporary_lock.py, '"4.0.0"', '"3.2.0"']
-    partial_fix: []
+    partial_fix: *guarded-write
   - name: huey-file-lock-race
     is_aside: true
     program: published
@@ -192,7 +192,7 @@ bugs:
     faults: []
     bug:
       - [task_locks.py, '"3.0.2"', '"3.0.1"']
-    partial_fix: []
+    partial_fix: *guarded-write
   - name: arq-status-not-found
     is_aside: true
     program: published
@@ -201,7 +201,8 @@ bugs:
     faults: []
     bug:
       - [arq_jobs.py, '"0.25.0"', '"0.24.0"']
-    partial_fix: []
+    partial_fix: # The status is read a moment later, which only moves the race.
+      - [arq_jobs_service.py, "        return (await Job", "        await asyncio.sleep(0.005)\n        return (await Job"]
   - name: redis-py-cancelled-request
     is_aside: true
     program: published
@@ -210,7 +211,8 @@ bugs:
     faults: [pause, answers, partition, flap, delay, loss, bandwidth, slow-cpu, freeze, silence, disk]
     bug:
       - [redis_client.py, '"5.0.2"', '"4.5.1"']
-    partial_fix: []
+    partial_fix: # A SET can no longer be cancelled, but a GET can.
+      - [redis_client_service.py, "redis.set(key, json.dumps(value))", "asyncio.shield(redis.set(key, json.dumps(value)))"]
   - name: redis-py-pool-deadlock
     is_aside: true
     program: published
@@ -219,7 +221,8 @@ bugs:
     faults: [kill, restart, power, restart-storm, oom, reset, pause, answers, partition, flap, delay, loss, bandwidth, slow-cpu, freeze, silence]
     bug:
       - [redis_client.py, '"5.0.2"', '"5.0.1"']
-    partial_fix: []
+    partial_fix: # The pool is larger.
+      - [redis_client_service.py, "max_connections=10", "max_connections=15"]
   - name: httpcore-pool-timeout
     is_aside: true
     program: published
@@ -228,7 +231,8 @@ bugs:
     faults: [pause, answers, partition, flap, delay, loss, bandwidth, slow-cpu, freeze, silence]
     bug:
       - [http_gateway.py, '"0.14.7"', '"0.14.6"']
-    partial_fix: []
+    partial_fix: # The timeouts are longer.
+      - [http_gateway_service.py, "\"pool\"), 1)", "\"pool\"), 3)"]
   - name: rq-worker-exits
     is_aside: true
     program: published
@@ -237,7 +241,8 @@ bugs:
     faults: [kill, restart, power, restart-storm, oom, reset]
     bug:
       - [rq_jobs.py, '"1.8.0"', '"1.7.0"']
-    partial_fix: []
+    partial_fix: # The worker notices a silent connection, but still exits when it loses one.
+      - [rq_jobs_service.py, "Redis(host)", "Redis(host, socket_timeout=420)"]
   - name: persist-queue-forgets-taken
     is_aside: true
     program: published
@@ -246,7 +251,9 @@ bugs:
     faults: [kill, restart, power, restart-storm, oom]
     bug:
       - [ack_queue.py, '"0.4.1"', '"0.4.0"']
-    partial_fix: []
+    partial_fix: # A graceful stop lets the queue drain, but a kill does not.
+      - [ack_queue_service.py, "import sys\n", "import signal\nimport sys\n"]
+      - [ack_queue_service.py, "serve(submit", "signal.signal(signal.SIGTERM, lambda *_: (time.sleep(2), sys.exit()))\nserve(submit"]
   - name: turso-loses-first-log
     is_aside: true
     program: published
@@ -255,7 +262,8 @@ bugs:
     faults: [power]
     bug:
       - [turso_store.py, '"0.8.0"', '"0.7.2"']
-    partial_fix: []
+    partial_fix: # Each commit flushes the log, but not the first page.
+      - [turso_store_service.py, "lock = ", "db.execute(\"PRAGMA synchronous = FULL\")\nlock = "]
   - name: deposed-refuses
     is_aside: true
     program: raft
@@ -264,7 +272,8 @@ bugs:
     faults: [partition, pause, kill, power]
     bug:
       - [system.py, '{"flaw": None}', '{"flaw": "deposed-refuses"}']
-    partial_fix: []
+    partial_fix: # A leader that loses its majority responds correctly, but not one that hears of a later term.
+      - [raft.py, "self._flaw == \"deposed-refuses\"", "self._storage.vote is None"]
   - name: leftover-draft
     is_aside: true
     program: raft
@@ -274,13 +283,16 @@ bugs:
     required: kill|power
     bug:
       - [system.py, '{"flaw": None}', '{"flaw": "leftover-draft"}']
-    partial_fix: []
-  - name: manifest-without-log
+    partial_fix: # A start removes a complete draft, but not an empty one.
+      - [storage.py, "        log = self._read(", "        if self._read(\"snapshot.new\", b\"\"):\n            (folder / \"snapshot.new\").unlink()\n        log = self._read("]
+  - name: origin-skips
     is_aside: true
-    program: lsm
+    program: raft
     system: system.py
-    cause: The node stops in any way after it has rewritten its manifest, and before the next flush.
-    faults: [kill, power, restart, disk]
+    cause: A leader steps down with a pending write, and never applies it once it is committed.
+    faults: [partition, pause, kill, power]
+    required: partition|pause
     bug:
-      - [system.py, '{"flaw": None}', '{"flaw": "manifest-without-log"}']
-    partial_fix: []
+      - [system.py, '{"flaw": None}', '{"flaw": "origin-skips"}']
+    partial_fix: # A leader that loses its majority applies the write, but not one that hears of a later term.
+      - [raft.py, 'self._flaw == "origin-skips":', "self._storage.vote is None:"]

@@ -20,7 +20,7 @@ from labrys.control.nemesis._timing import moves
 from labrys.control.nemesis._timing.events import is_in_first_start
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.run._experiments.cause import Cause, Needs, Trigger
-from labrys.control.run._experiments.excerpts import Excerpts
+from labrys.control.run._experiments.excerpts import Excerpts, has_excerpts
 from labrys.control.run._experiments.haste import can_hurry
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.moments import shown_s
@@ -30,9 +30,8 @@ from labrys.control.run._experiments.short_lists import Lead
 from labrys.control.run._experiments.strikes import strikes_of
 from labrys.control.run._experiments.swaps import swaps_of
 from labrys.control.run._experiments.trials import Over
-from labrys.control.run._experiments.variations import burst_of
+from labrys.control.run._experiments.variations import burst_of, moves_without
 from labrys.control.run._experiments.work import work_of
-from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store.plans import moves_in
 from labrys.control.store.run_directory import RunDirectory
@@ -41,8 +40,8 @@ _WORK: Final = 8_000
 """The work for the experiments of one failure, unless its run is too long for that."""
 _SPARE_RUNS: Final = 4
 """Experiments may always do the work of one run for each kind of fault, and of this many more."""
-_APPLICATION_RUNS: Final = 2
-"""A seed of an application is too long to try without each of its many kinds. The search for a
+_LONG_RUNS: Final = 2
+"""A seed of episodes is too long to try without each of its many kinds. The search for a
 variant that fails ends after the work of this many."""
 _WORK_MAX: Final = 150_000
 _SEEDS_MAX: Final = 3
@@ -109,15 +108,15 @@ class CauseSearch:
             self._kinds = tuple(moves.kinds_of([each.effective for each in played]))
         self._whole = with_set_up_of(run, whole)
         self._seed = spec.seed or 0
-        self._is_application = Scenario.of(spec).is_application and spec.moves is None
+        self._has_excerpts = has_excerpts(spec)
         self._shown_s = shown_s(run, results, run.read_history(), finding)
         self._excerpts = Excerpts(run, self._whole, finding, self._shown_s)
         self._is_hasty = finding.kind == CRASH and can_hurry(run, finding, self._shown_s)
         """A crash that came at once needs no wait for unfinished jobs and late changes."""
         self._all_work_max = runner.work + work_allowed(work_of(results), len(self._kinds))
         self._work_max = self._all_work_max
-        if self._is_application:
-            self._work_max = runner.work + max(_WORK, _APPLICATION_RUNS * work_of(results))
+        if self._has_excerpts and len(self._kinds) > _SPARE_RUNS:
+            self._work_max = runner.work + max(_WORK, _LONG_RUNS * work_of(results))
         self._untried: set[str] = set()
         """The kinds of faults without which no experiment has passed."""
 
@@ -127,10 +126,10 @@ class CauseSearch:
         The failure of a run that `is_variant` has already survived a change, such as shrinking.
         """
         if not self._kinds:
-            return self._without_faults(Needs((), self._seed)) if self._is_application else None
-        found = self._small_variant() if self._is_application else None
+            return self._without_faults(Needs((), self._seed)) if self._has_excerpts else None
+        found = self._small_variant() if self._has_excerpts else None
         if found is None:
-            if self._is_application and (raced := self._raced(self._whole)).sighting is not None:
+            if self._has_excerpts and (raced := self._raced(self._whole)).sighting is not None:
                 return self._without_faults(Needs((), self._seed), raced)
             whole = self._examine(self._control(self._whole, self._seed))
             if whole.has_failed:
@@ -215,7 +214,7 @@ class CauseSearch:
     def _without_faults(self, needs: Needs, tried: Tried | None = None) -> Cause:
         """Find out which requests a failure takes that needs no fault."""
         cause = Cause(needs, related=tried.related if tried else "", had_faults=bool(self._kinds))
-        if not self._is_application:
+        if not self._has_excerpts:
             return cause
         tests, have_passed = _excerpts(self._excerpts, None), True
         loads = (names.ALONE, names.OTHER_OBJECTS if self._excerpts.has_objects else names.ALONE)
@@ -255,6 +254,10 @@ class CauseSearch:
                 group += [Trigger(each, ()) for each in self._sufficient if each not in shown]
             groups.append(group)
         raced = self._raced(found.spec)
+        if is_complete and found.spec.moves is not None:
+            # In a cluster, another fault often has the same effect at a slightly different step.
+            drawn = filter(None, (moves_without(found.spec, kind) for kind in kinds))
+            is_complete = all(self._examine(each).has_passed for each in drawn)
         is_episode = found.needs.fault is not None and len(strikes) > 1
         also_with = dict.fromkeys(each.kind for its in groups for each in its[1:])
         return Cause(

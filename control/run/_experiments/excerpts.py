@@ -13,6 +13,7 @@ from labrys.control.nemesis._timing.events import DURING, JOB, REQUEST, is_in_fi
 from labrys.control.nemesis.fault_plan import PlannedFault, _at_their_places
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._experiments import times
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads.generator.operation_plan import PlannedOperation
@@ -25,6 +26,11 @@ _GAP_S: Final = 0.02
 _DURATION_MAX_S: Final = 0.5
 _NEIGHBOURS: Final = 40
 """How many operations on other objects are kept around those that show the failure."""
+
+
+def has_excerpts(spec: Spec) -> bool:
+    """Whether a part of a run can stand alone. In a cluster, it depends on who leads by then."""
+    return spec.moves is None and (spec.nodes == 1 or Scenario.of(spec).is_application)
 
 
 class Excerpts:

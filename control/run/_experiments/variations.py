@@ -108,6 +108,16 @@ def burst_of(spec: Spec) -> Spec | None:
     return None
 
 
+def moves_without(spec: Spec, kind: str) -> Spec | None:
+    """Return a test that draws new moves, with all faults that could take the place of a kind."""
+    alike = {kind, moves.POWER} if kind == moves.KILL else {kind}  # A power failure kills too.
+    usual = [each for each in survivable_kinds(spec) if each in moves.KINDS]
+    faults = {each: fair_options(spec, each) for each in usual if each not in alike}
+    with suppress(UsageError):
+        return resolve(_without_steps(spec) | {"moves": 2 * _MOVES, "faults": faults})
+    return None
+
+
 def _with_all_faults(spec: Spec, left_out: Collection[str]) -> Iterator[_Fields]:
     kinds = [kind for kind in survivable_kinds(spec) if kind not in (*spec.fault_kinds, *left_out)]
     fields = _without_steps(replace(spec, seed=(spec.seed or 0) + _VARIATIONS_MAX + 1))
