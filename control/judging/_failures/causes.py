@@ -84,6 +84,14 @@ def are_alike(kind: str, other: str | None) -> bool:
     return kind == other or any({kind, other} == {kinds.MISSING, each} for each in exact)
 
 
+def can_show_as(kind: str, other: str) -> bool:
+    """Whether a rerun of a failure may have the other kind of finding.
+
+    Two reads of a list disagree only if one of them has seen a write before it was lost.
+    """
+    return are_alike(kind, other) or (kind, other) == ("reads-disagree", kinds.LOST)
+
+
 def always_together(runs_of: Mapping[str, frozenset[int]]) -> list[list[str]]:
     """Group the names of failures that occurred in exactly the same runs."""
     together: dict[frozenset[int], list[str]] = {}

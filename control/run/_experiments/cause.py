@@ -24,6 +24,9 @@ _NOUNS: Final = {
     "disk": "a disk fault",
     "clock": "a clock fault",
     "age": "the passing of time",
+    "delay": "a network delay",
+    "loss": "packet loss",
+    "flap": "a flapping link",
 }
 """Of several kinds that show a bug, the first one in this order names it."""
 _WITHOUT_TARGET: Final = ("partition", "age")

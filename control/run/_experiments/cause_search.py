@@ -129,7 +129,7 @@ class CauseSearch:
             return self._without_faults(Needs((), self._seed)) if self._has_excerpts else None
         found = self._small_variant() if self._has_excerpts else None
         if found is None:
-            if self._has_excerpts and (raced := self._raced(self._whole)).sighting is not None:
+            if self._has_excerpts and (raced := self._raced(self._whole)).has_failed:
                 return self._without_faults(Needs((), self._seed), raced)
             whole = self._examine(self._control(self._whole, self._seed))
             if whole.has_failed:

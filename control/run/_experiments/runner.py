@@ -18,7 +18,7 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.forking import Died, _Pool
 from labrys.control.interruption import Interruption
-from labrys.control.judging._failures.causes import are_alike
+from labrys.control.judging._failures.causes import can_show_as
 from labrys.control.judging._failures.names import Failure, findings_of, kinds_of
 from labrys.control.run._experiments.own_errors import told_by_line
 from labrys.control.run._experiments.player import Player
@@ -219,7 +219,7 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
         (other, finding)
         for other, finding in findings_of(results)
         if (other.checker, other.kind) == (failure.checker, failure.kind)
-        and are_alike(other.cause, failure.cause)
+        and can_show_as(failure.cause, other.cause)
     ]
     key = sighting.key if sighting else next((finding.key for _, finding in related), None)
     has_failed = sighting is not None or bool(related)

@@ -8,6 +8,7 @@ import pytest
 from benchmarks.yardstick._stores import HERE
 from tests.whole_runs import labrys
 
+from labrys.control.judging._failures.causes import can_show_as
 from labrys.control.run._experiments.variations import moves_without, with_other_faults
 from labrys.control.spec.spec import resolve
 
@@ -44,3 +45,8 @@ def test_only_a_store_that_never_flushes_is_spared_power_failures(
     done = labrys("test", "test.yaml")
     assert done.returncode == code, done.stdout + done.stderr
     assert ("left out the fault power" in done.stdout) == (not code)
+
+
+def test_lists_that_disagree_can_show_as_a_loss_but_not_as_a_stale_read():
+    assert can_show_as("reads-disagree", "lost")
+    assert not can_show_as("reads-disagree", "stale")
