@@ -105,6 +105,8 @@ def measure(rig: Labrys, name: str, seed: int, budget_s: float) -> None:
         project = shutil.copytree(bug.folder, Path(folder, "project"))
         file, text = project / bug.file, (project / bug.file).read_text()
         file.write_text(text.replace(bug.fixed, bug.broken))
+        for stack in project.glob("compose.yaml"):  # The official image declares a volume too.
+            stack.write_text(stack.read_text().replace("  db:\n", "  db:\n    volumes: [/tmp]\n"))
         short = ["--env=sim", "--native", "--time-limit=1", "--rate=20", "--seed=1"]
         _labrys(rig, project, ["test", *bug.words, *short], math.inf)
         shutil.rmtree(project / "runs")
