@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from labrys.control.sim._inspection.tracer import Tracer
-from labrys.control.sim.kernel.files import _files
+from labrys.control.sim.kernel._listings import Listing, Listings
 from labrys.control.store._files.trace import Kind
 
 
@@ -24,6 +24,9 @@ class TracedFiles:
         self._names: dict[int, str] = {}
         """By inode, as they were last seen or written."""
         self._has_looked = False
+        self._listings = Listings()
+        self._listed: tuple[list[Listing], int] = [], 0
+        """All folders at the last look, and how many files they had."""
 
     def wrote(self, inode: int, name: str) -> None:
         """Record a write."""
@@ -45,7 +48,18 @@ class TracedFiles:
         if self._has_looked or not self._tracer.is_recording:
             return
         before, self._has_looked = self._names, True
-        self._names = {inode: self._short(path) for inode, path in _files(self._folder)}
+        listings = self._list_folders()
+        if (listings, len(before)) == self._listed:
+            return
+        top = f"{self._folder}/"
+        files = sorted(
+            (path, inode)
+            for each in listings
+            for inode, path in each.paths.items()
+            if inode not in each.folders
+        )
+        self._names = {inode: path.removeprefix(top) for path, inode in files}
+        self._listed = listings, len(self._names)
         for inode, name in before.items():
             now = self._names.get(inode)
             if now is None and name not in self._names.values():
@@ -65,8 +79,13 @@ class TracedFiles:
                     return f"the folder {path.name}" if path.is_dir() else path.name
         return "another file"
 
-    def _short(self, path: Path) -> str:
-        return str(path.relative_to(self._folder))
+    def _list_folders(self) -> list[Listing]:
+        folders, listings = [str(self._folder)], []
+        for folder in folders:  # which grows
+            with suppress(OSError):  # It has not been created yet.
+                listings.append(listing := self._listings.of(folder))
+                folders += (listing.paths[inode] for inode in listing.folders)
+        return listings
 
     def _note(self, text: str) -> None:
         self._tracer.note(Kind.DISK, self._node, text)
