@@ -97,7 +97,7 @@ def prove_cause(
 
 
 def inherit_cause(shrunk: RunDirectory, original: RunDirectory, failure: Failure) -> bool:
-    """Copy the cause of a run to its shrunk form, if it was proved with those very steps."""
+    """Copy the cause of a run to its shrunk form, if it was proved with the same faults."""
     earlier, results = original.read_results() or {}, shrunk.read_results() or {}
     finding, needs = failures_of(earlier)[failure], needs_of(earlier, failure)
     if needs is None or needs.excerpt is None or failure not in failures_of(results):
@@ -115,9 +115,10 @@ def inherit_cause(shrunk: RunDirectory, original: RunDirectory, failure: Failure
 
 
 def _steps_of(spec: Spec) -> list[tuple[str, object]]:
-    """Return the faults and the operations of a test, without their times and workers."""
-    faults = ((fault.kind, fault.plan) for fault in spec.fault_plan)
-    return [*faults, *((op.f, op.key) for op in spec.operations or ())]
+    """Return the steps that a cause speaks of: the faults, or without any the operations."""
+    if spec.fault_plan:
+        return [(fault.kind, fault.plan) for fault in spec.fault_plan]
+    return [(op.f, op.key) for op in spec.operations or ()]
 
 
 def with_narrow_names(outcome: Outcome, given: Collection[str], stop: threading.Event) -> Outcome:

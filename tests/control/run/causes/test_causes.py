@@ -217,6 +217,15 @@ def test_few_tries_are_spent_on_the_times_of_a_brief_application_test():
     assert tries <= 3
 
 
+def test_a_fault_that_waits_in_vain_gets_a_time_instead():
+    plan = {"targets": "named", "nodes": ["n1"], "at": "request", "within_s": 0.1, "draw": ""}
+    kill = {"at_s": 0.5, "hold_s": 0.3, "kind": "kill", "plan": plan}
+    steps = {"operations": IN_TURN[:1], "fault_plan": [kill], "system_options": {"mode": "forgets"}}
+    run_test(resolve(TEST | steps), Path("runs"), interruption=Interruption(), say=print)
+    shrunk = json.loads(labrys("shrink", "latest", "--json", "--jobs", "1", "--tries", "1").stdout)
+    assert "at: request" not in Path(shrunk["spec"]).read_text()
+
+
 @pytest.mark.integration(needs="netns")
 def test_a_failure_of_real_nodes_is_shrunk_in_the_simulator():
     steps = {"env": "netns", "operations": IN_TURN, "system_options": {"mode": "stops-at-two"}}
