@@ -58,7 +58,7 @@ def test_the_headline_blames_the_kill_and_not_the_pause_after_it(tmp_path):
 def test_no_fault_is_blamed_unless_a_control_with_the_same_checks_passes(
     tmp_path, monkeypatch, control, ending
 ):
-    def examine(runner, spec):
+    def examine(runner, spec, **_):
         is_injected = any(each.at_s < spec.time_limit for each in spec.fault_plan)
         if not spec.fault_kinds:  # Such a run gets fewer checks.
             return Tried(1, has_passed=True)
@@ -100,7 +100,7 @@ def test_the_headline_names_the_sides_of_the_one_partition_that_is_needed(tmp_pa
 def test_a_shrunk_test_that_fails_only_with_its_own_seed_keeps_the_known_causes(
     tmp_path, monkeypatch
 ):
-    def examine(runner, spec):
+    def examine(runner, spec, **_):
         is_injected = any(
             each.kind == "pause" and each.at_s < spec.time_limit for each in spec.fault_plan
         )
