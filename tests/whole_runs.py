@@ -16,8 +16,9 @@ import pytest
 LABRYS = Path(sys.executable).with_name("labrys")
 LIGHT = ("--nodes", "3", "--rate", "50")
 """For a run whose size does not matter; it takes half the CPU time of a usual one."""
-IN_ROUNDS = ("--fault-rounds", "7", "--rate", "50")
-"""One fault of each of up to seven kinds, each for only as long as the cluster needs to feel it."""
+IN_ROUNDS = ("--fault-rounds", "7", "--rate", "50", "--time-limit", "150")
+"""One fault of each of up to seven kinds, each for only as long as the cluster needs to feel it.
+That is about 10 s, but the rounds are as slow as the start was, and the machine may be busy."""
 ALL_AT_ONCE = (
     *("--time-limit", "20", "--fault-interval", "2", "--faults-at-once", "7", "--rate", "100"),
 )
@@ -47,7 +48,7 @@ class WholeRun:
             start_new_session=True,
         )
 
-    def end(self, timeout_s: float = 230) -> str:
+    def end(self, timeout_s: float = 270) -> str:
         """Wait for the end and return the output. The timeout only guards against a hang."""
         try:
             out, _ = self.process.communicate(timeout=timeout_s)
