@@ -56,8 +56,8 @@ class TestNodes:
         env.provision()
         script = """
 setpriv --reuid=65534 --regid=65534 --clear-groups sleep 1000 &
-until grep -q '^Uid:.*65534' /proc/$!/status; do sleep 0.01; done
-grep -c vdso /proc/$!/maps"""
+until [ "$(head -c 5 /proc/$!/cmdline)" = sleep ]; do sleep 0.01; done
+grep -q '^Uid:.*65534' /proc/$!/status && grep -c vdso /proc/$!/maps"""
         assert env.run("n1", script).out == "1\n"
 
     def test_the_nodes_python_has_what_the_node_needs(self, cluster: DockerEnvironment) -> None:
