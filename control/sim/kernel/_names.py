@@ -14,7 +14,7 @@ from typing import Final
 
 from labrys.control.disks import losses as _losses
 from labrys.control.disks import volume
-from labrys.control.sim.kernel._listings import Listings
+from labrys.control.sim.kernel._programs.listings import Listings
 
 _Tree = dict[int, dict[str, int]]
 """By the inode of each folder: the inode for each of its names."""

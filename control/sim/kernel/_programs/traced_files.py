@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from labrys.control.sim._inspection.tracer import Tracer
-from labrys.control.sim.kernel._listings import Listing, Listings
+from labrys.control.sim.kernel._programs.listings import Listing, Listings
 from labrys.control.store._files.trace import Kind
 
 
