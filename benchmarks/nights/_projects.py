@@ -36,7 +36,7 @@ class Bug(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One of these kinds, which `|` separates, must be part of its cause."""
     harmless: dict[str, Edits] = {}
     is_aside: bool = False
-    """Whether it only measures headlines and partial fixes, and has guided neither."""
+    """Whether it only measures headlines and partial fixes."""
 
     def is_caused_by(self, kinds: Iterable[str]) -> bool:
         """Whether these kinds of faults agree with its cause."""

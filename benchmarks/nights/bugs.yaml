@@ -174,7 +174,7 @@ bugs:
       - [pickle_store_service.py, "import sys\n", "import os\nimport sys\n"]
       - [pickle_store_service.py, "if hasattr(pickledb, \"load\"):", "if os.path.exists(path) and not os.path.getsize(path):\n    os.remove(path)\nif hasattr(pickledb, \"load\"):"]
 
-  # These have not guided the search for causes. Their partial fixes follow their headlines.
+  # These were set aside to judge the search for causes. Their partial fixes follow their headlines.
   - name: portalocker-unlinks-late
     is_aside: true
     program: published
