@@ -40,7 +40,7 @@ _Result = TypeVar("_Result")
 _SNAPSHOTS_MAX: Final = 3
 """The seeds of a hunt alternate between a few set-ups. Each holds the memory of all nodes."""
 _REPEATED_OPERATIONS: Final = 200
-"""This many operations of an application cost about as much as its set-up."""
+"""An estimate of how many operations of an application cost as much as its set-up."""
 _POLL_S: Final = 0.1
 
 

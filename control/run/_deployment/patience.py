@@ -51,6 +51,7 @@ _PAUSE_MIN_S: Final = 5.0
 _PAUSE_SHARE: Final = 0.25
 """Each pause is this part of the time so far, which is also the error of a reported time."""
 _HASTY_PAUSE_SHARE: Final = 3.0
+"""The same in a hasty run, which thus covers six hours with fewer than ten pauses."""
 _UNSKIPPED_EVENTS: Final = 200
 """A pause is simulated exactly until it has cost this many events. The rest of it is skipped."""
 _IDLE_EVENTS: Final = 2000

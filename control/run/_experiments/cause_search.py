@@ -271,7 +271,7 @@ class CauseSearch:
         )
 
     def _raced(self, spec: Spec) -> Tried:
-        """Send bursts of requests without a fault. Without threads to delay, there is no race."""
+        """Look for a race with bursts of requests. If threads cannot be delayed, report a pass."""
         burst = burst_of(spec)
         return Tried(has_passed=True) if burst is None else self._examine(burst)
 

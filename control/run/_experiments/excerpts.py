@@ -119,11 +119,10 @@ class Excerpts:
         faults, first, last = self._listed.fault_plan, number, number
 
         def follows(later: int) -> bool:
-            ended_s = max(each.until_s for each in faults[:later])
-            is_second = (faults[later].plan or {}).get(DURING) not in (None, REQUEST, JOB)
-            return (is_second or faults[later].at_s < ended_s) and faults[
-                later
-            ].at_s <= self._shown_s
+            fault = faults[later]
+            overlaps = any(fault.at_s < each.until_s for each in faults[:later])
+            is_second = (fault.plan or {}).get(DURING) not in (None, REQUEST, JOB)
+            return (is_second or overlaps) and fault.at_s <= self._shown_s
 
         while first > 0 and follows(first):
             first -= 1

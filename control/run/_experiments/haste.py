@@ -19,7 +19,7 @@ _SOON_S: Final = 5.0
 
 
 def is_timeout(finding: Finding) -> bool:
-    """Whether a failure is a wait in vain, which a hasty try can mistake slowness for."""
+    """Whether a failure is a timeout. A hasty try can also report one for a slow system."""
     return finding.kind in (NEVER_HELD, NOT_RECOVERED)
 
 

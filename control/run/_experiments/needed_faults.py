@@ -102,10 +102,8 @@ def inherit_cause(shrunk: RunDirectory, original: RunDirectory, failure: Failure
     finding, needs = failures_of(earlier)[failure], needs_of(earlier, failure)
     if needs is None or needs.excerpt is None or failure not in failures_of(results):
         return False
-    examined, spec = (
-        variant_of(original, with_listed_steps(original), finding, needs),
-        shrunk.spec(),
-    )
+    examined = variant_of(original, with_listed_steps(original), finding, needs)
+    spec = shrunk.spec()
     if _steps_of(examined) != _steps_of(spec):
         return False
     own = Needs(needs.kinds, spec.seed or 0, also_with=needs.also_with)

@@ -100,7 +100,7 @@ class Runner:
         """What ended each try whose process died."""
 
     def examine(self, spec: Spec, *, is_hasty: bool = False) -> Tried:
-        """Run a variant with all its final checks, and keep nothing. Raises Over when stopped."""
+        """Run a variant with all its final reads, and keep nothing. Raises Over when stopped."""
         job = _Job(spec, self._to_the_end, is_hasty=is_hasty)
         known = self._tried.get(_key_of(self._attempt_of(spec)))
         if known is not None and known.sighting is not None and not known.has_hurried:
