@@ -16,8 +16,10 @@ from benchmarks.nights._projects import Bug, Catalogue, Edits
 
 from labrys.control.judging._failures.names import failures_of, sentences_of
 
-_HUNT_S, _SHRINK_S = 180, 20
+_HUNT_S, _SHRINK_S = 120, 20
 """The CPU time for hunting and for shrinking one bug."""
+_HUNT_ASIDE_S: Final = 180
+"""The bugs that were set aside include slower programs with several roles."""
 _GOALS: Final = {"harmless edits": 0.98, "partial fixes": 11 / 12, "right fixes": 1.0}
 _HEADLINES: Final = 11 / 12
 
@@ -53,7 +55,7 @@ def _hunted(bug: Bug, folder: Path, seed: int) -> Path | None:
             found_s = min(found_s, cpu_s)
 
     words = ["hunt", "--system", f"./{bug.system}", "--seed", str(seed), "--jobs", "1"]
-    hunt = labrys(folder, words, _HUNT_S, watch)
+    hunt = labrys(folder, words, _HUNT_ASIDE_S if bug.is_aside else _HUNT_S, watch)
     found = next((line for line in hunt.lines if line.get("verdict") == "invalid"), None)
     if found is None:
         print(f"{bug.name}: not found in {hunt.cpu_s:.0f} CPU s")
