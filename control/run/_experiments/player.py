@@ -42,6 +42,7 @@ class Player:
         link: Path | None = None,
         final_s: float = math.inf,
         is_hasty: bool = False,
+        is_judged: bool = True,
         moves: int = Limits().moves,
     ) -> Outcome:
         """Run a test without drawing its report; see `run_test`.
@@ -71,6 +72,7 @@ class Player:
             made=(lambda path: None) if link is None else link.symlink_to,
             _branches=self._branches,
             _is_hasty=is_hasty,
+            _is_judged=is_judged,
         )
 
 

@@ -4,18 +4,23 @@ import json
 import shutil
 import threading
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from tests.whole_runs import labrys
 
+from labrys.control._debugging.command import Wish, look
+from labrys.control.hunt.trial import Trial
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.names import named_failures
+from labrys.control.run import lifecycle
 from labrys.control.run._experiments.needed_faults import needs_in_words, prove_cause
 from labrys.control.run.lifecycle import run_test
 from labrys.control.shrinking.failure import Sighting
 from labrys.control.shrinking.search import Search
 from labrys.control.shrinking.trials import Found, Trials
 from labrys.control.spec.spec import resolve
+from labrys.control.store.run_directory import RunDirectory
 
 pytestmark = pytest.mark.integration(needs="native")
 
@@ -79,6 +84,15 @@ def test_a_crash_in_a_recovery_is_examined_with_only_its_episode():
     spec = resolve(TEST | steps | {"system_options": {"mode": "rewrites-at-start"}})
     run = run_test(spec, Path(), interruption=Interruption(), say=print).run
     assert "a kill of n1 (2 faults in a row)" in prove_cause(run, NAME, threading.Event())
+
+
+def test_runs_that_are_only_compared_with_a_finding_start_no_control_runs(monkeypatch):
+    monkeypatch.setattr(lifecycle, "expired_objects", controls := Mock(return_value={}))
+    steps = {"operations": IN_TURN, "system_options": {"mode": "stops-at-two"}, "native": True}
+    hunted = Trial(resolve(TEST | steps), to_the_end=False).run(Path("runs"), 1)
+    assert hunted.is_repeatable
+    assert look(RunDirectory(Path(hunted.path)), Wish(diagram=True), print).difference is None
+    assert controls.call_count == 1
 
 
 def test_a_minimal_excerpt_is_only_tidied_and_keeps_its_cause():
