@@ -46,7 +46,7 @@ _BUGS: Final = {
     ),
     "celery": Bug(
         PROGRAMS,
-        ["--system=./celery_jobs.py"],
+        ["--system=./celery_jobs.py", "--no-invariants"],  # or a crash of Celery would come first
         "celery_service.py",
         "if not (done or is_recent):",
         "if False:",
