@@ -182,7 +182,10 @@ def _at_their_places(
             if plan != fault.plan:  # Otherwise it has been placed before.
                 fault = _later(fault, max(0, at["waited_s"] - at["after_s"] - _MOMENT_S), plan)
         elif "place" in at:
-            fault = msgspec.structs.replace(fault, plan=plan | {"matching": re.escape(at["place"])})
+            # The summary of one message can be the beginning of another.
+            end = "$" * (at["event"] in (events.CALL, events.REPLY))
+            plan = plan | {"matching": re.escape(at["place"]) + end}
+            fault = msgspec.structs.replace(fault, plan=plan)
         elif at and not events.is_in_first_start(fault.plan):
             fault = _later(fault, at["waited_s"], events.without_event(plan))
         found.append(fault)

@@ -97,6 +97,8 @@ class Cause(NamedTuple):
     had_faults: bool = True
     in_a_row: int = 0
     """The number of faults, if it took several that directly follow each other."""
+    called: Collection[str] = ()
+    """The nodes that others depend on."""
 
     def sentence(self) -> str:
         """Return what was proved, and no more."""
@@ -123,8 +125,19 @@ class Cause(NamedTuple):
         if self.load or not self.triggers:
             return self.load
         order = [*_NOUNS, *sorted(each.kind for its in self.triggers for each in its)]
-        first = {min((each.kind for each in its), key=order.index) for its in self.triggers}
+        first = {min(self._naming_kinds(its), key=order.index) for its in self.triggers}
         return names.label_of_faults(sorted(first, key=order.index))
+
+    def _naming_kinds(self, group: Sequence[Trigger]) -> list[str]:
+        """Return the kinds of a group that may name the failure.
+
+        To its callers, a dependency that stops has lost a response. If that is enough, it depends
+        on the exact moment whether a stop is enough too, and the name must not.
+        """
+        if all(each.kind != "answers" for each in group):
+            return [each.kind for each in group]
+        of_callers = (each for each in group if not each.nodes or {*each.nodes} - {*self.called})
+        return ["answers", *(each.kind for each in of_callers)]
 
 
 def _listed(words: Sequence[str], conjunction: str) -> str:

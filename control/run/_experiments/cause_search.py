@@ -28,7 +28,7 @@ from labrys.control.run._experiments.player import with_set_up_of
 from labrys.control.run._experiments.runner import Runner, Tried
 from labrys.control.run._experiments.short_lists import Lead
 from labrys.control.run._experiments.strikes import strikes_of
-from labrys.control.run._experiments.swaps import swaps_of
+from labrys.control.run._experiments.swaps import called_nodes, swaps_of
 from labrys.control.run._experiments.trials import Over
 from labrys.control.run._experiments.variations import burst_of, moves_without
 from labrys.control.run._experiments.work import work_of
@@ -156,11 +156,10 @@ class CauseSearch:
         """Look for a single fault or episode that is enough, with few of the operations."""
         suspects = self._excerpts.suspects()
         tests = {number: _excerpts(self._excerpts, number) for number in suspects}
-        for size in range(max(map(len, tests.values()), default=0)):
-            for number in (each for each in suspects if size < len(tests[each])):
-                spec = tests[number][size]
-                if found := self._failing(Needs(spec.fault_kinds, self._seed, number, size), spec):
-                    return self._fewest_kinds(spec, found)
+        tries = [(number, *each) for number in suspects for each in enumerate(tests[number])]
+        for number, excerpt, spec in sorted(tries, key=lambda each: _size_of(each[2])):
+            if found := self._failing(Needs(spec.fault_kinds, self._seed, number, excerpt), spec):
+                return self._fewest_kinds(spec, found)
         return None
 
     def _large_variant(self) -> _Failing | None:
@@ -268,6 +267,7 @@ class CauseSearch:
             names.RACE if raced.sighting is not None else "",
             found.tried.related,
             in_a_row=len(strikes) if is_episode else 0,
+            called=called_nodes(found.spec),
         )
 
     def _raced(self, spec: Spec) -> Tried:
@@ -313,6 +313,10 @@ class CauseSearch:
         last = {fault.kind: _in_main_phase(fault) for fault in spec.fault_plan}
         too_late = [replace(fault, at_s=control.time_limit + 1) for fault in last.values()]
         return replace(control, fault_plan=too_late, regression=False)  # which would await them
+
+
+def _size_of(spec: Spec) -> tuple[int, int]:
+    return len(spec.operations or ()), len(spec.fault_plan)
 
 
 def _in_main_phase(fault: PlannedFault) -> PlannedFault:

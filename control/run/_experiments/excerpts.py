@@ -6,9 +6,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from labrys.checkers.history import MAIN
+from labrys.checkers.history import MAIN, Operation
 from labrys.checkers.verdict import Finding
 from labrys.checkers.wording import ended
+from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.events import DURING, JOB, REQUEST, is_in_first_start
 from labrys.control.nemesis.fault_plan import PlannedFault, _at_their_places
 from labrys.control.nemesis.ledger import read_ledger
@@ -24,6 +25,8 @@ _MARGIN_S: Final = 0.5
 _GAP_S: Final = 0.02
 """The pause between two operations that must not overlap."""
 _DURATION_MAX_S: Final = 0.5
+_WARM_UP_S: Final = 2.0
+"""Outlasts a first request, which opens connections and imports modules."""
 _NEIGHBOURS: Final = 40
 """How many operations on other objects are kept around those that show the failure."""
 
@@ -42,6 +45,7 @@ class Excerpts:
         self._history = history = run.read_history()
         self._main_ns = history.phases.began_ns.get(MAIN, 0)
         self._shown_s = shown_s
+        self._has_no_effect = Scenario.of(listed).workload.has_no_effect
         self._waits = [event for event in read_ledger(run.ledger) if event.at]
         evidence = {each.key for each in history.operations if each.call in finding.ops}
         self._keys = {*evidence, finding.key} - {None}
@@ -57,27 +61,31 @@ class Excerpts:
         begun = [number for number, each in enumerate(faults) if each.at_s <= self._shown_s]
         touched_s = [op.at_s for op in self._of(self._keys)]
 
-        def suspicion(number: int) -> tuple[bool, bool, int]:
+        def suspicion(number: int) -> tuple[bool, bool, bool, int]:
             fault = faults[number]
+            met = [one for _, one in self._met_by(fault)]
+            has_met_write = any(map(self._is_write, met))
             is_in_use = any(at_s <= fault.until_s for at_s in touched_s) and any(
                 at_s >= fault.at_s - _MARGIN_S for at_s in touched_s
             )
-            return self._has_interrupted(fault), is_in_use, number
+            return any(one.is_info for one in met), has_met_write, is_in_use, number
 
         return sorted(begun, key=suspicion, reverse=True)[:_SUSPECTS_MAX]
 
     def with_fault(self, number: int) -> Iterator[Spec]:
         """Yield tests with only this fault, and with only its episode.
 
-        They have the failing objects first, and then those that were in use at the time.
+        They have the failing objects first, then a warm-up too, and then all objects that were in
+        use at the time.
         """
         placed = self._placed[number]
-        loads, near = [self._of(self._keys)] * self.has_objects, self._nearest(placed.at_s)
+        plans, near = ([placed], self._episode_of(number)), self._nearest(placed.at_s)
+        if self.has_objects:
+            yield from (self._excerpt(plan, self._of(self._keys)) for plan in plans)
+            yield from self._after_warm_up(placed)
         if (keys := {*self._keys, *(op.key for op in near)}) != self._keys:
-            loads.append([op for op in self._of(keys) if op.key or op in near])
-        for operations in loads:
-            yield self._excerpt([placed], operations)
-            yield self._excerpt(self._episode_of(number), operations)
+            operations = [op for op in self._of(keys) if op.key or op in near]
+            yield from (self._excerpt(plan, operations) for plan in plans)
 
     def likeliest(self) -> Iterator[Spec]:
         """Yield the excerpts that most often fail, the smallest one first."""
@@ -107,12 +115,45 @@ class Excerpts:
         return _at_their_places(self._listed.fault_plan, self._waits)
 
     @cached_property
+    def _played(self) -> list[tuple[PlannedOperation, Operation]]:
+        """Each listed operation, with what became of it in the run."""
+        return [*zip(self._listed.operations or (), self._history.operations, strict=False)]
+
+    @cached_property
     def _durations_s(self) -> dict[tuple[float, int], float]:
-        pairs = zip(self._listed.operations or (), self._history.operations, strict=False)
         return {
             (op.at_s, op.worker): min((ended(one).time - one.invoke.time) / 1e9, _DURATION_MAX_S)
-            for op, one in pairs
+            for op, one in self._played
         }
+
+    def _after_warm_up(self, fault: PlannedFault) -> Iterator[Spec]:
+        """Yield tests in which the clients that a fault interrupts have sent a request before.
+
+        A first request has further steps, such as connecting to a database, and the fault would hit
+        one of those instead. These tests delay no threads, which can make it take seconds.
+        """
+        writes = [op for op, one in self._met_by(fault) if self._is_write(one)]
+        if not (writes and self._listed.roles):
+            return
+        own = self._of(self._keys)
+        at_s = max(0.0, round(min(fault.at_s, writes[0].at_s) - _WARM_UP_S, 3))
+        pairs = zip({op.worker: None for op in writes}, self._first_writes(), strict=False)
+        warm_up = [replace(op, at_s=at_s, worker=worker) for worker, op in pairs]
+        operations = sorted([*warm_up, *own], key=lambda op: op.at_s)
+        for each in (fault, *_at_first_exchange(fault, writes[0])):
+            spec = self._excerpt([each], operations)
+            yield replace(spec, stall_every=0) if spec.stall_every else spec
+
+    def _first_writes(self) -> Iterator[PlannedOperation]:
+        """Yield successful writes to other objects that depend on no earlier operation."""
+        used: set[str | None] = {None, *self._keys}
+        for op, one in self._played:
+            if op.key not in used and one.is_ok and self._is_write(one):
+                yield op
+            used.add(op.key)
+
+    def _is_write(self, operation: Operation) -> bool:
+        return not (operation.is_fail or self._has_no_effect(operation.invoke))
 
     def _episode_of(self, number: int) -> list[PlannedFault]:
         """Return a fault and those that directly precede or follow it, as in a recovery."""
@@ -139,13 +180,14 @@ class Excerpts:
         before = (op for op in self._listed.operations or () if op.at_s <= self._shown_s)
         return sorted(before, key=lambda op: abs(op.at_s - at_s))[:_NEIGHBOURS]
 
-    def _has_interrupted(self, fault: PlannedFault) -> bool:
+    def _met_by(self, fault: PlannedFault) -> list[tuple[PlannedOperation, Operation]]:
+        """Return the operations on the failing objects that were in flight during a fault."""
         start_ns, end_ns = (self._main_ns + s * 1e9 for s in (fault.at_s, fault.until_s))
-        return any(
-            one.is_info and one.invoke.time <= end_ns and start_ns <= ended(one).time
-            for one in self._history.operations
-            if one.key in self._keys
-        )
+        return [
+            (op, one)
+            for op, one in self._played
+            if one.key in self._keys and one.invoke.time <= end_ns and start_ns <= ended(one).time
+        ]
 
     def _excerpt(self, faults: Sequence[PlannedFault], ops: Sequence[PlannedOperation]) -> Spec:
         spec = replace(self._listed, fault_plan=[*faults], operations=[*ops])
@@ -155,3 +197,18 @@ class Excerpts:
         start_s = min(starts, default=0.0) - _MARGIN_S
         is_in_set_up = any(is_in_first_start(fault.plan) for fault in faults)
         return times.since(spec, start_s) if start_s > 0 and not is_in_set_up else spec
+
+
+def _at_first_exchange(fault: PlannedFault, op: PlannedOperation) -> Iterator[PlannedFault]:
+    """Yield a fault that hit a request by its timing, aimed at the request's first exchange.
+
+    With less load, the request is at another step after the same time.
+    """
+    plan = fault.plan or {}
+    is_timed = plan.get("at", events.TIME) in (events.TIME, REQUEST)
+    if plan and is_timed and fault.kind in events.WAITING_KINDS and not is_in_first_start(plan):
+        at_s = max(0.0, round(op.at_s - _GAP_S, 6))
+        for event in (events.REPLY, events.CALL):
+            aimed = {"at": event, "matching": ".", "optional": True, "draw": "excerpt"}
+            hold_s = round(fault.until_s - at_s, 6)
+            yield replace(fault, at_s=at_s, hold_s=hold_s, plan=events.without_event(plan) | aimed)

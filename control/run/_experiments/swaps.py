@@ -19,10 +19,12 @@ from labrys.control.run._experiments.strikes import Strike
 from labrys.control.run._experiments.survivable import fair_options, survivable_kinds
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
+from labrys.control.systems._roles.stack import dependencies_of
 
 _SWAPPED: Final = ("kill", "restart", "answers", "pause", "partition", "reset", "power", "disk")
 """The kinds that can take the place of another."""
 _STALLS: Final = ("answers", "pause", "partition")
+_EXCHANGES: Final = ([events.CALL], [events.REPLY])
 _STALL_S: Final = 7.0
 """A stall only matters if it outlasts a timeout."""
 _RECOVERY_S: Final = 3.0
@@ -75,6 +77,19 @@ def swaps_of(spec: Spec, kind: str, strikes: Sequence[Strike]) -> Iterator[Swap]
         ]
         if "kill" in (kind, *others):
             yield Swap("kill", callers, _with_room(spec, faults, kills))
+    # A fault of a caller in the middle of an exchange also loses the response of its dependency.
+    called = called_nodes(spec)
+    is_in_exchange = all(_event_of(fault).get("at") in _EXCHANGES for fault in faults)
+    is_of_caller = is_in_exchange and called and {*nodes}.isdisjoint(called)
+    if is_of_caller and "answers" in others and _can_hit(spec, "answers", called):
+        lost = [_swapped(spec, fault, "answers", called) for fault in faults]
+        yield Swap("answers", called, _with_room(spec, faults, lost))
+
+
+def called_nodes(spec: Spec) -> tuple[str, ...]:
+    """Return the nodes of the roles that others depend on, such as a database."""
+    roles = dependencies_of(Scenario.of(spec).deployed_system)
+    return tuple(node for node in spec.node_names if role_of(node) in roles)
 
 
 def crashed_at_rest(spec: Spec, kind: str, nodes: Sequence[str]) -> tuple[Spec, Spec]:
