@@ -44,6 +44,8 @@ class _Timer(NamedTuple):
     kind: _Kind
     length_ns: int
     """What was left of it when it was first seen."""
+    is_whole: bool
+    """Whether it was seen from its start. Otherwise it may be longer, and of another kind."""
 
 
 class _Request(NamedTuple):
@@ -91,7 +93,7 @@ class Pace:
         ]
         for machine in self._machines:
             clock_ns = machine.clock.now_ns()
-            for deadline_ns, (kind, length_ns) in self._timers[machine.name].items():
+            for deadline_ns, (kind, length_ns, _) in self._timers[machine.name].items():
                 if length_ns > _POLL_MAX_NS and self._doubts.get(kind) != 0:
                     limits.append((deadline_ns - clock_ns) / _APPROACH_SHARE)
                     limits.append(length_ns / _TIGHT_STEPS if kind in self._tight else math.inf)
@@ -101,20 +103,26 @@ class Pace:
         now_ns, before = machine.clock.now_ns(), self._timers[machine.name]
         known, deadlines = sorted(before), sorted(machine._deadlines_ns())
         timers = self._timers[machine.name] = {}
+        new = []
         for deadline_ns in deadlines:
             if (same := _near(known, deadline_ns)) is not None and deadline_ns > now_ns:
                 timers[deadline_ns] = before[same]
             elif (left_ns := deadline_ns - now_ns) > 0:
-                timers[deadline_ns] = _Timer((machine.name, round(2 * math.log2(left_ns))), left_ns)
+                new.append(_Timer((machine.name, round(2 * math.log2(left_ns))), left_ns, learns))
+                timers[deadline_ns] = new[-1]
         for deadline_ns in known if learns else ():
             if _near(deadlines, deadline_ns) is None:
-                self._learn(before[deadline_ns], deadline_ns - now_ns)
+                self._learn(before[deadline_ns], deadline_ns - now_ns, new)
 
-    def _learn(self, ended: _Timer, left_ns: int) -> None:
-        kind, length_ns = ended
+    def _learn(self, ended: _Timer, left_ns: int, new: Sequence[_Timer]) -> None:
+        kind, length_ns, is_whole = ended
         if left_ns <= _SAME_NS:
             self._doubts[kind] = max(0, self._doubts.get(kind, 0) - 1)
             return
+        if not is_whole and length_ns > _POLL_MAX_NS:
+            # The timer that replaces it, such as the timeout of the next job, shows its length.
+            longer = (each for each in new if 1 <= each.length_ns / length_ns <= _TIGHT_SHARE)
+            kind, length_ns, _ = next(longer, ended)
         self._doubts[kind] = _EXPIRIES
         if (length_ns - left_ns) * _TIGHT_SHARE > length_ns:
             self._tight.add(kind)

@@ -1,10 +1,13 @@
 """The fault `age`, and what counts as a violation when data may expire."""
 
+from unittest.mock import Mock
+
 import pytest
 from tests.control.sim.routine.notes_runs import invalid, notes_with, run_notes
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import assert_possible, parse_faults, possible
+from labrys.control.sim._aging.pace import Pace
 from labrys.control.sim._aging.stops import Stop, Stops
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.systems.registry import find_system
@@ -79,6 +82,17 @@ def test_timers_fire_in_their_order(tmp_path, habit, hours, convicted_by, words)
     results = aged(tmp_path, habit, members, *words, hours=hours)
     assert invalid(results) == convicted_by
     assert convicted_by or results["verdict"] == "valid"
+
+
+@pytest.mark.parametrize("seen_s", [0, 0.8, 4])
+def test_a_timeout_that_was_first_seen_late_keeps_the_steps_of_the_next_one_short(seen_s):
+    machine = Mock(sockets=None)
+    pace = Pace([machine])
+    for now_s, deadline_s, learns in (seen_s, 8, False), (5, 13, True):
+        machine.clock.now_ns.return_value = now_s * SECOND_NS
+        machine._deadlines_ns.return_value = [deadline_s * SECOND_NS]
+        pace.look(now_s * SECOND_NS, learns=learns)
+    assert pace.limit_ns(5 * SECOND_NS) < SECOND_NS / 10
 
 
 @SIMULATED
