@@ -215,16 +215,17 @@ def test_the_end_of_the_input_ends_pdb_and_the_replay(forgetful, monkeypatch):
     assert told.difference is None
 
 
+@pytest.mark.always
 @pytest.mark.parametrize(
-    ("until", "state", "start"),
-    [("+0.31", "is down", 2), ("+0.33", "is starting", 2), ("+0.37", "is starting", 3)],
+    ("until", "state"), [("+0.31", "is down"), ("+0.33", "is starting"), ("+0.37", "is starting")]
 )
-def test_pdb_opens_before_the_first_line(killed, monkeypatch, capsys, until, state, start):
+def test_pdb_opens_before_the_first_line(killed, monkeypatch, capsys, until, state):
+    """The second start is killed before its first line, so the debugger waits for the third."""
     commands = "break node.py:16\ncontinue\np other.type.name\nclear 1\ncontinue\n"
     monkeypatch.setattr(sys, "stdin", io.StringIO(commands))
     told, text = looked(killed, until=until, debug="n1")
     assert f"n1 {state}\n" in text
-    assert f"before the first line of n1's program (start number {start}, at " in text
+    assert "before the first line of n1's program (start number 3, at " in text
     printed = capsys.readouterr().out
     assert "node.py(1)<module>()" in printed.splitlines()[0]
     assert "'SOCK_DGRAM'" in printed
