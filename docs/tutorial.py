@@ -20,6 +20,8 @@ PAGE = Path(__file__).parent / "tutorial.md"
 HOME: Final = "/home/you/labrys"
 """How the directory is called in the page."""
 _BLOCK: Final = re.compile(r"(?<=^```console\n).*?(?=^```$)", re.MULTILINE | re.DOTALL)
+_HEARTBEAT: Final = re.compile(r"running +\d+ s, ")
+"""The commands of the tutorial take long enough for such a line only on a busy machine."""
 
 
 def main() -> None:
@@ -67,7 +69,8 @@ def _output(command: str, place: Path) -> list[str]:
     )
     if done.returncode not in (0, 1, 3):
         raise RuntimeError(f"{command}: exit {done.returncode}\n{done.stdout}")
-    return [line.rstrip() for line in done.stdout.replace(str(place), HOME).splitlines()]
+    lines = done.stdout.replace(str(place), HOME).splitlines()
+    return [line.rstrip() for line in lines if not _HEARTBEAT.match(line)]
 
 
 def shape(text: str) -> list[str]:

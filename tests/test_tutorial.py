@@ -24,6 +24,11 @@ def test_a_second_run_of_the_same_second_has_the_same_shape() -> None:
     assert shape("runs/a/20261226T093008Z-1-2/x") == shape("runs/a/20261225T020026Z-1/x")
 
 
+def test_the_heartbeat_of_a_slow_run_is_left_out(tmp_path: Path) -> None:
+    page = "```console\n$ echo 'running    30 s, main phase'; echo done\ndone\n```"
+    assert runpy.run_path(str(SOURCE))["played"](page, tmp_path) == page
+
+
 @pytest.mark.timeout(900)
 @pytest.mark.nightly
 def test_commands_print_what_stands_in_the_tutorial(tmp_path: Path) -> None:

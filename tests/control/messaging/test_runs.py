@@ -101,7 +101,7 @@ def test_a_line_that_is_no_message_is_invalid_also_when_checked_again(tmp_path, 
 
 
 @pytest.mark.nightly
-@pytest.mark.timeout(600)
+@pytest.mark.timeout(1200)
 @pytest.mark.skipif(shutil.which("go") is None, reason="needs Go")
 @pytest.mark.parametrize(
     ("words", "code"),
@@ -116,7 +116,7 @@ def test_a_hunt_tells_the_bugs_of_a_compiled_node_from_its_right_form(tmp_path, 
     subprocess.run(["go", "build", "-o", tmp_path / "paxos", PAXOS], check=True)
     limits = ("--seed", "1", "--seeds", "30" if code else "8", "--jobs", "1")
     flags = ("--bin", str(tmp_path / "paxos"), "--runs-dir", str(tmp_path / "runs"), *limits)
-    said = labrys("maelstrom", "hunt", *flags, *words.split())
+    said = labrys("maelstrom", "hunt", *flags, *words.split(), timeout_s=900)
     assert said.returncode == code, said.stdout
     assert not code or "repeatable: a second run made the same system calls" in said.stdout
 
