@@ -21,7 +21,7 @@ def test_a_follower_that_stays_behind_is_cured_by_no_move_and_no_skipped_time(tm
         "workload_options": {"ops_per_key": 500, "threads_per_key": 72},
         "faults": {"partition": {}, "kill": {}, "pause": {}, "power": {"expire_s": 30.0}},
         **{"nodes": 3, "moves": 48, "time_limit": 300, "concurrency": 72},
-        **{"follow_leader": True, "seed": 2},
+        **{"follow_leader": True, "seed": 16},
     }
     results = played(resolve(test), tmp_path).results
     assert results["checkers"]["liveness"]["findings"][0]["kind"] == "not-recovered"
