@@ -26,7 +26,7 @@ _GAP_S: Final = 0.02
 """The pause between two operations that must not overlap."""
 _DURATION_MAX_S: Final = 0.5
 _WARM_UP_S: Final = 2.0
-"""Outlasts a first request, which opens connections and imports modules."""
+"""An estimate of the time for a first request, which opens connections and imports modules."""
 _NEIGHBOURS: Final = 40
 """How many operations on other objects are kept around those that show the failure."""
 
@@ -130,7 +130,7 @@ class Excerpts:
         """Yield tests in which the clients that a fault interrupts have sent a request before.
 
         A first request has further steps, such as connecting to a database, and the fault would hit
-        one of those instead. These tests delay no threads, which can make it take seconds.
+        one of those instead. Thread delays are off, because they can stretch it to seconds.
         """
         writes = [op for op, one in self._met_by(fault) if self._is_write(one)]
         if not (writes and self._listed.roles):
