@@ -398,7 +398,7 @@ def _findings(node: str, life: Life, *, is_crash: bool) -> Iterator[Finding]:
     told = [*life.reports, *([life.fatal] if end and life.fatal else [])]
     last_words = next((one for one in reversed(told) if end and one in life.last_lines), None)
     for entry in sorted(told, key=lambda entry: entry.line):
-        yield _finding(node, entry, end.how if end and entry is last_words else None)
+        yield _finding(node, entry, end if entry is last_words else None)
     if end is not None and last_words is None:
         text = "the process had ended by itself" + (f", with {end.how}" if end.how else "")
         said = life.last_lines[-1].text.strip() if life.last_lines and end.how else ""
@@ -412,11 +412,12 @@ def _findings(node: str, life: Life, *, is_crash: bool) -> Iterator[Finding]:
         )
 
 
-def _finding(node: str, entry: Entry, how: str | None, file: str | None = None) -> Finding:
-    """Return the finding of a line; `how` the process ended after it, if it did.
+def _finding(node: str, entry: Entry, end: End | None, file: str | None = None) -> Finding:
+    """Return the finding of a line. `end` is given if the process ended right after it.
 
     `file` is the path of one of the `log_files`, if the line is not in the node's output.
     """
+    how = end.how if end else None
     origin = {"file": file, "file_line": entry.line} if file else {"line": entry.line}
     shown = entry.text.strip()[:_LINE_CHARS_MAX]
     is_assertion = ASSERTION.search(entry.text) is not None
@@ -424,6 +425,8 @@ def _finding(node: str, entry: Entry, how: str | None, file: str | None = None) 
     place = frame.place if frame else None
     where = {"place": place, "function": frame.function, "source": frame.source} if frame else {}
     more = f"\nThe process ended with {how}{f', at {place}' if place else ''}." if how else ""
+    if end and TIME_SKIP in end.during:
+        more += "\nTime had just been skipped, which looks like a pause to the program."
     return Finding(
         f"{'Failed assertion in' if is_assertion else 'Crash of'} {node}: {shown} "
         f"({file or 'log'} line {entry.line}).{more}",

@@ -6,6 +6,9 @@ any other deadline, because that may be a timeout which a late timer or a respon
 cancelled. A timer counts as periodic if it is short, or if timers of its length on its machine have
 been seen to expire by themselves.
 
+A timeout may guard a job that advances in ticks, and late ticks would make that job miss it. So a
+machine's timers fire on time while it has a short timeout of a length that was never seen to end.
+
 Steps also stay short while a request on a TCP connection is young. The caller's timeout may be
 invisible, since an event loop shows only its earliest deadline.
 
@@ -31,6 +34,8 @@ _APPROACH_SHARE: Final = 8
 _TIGHT_SHARE: Final = 4
 _TIGHT_STEPS: Final = 300
 """A timeout that is cancelled only after a quarter of its length gets this many steps."""
+_WATCHED_MAX_NS: Final = 61 * SECOND_NS
+"""It would cost too much to simulate every tick during longer waits, most of which are sleeps."""
 _EXPIRIES: Final = 2
 """After a cancellation, this many timers of the same length have to expire in a row."""
 _HEARTBEATS: Final = 20
@@ -99,30 +104,38 @@ class Pace:
                     limits.append(length_ns / _TIGHT_STEPS if kind in self._tight else math.inf)
         return min(limits, default=math.inf)
 
+    def next_tick_ns(self) -> float:
+        """Return the longest step that delays no tick of a machine with an unknown timeout."""
+        limits = []
+        for machine in self._machines:
+            timers = self._timers[machine.name]
+            for kind, length_ns, _ in timers.values():
+                if _POLL_MAX_NS < length_ns <= _WATCHED_MAX_NS and kind not in self._doubts:
+                    tick_ns = min(timers) - machine.clock.now_ns()
+                    limits.append(max(tick_ns, length_ns / _TIGHT_STEPS))
+        return min(limits, default=math.inf)
+
     def _look_at_timers(self, machine: Any, *, learns: bool) -> None:
         now_ns, before = machine.clock.now_ns(), self._timers[machine.name]
         known, deadlines = sorted(before), sorted(machine._deadlines_ns())
         timers = self._timers[machine.name] = {}
-        new = []
         for deadline_ns in deadlines:
             if (same := _near(known, deadline_ns)) is not None and deadline_ns > now_ns:
                 timers[deadline_ns] = before[same]
             elif (left_ns := deadline_ns - now_ns) > 0:
-                new.append(_Timer((machine.name, round(2 * math.log2(left_ns))), left_ns, learns))
-                timers[deadline_ns] = new[-1]
+                kind = machine.name, round(2 * math.log2(left_ns))
+                timers[deadline_ns] = _Timer(kind, left_ns, learns)
         for deadline_ns in known if learns else ():
             if _near(deadlines, deadline_ns) is None:
-                self._learn(before[deadline_ns], deadline_ns - now_ns, new)
+                self._learn(before[deadline_ns], deadline_ns - now_ns)
 
-    def _learn(self, ended: _Timer, left_ns: int, new: Sequence[_Timer]) -> None:
+    def _learn(self, ended: _Timer, left_ns: int) -> None:
         kind, length_ns, is_whole = ended
+        if not is_whole and length_ns <= _WATCHED_MAX_NS and kind not in self._doubts:
+            return  # The rest of a long sleep says nothing about a timeout of that length.
         if left_ns <= _SAME_NS:
             self._doubts[kind] = max(0, self._doubts.get(kind, 0) - 1)
             return
-        if not is_whole and length_ns > _POLL_MAX_NS:
-            # The timer that replaces it, such as the timeout of the next job, shows its length.
-            longer = (each for each in new if 1 <= each.length_ns / length_ns <= _TIGHT_SHARE)
-            kind, length_ns, _ = next(longer, ended)
         self._doubts[kind] = _EXPIRIES
         if (length_ns - left_ns) * _TIGHT_SHARE > length_ns:
             self._tight.add(kind)

@@ -231,11 +231,14 @@ class Passage:
         # What is under way takes time of the history, and may yet cancel the earliest deadline.
         is_busy = any(each._is_busy() for each in self._machines)
         step_ns = min(max(0 if is_busy else due_ns, allowed_ns, 0), until_ns - self._now_ns)
+        if is_careful and (tick_ns := max(self._pace.next_tick_ns(), due_ns)) < step_ns:
+            step_ns = int(tick_ns)  # Such steps are bounded, and must not end the skipping sooner.
+        else:
+            self._steps += 1
         if step_ns - due_ns > SECOND_NS:
             self._note_stall(is_stalled=True)
         passed = [(wait_ns, name) for name, wait_ns in self._pace.waits_ns() if wait_ns <= step_ns]
         self._skip(step_ns, sorted(passed))
-        self._steps += 1
         self._pace.look(self._now_ns, learns=True)
 
     def _skip(self, step_ns: int, passed: list[tuple[int, str]]) -> None:

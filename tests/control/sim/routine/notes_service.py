@@ -137,7 +137,7 @@ def in_thread(job, *args):
     threading.Thread(target=job, args=args, daemon=True).start()
 
 
-def times_its_jobs(ticks=lambda: 50):
+def times_its_jobs(ticks=lambda: 50, pause_s=0):
     """A job takes 50 ticks of 0.1 s, and has 8 s."""
 
     def job(done):
@@ -147,6 +147,8 @@ def times_its_jobs(ticks=lambda: 50):
 
     def supervise():
         while True:
+            if pause_s:
+                time.sleep(pause_s)
             in_thread(job, done := threading.Event())
             assert done.wait(8)
 
@@ -155,6 +157,14 @@ def times_its_jobs(ticks=lambda: 50):
 
 def jobs_get_slow():
     times_its_jobs(lambda: 50 if time.time() - STARTED_AT < 200 else 90)
+
+
+def times_rare_jobs():
+    times_its_jobs(pause_s=100)
+
+
+def rare_jobs_are_slow():
+    times_its_jobs(lambda: 90, pause_s=100)
 
 
 def long_polls():

@@ -73,6 +73,8 @@ def test_a_correct_service_passes(tmp_path, habit, members, has_note):
     [
         ("times-its-jobs", 0.07, set()),
         ("jobs-get-slow", 0.07, {"logs"}),
+        ("times-rare-jobs", 0.07, set()),
+        ("rare-jobs-are-slow", 0.07, {"logs"}),
         ("long-polls", 0.2, set()),
         ("checks-its-beats", 3, set()),
     ],
@@ -84,15 +86,35 @@ def test_timers_fire_in_their_order(tmp_path, habit, hours, convicted_by, words)
     assert convicted_by or results["verdict"] == "valid"
 
 
-@pytest.mark.parametrize("seen_s", [0, 0.8, 4])
-def test_a_timeout_that_was_first_seen_late_keeps_the_steps_of_the_next_one_short(seen_s):
+@SIMULATED
+@pytest.mark.parametrize(
+    ("habit", "verdict"),
+    [("times-its-jobs", "valid"), ("times-rare-jobs", "valid"), ("rare-jobs-are-slow", "invalid")],
+)
+def test_the_wait_for_late_changes_makes_no_job_miss_its_timeout(tmp_path, habit, verdict):
+    results, _ = run_notes(tmp_path, habit, "--faults", "kill", "--fault-rounds", "1")
+    assert results["verdict"] == verdict
+
+
+def test_the_rest_of_a_long_sleep_does_not_make_a_timeout_of_that_length_periodic():
     machine = Mock(sockets=None)
     pace = Pace([machine])
+    for now_s, learns in (0, False), (8, True):
+        now_ns = machine.clock.now_ns.return_value = now_s * SECOND_NS
+        machine._deadlines_ns.return_value = [now_ns + 8 * SECOND_NS]
+        pace.look(now_ns, learns=learns)
+    assert pace.limit_ns(now_ns) < 8 * SECOND_NS
+
+
+@pytest.mark.parametrize("seen_s", [0, 0.8, 4])
+def test_a_timeout_that_was_first_seen_late_keeps_the_steps_of_the_next_one_short(seen_s):
+    machine, tick_ns = Mock(sockets=None), SECOND_NS // 10
+    pace = Pace([machine])
     for now_s, deadline_s, learns in (seen_s, 8, False), (5, 13, True):
-        machine.clock.now_ns.return_value = now_s * SECOND_NS
-        machine._deadlines_ns.return_value = [deadline_s * SECOND_NS]
-        pace.look(now_s * SECOND_NS, learns=learns)
-    assert pace.limit_ns(5 * SECOND_NS) < SECOND_NS / 10
+        now_ns = machine.clock.now_ns.return_value = now_s * SECOND_NS
+        machine._deadlines_ns.return_value = [now_ns + tick_ns, deadline_s * SECOND_NS]
+        pace.look(now_ns, learns=learns)
+    assert min(pace.limit_ns(now_ns), pace.next_tick_ns()) <= tick_ns
 
 
 @SIMULATED
