@@ -183,7 +183,7 @@ def _at_their_places(
                 fault = _later(fault, max(0, at["waited_s"] - at["after_s"] - _MOMENT_S), plan)
         elif "place" in at:
             # The summary of one message can be the beginning of another.
-            end = "$" * (at["event"] in (events.CALL, events.REPLY))
+            end = "$" * (at["event"] in events.OF_EXCHANGES)
             plan = plan | {"matching": re.escape(at["place"]) + end}
             fault = msgspec.structs.replace(fault, plan=plan)
         elif at and not events.is_in_first_start(fault.plan):

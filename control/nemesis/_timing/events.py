@@ -24,6 +24,8 @@ WAITING_KINDS: Final = (*KINDS, "partition", "delay", "loss", "bandwidth", "cloc
 TIME, REQUEST, ACK, LOG, FILE = "time", "request", "ack", "log", "file"
 SEND, UNFLUSHED, STALL, MAINTENANCE = "send", "unflushed", "stall", "maintenance"
 CALL, REPLY = "call", "reply"
+OF_EXCHANGES: Final = (CALL, REPLY)
+"""The events at a message of a TCP connection."""
 EVENTS: Final = (TIME, ACK, LOG, FILE, SEND, UNFLUSHED, STALL, REQUEST, MAINTENANCE, CALL, REPLY)
 OF_ONE_THREAD: Final = (FILE, MAINTENANCE, STALL, CALL, REPLY)
 """The events at which a single thread or connection can be stalled."""

@@ -29,6 +29,7 @@ from labrys.control.run._experiments.runner import Runner, Tried
 from labrys.control.run._experiments.short_lists import Lead
 from labrys.control.run._experiments.strikes import strikes_of
 from labrys.control.run._experiments.swaps import called_nodes, swaps_of
+from labrys.control.run._experiments.times import steps_of
 from labrys.control.run._experiments.trials import Over
 from labrys.control.run._experiments.variations import burst_of, moves_without
 from labrys.control.run._experiments.work import work_of
@@ -157,7 +158,7 @@ class CauseSearch:
         suspects = self._excerpts.suspects()
         tests = {number: _excerpts(self._excerpts, number) for number in suspects}
         tries = [(number, *each) for number in suspects for each in enumerate(tests[number])]
-        for number, excerpt, spec in sorted(tries, key=lambda each: _size_of(each[2])):
+        for number, excerpt, spec in sorted(tries, key=lambda each: steps_of(each[2])):
             if found := self._failing(Needs(spec.fault_kinds, self._seed, number, excerpt), spec):
                 return self._fewest_kinds(spec, found)
         return None
@@ -313,10 +314,6 @@ class CauseSearch:
         last = {fault.kind: _in_main_phase(fault) for fault in spec.fault_plan}
         too_late = [replace(fault, at_s=control.time_limit + 1) for fault in last.values()]
         return replace(control, fault_plan=too_late, regression=False)  # which would await them
-
-
-def _size_of(spec: Spec) -> tuple[int, int]:
-    return len(spec.operations or ()), len(spec.fault_plan)
 
 
 def _in_main_phase(fault: PlannedFault) -> PlannedFault:

@@ -24,7 +24,6 @@ from labrys.control.systems._roles.stack import dependencies_of
 _SWAPPED: Final = ("kill", "restart", "answers", "pause", "partition", "reset", "power", "disk")
 """The kinds that can take the place of another."""
 _STALLS: Final = ("answers", "pause", "partition")
-_EXCHANGES: Final = ([events.CALL], [events.REPLY])
 _STALL_S: Final = 7.0
 """A stall only matters if it outlasts a timeout."""
 _RECOVERY_S: Final = 3.0
@@ -46,16 +45,25 @@ class Swap(NamedTuple):
 
 
 def swaps_of(spec: Spec, kind: str, strikes: Sequence[Strike]) -> Iterator[Swap]:
-    """Yield the tests with another fault in place of a kind. `strikes` are those of its run."""
+    """Return the tests with another fault in place of a kind. `strikes` are those of its run."""
     others = [each for each in survivable_kinds(spec) if each in _SWAPPED and each != kind]
     if isinstance(spec.moves, list):
-        for other in others:
-            listed = [_swapped_move(move, kind, other) for move in spec.moves]
-            if kind not in (kinds := moves.kinds_of(listed)):
-                yield Swap(
-                    other, (), replace(spec, moves=listed, faults=_with_options(spec, kinds))
-                )
-        return
+        return _swaps_of_moves(spec, spec.moves, kind, others)
+    return _swaps_of_faults(spec, strikes, kind, others)
+
+
+def _swaps_of_moves(
+    spec: Spec, played: Sequence[Move], kind: str, others: Sequence[str]
+) -> Iterator[Swap]:
+    for other in others:
+        listed = [_swapped_move(move, kind, other) for move in played]
+        if kind not in (kinds := moves.kinds_of(listed)):
+            yield Swap(other, (), replace(spec, moves=listed, faults=_with_options(spec, kinds)))
+
+
+def _swaps_of_faults(
+    spec: Spec, strikes: Sequence[Strike], kind: str, others: Sequence[str]
+) -> Iterator[Swap]:
     faults = sorted((f for f in spec.fault_plan if f.kind == kind), key=lambda fault: fault.at_s)
     hit = [each for each in strikes if each.kind == kind]
     if len(hit) != len(faults) or not all(each.nodes for each in hit):
@@ -63,8 +71,8 @@ def swaps_of(spec: Spec, kind: str, strikes: Sequence[Strike]) -> Iterator[Swap]
     if any(events.is_in_first_start(fault.plan) for fault in faults):
         return  # Only a kill can hit there.
     nodes = tuple(sorted({node for each in hit for node in each.nodes}))
+    is_at_file = _all_wait_for(faults, [events.FILE])
     for other in others:
-        is_at_file = all(_event_of(fault).get("at") == [events.FILE] for fault in faults)
         if _can_hit(spec, other, nodes) and (is_at_file or other != "disk"):
             swapped = [_swapped(spec, f, other, s.nodes) for f, s in zip(faults, hit, strict=True)]
             yield Swap(other, nodes, _with_room(spec, faults, swapped))
@@ -79,7 +87,7 @@ def swaps_of(spec: Spec, kind: str, strikes: Sequence[Strike]) -> Iterator[Swap]
             yield Swap("kill", callers, _with_room(spec, faults, kills))
     # A fault of a caller in the middle of an exchange also loses the response of its dependency.
     called = called_nodes(spec)
-    is_in_exchange = all(_event_of(fault).get("at") in _EXCHANGES for fault in faults)
+    is_in_exchange = _all_wait_for(faults, events.OF_EXCHANGES)
     is_of_caller = is_in_exchange and called and {*nodes}.isdisjoint(called)
     if is_of_caller and "answers" in others and _can_hit(spec, "answers", called):
         lost = [_swapped(spec, fault, "answers", called) for fault in faults]
@@ -106,6 +114,11 @@ def _can_hit(spec: Spec, kind: str, nodes: Sequence[str]) -> bool:
     roles = {*map(role_of, nodes)}
     is_cut = kind != "partition" or len(nodes) < spec.nodes
     return is_cut and roles.isdisjoint({*package._spared(system), *package._out_of_reach(system)})
+
+
+def _all_wait_for(faults: Sequence[PlannedFault], names: Sequence[str]) -> bool:
+    """Whether each fault waits for exactly one of these events."""
+    return all(_event_of(fault).get("at") in ([name] for name in names) for fault in faults)
 
 
 def _event_of(fault: PlannedFault) -> dict[str, Any]:

@@ -18,6 +18,11 @@ def operations_of(spec: Spec) -> list[PlannedOperation]:
     return spec.operations
 
 
+def steps_of(spec: Spec) -> tuple[int, int]:
+    """Return the numbers of operations and of faults."""
+    return len(operations_of(spec)), len(spec.fault_plan)
+
+
 def until(spec: Spec, end_s: float) -> Spec:
     """Return the test with this time limit in seconds."""
     return msgspec.structs.replace(
