@@ -197,7 +197,10 @@ def test_a_commit_is_measured_beside_today():
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     "script",
-    sorted(STORES.glob("*/bugs/*.yaml")),
+    [
+        pytest.param(path, marks=pytest.mark.xdist_group(f"script {path.stem}"))
+        for path in sorted(STORES.glob("*/bugs/*.yaml"))
+    ],
     ids=lambda path: f"{path.parts[-3]}/{path.stem}",
 )
 def test_a_script_is_invalid_with_its_bug_and_only_then(script):

@@ -9,6 +9,8 @@ _SEEDS = 10
 
 
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=pytest.mark.xdist_group(name)) for name in NAMES]
+)
 def test_a_hunt_accuses_no_correct_service(name: str) -> None:
     assert hunt(name, first_seed=1, count=_SEEDS).accusations == []
