@@ -325,3 +325,9 @@ def test_the_verdict_names_a_service_that_failed_beside_the_nodes():
 def test_the_last_lines_of_a_log_come_with_the_reason_above_them(log, reasons):
     lines = log.split("\n")
     assert last_words(lines, 3) == [*reasons, *lines[-3:]]
+
+
+@pytest.mark.parametrize("during", [(), ("time-skip",)])
+def test_a_crash_says_whether_time_had_just_been_skipped(during):
+    (finding,) = check(GO_CRASH, ended(2, *during)).findings
+    assert ("Time had just been skipped" in finding.message) == bool(during)

@@ -13,7 +13,6 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from labrys.checkers.kinds import CRASH
-from labrys.checkers.op import OpType
 from labrys.checkers.verdict import Finding
 from labrys.control.judging._failures import names
 from labrys.control.nemesis._timing import moves
@@ -23,7 +22,7 @@ from labrys.control.run._experiments.cause import Cause, Needs, Trigger
 from labrys.control.run._experiments.excerpts import Excerpts, has_excerpts
 from labrys.control.run._experiments.haste import can_hurry
 from labrys.control.run._experiments.listed import with_listed_steps
-from labrys.control.run._experiments.moments import shown_s
+from labrys.control.run._experiments.moments import has_overlap, shown_s
 from labrys.control.run._experiments.player import with_set_up_of
 from labrys.control.run._experiments.runner import Runner, Tried
 from labrys.control.run._experiments.short_lists import Lead
@@ -47,6 +46,8 @@ variant that fails ends after the work of this many."""
 _WORK_MAX: Final = 150_000
 _SEEDS_MAX: Final = 3
 """A kind of fault counts as needed once this many seeds have passed without it."""
+_OWN_OBJECTS, _ALL_OBJECTS, _AT_THEIR_TIMES = (0, 3), (1, 4), 2
+"""The numbers of the excerpts without faults. The second one of a pair is more patient."""
 
 
 def work_allowed(work: int, kinds: int) -> int:
@@ -71,8 +72,12 @@ def variant_of(run: RunDirectory, whole: Spec, finding: Finding, needs: Needs) -
 def _excerpts(excerpts: Excerpts, fault: int | None) -> list[Spec]:
     if fault is not None:
         return [*excerpts.with_fault(fault)]
-    alone = [excerpts.one_at_a_time(with_other_objects=each) for each in (False, True)]
-    return [*alone, excerpts.without_faults()]
+    alone = [
+        excerpts.one_at_a_time(with_other_objects=has_others, is_patient=is_patient)
+        for is_patient in (False, True)
+        for has_others in (False, True)
+    ]
+    return [*alone[:_AT_THEIR_TIMES], excerpts.without_faults(), *alone[_AT_THEIR_TIMES:]]
 
 
 class _Failing(NamedTuple):
@@ -217,23 +222,19 @@ class CauseSearch:
         if not self._has_excerpts:
             return cause
         tests, have_passed = _excerpts(self._excerpts, None), True
-        loads = (names.ALONE, names.OTHER_OBJECTS if self._excerpts.has_objects else names.ALONE)
-        for number, load in enumerate(loads):
+        with_others = names.OTHER_OBJECTS if self._excerpts.has_objects else names.ALONE
+        for (brisk, patient), load in (_OWN_OBJECTS, names.ALONE), (_ALL_OBJECTS, with_others):
+            number = patient if self._examine(tests[brisk]).has_overlap else brisk
             if (alone := self._examine(tests[number])).sighting is not None:
-                return cause._replace(needs=Needs((), self._seed, excerpt=number), load=load)
+                needs = Needs((), self._seed, excerpt=number)
+                return cause._replace(needs=needs, load="" if alone.has_overlap else load)
             have_passed &= alone.has_passed
-        if self._examine(tests[-1]).sighting is not None:
-            cause = cause._replace(needs=Needs((), self._seed, excerpt=len(tests) - 1))
-        return cause._replace(load=names.RACE) if have_passed and self._overlaps() else cause
-
-    def _overlaps(self) -> bool:
-        """Whether the run had requests that overlapped."""
-        in_flight = 0
-        for op in self._run.read_history().ops:
-            in_flight += (1 if op.type is OpType.INVOKE else -1) if op.is_client else 0
-            if in_flight > 1:
-                return True
-        return False
+        if self._examine(tests[_AT_THEIR_TIMES]).sighting is not None:
+            cause = cause._replace(needs=Needs((), self._seed, excerpt=_AT_THEIR_TIMES))
+        is_race = have_passed and (
+            (tried is not None and tried.has_overlap) or has_overlap(self._run.read_history())
+        )
+        return cause._replace(load=names.RACE) if is_race else cause
 
     def _with_alternatives(self, found: _Failing) -> Cause:
         """Try other kinds of faults at the same places, and racing requests without any."""

@@ -98,8 +98,11 @@ class Excerpts:
         """Return the operations on the failing objects, at their times."""
         return self._excerpt([], self._of(self._keys))
 
-    def one_at_a_time(self, *, with_other_objects: bool) -> Spec:
-        """Return operations without faults, and with pauses so that none overlap."""
+    def one_at_a_time(self, *, with_other_objects: bool, is_patient: bool) -> Spec:
+        """Return operations without faults, and with pauses so that they are unlikely to overlap.
+
+        A test that `is_patient` leaves room for slow requests too, and delays no threads.
+        """
         keys = {*self._keys}
         if with_other_objects or not keys:
             keys |= {op.key for op in self._nearest(self._shown_s)}
@@ -107,8 +110,11 @@ class Excerpts:
         for op in self._of(keys):
             late_s = max(late_s, free_s - op.at_s)
             spaced.append(replace(op, at_s=round(op.at_s + late_s, 6)))
-            free_s = op.at_s + late_s + self._durations_s[op.at_s, op.worker] + _GAP_S
-        return self._excerpt([], spaced)
+            took_s = self._durations_s[op.at_s, op.worker]
+            room_s = 2 * took_s if is_patient else min(took_s, _DURATION_MAX_S)
+            free_s = op.at_s + late_s + room_s + _GAP_S
+        spec = self._excerpt([], spaced)
+        return _without_delays(spec) if is_patient else spec
 
     @cached_property
     def _placed(self) -> list[PlannedFault]:
@@ -122,7 +128,7 @@ class Excerpts:
     @cached_property
     def _durations_s(self) -> dict[tuple[float, int], float]:
         return {
-            (op.at_s, op.worker): min((ended(one).time - one.invoke.time) / 1e9, _DURATION_MAX_S)
+            (op.at_s, op.worker): (ended(one).time - one.invoke.time) / 1e9
             for op, one in self._played
         }
 
@@ -141,8 +147,7 @@ class Excerpts:
         warm_up = [replace(op, at_s=at_s, worker=worker) for worker, op in pairs]
         operations = sorted([*warm_up, *own], key=lambda op: op.at_s)
         for each in (fault, *_at_first_exchange(fault, writes[0])):
-            spec = self._excerpt([each], operations)
-            yield replace(spec, stall_every=0) if spec.stall_every else spec
+            yield _without_delays(self._excerpt([each], operations))
 
     def _first_writes(self) -> Iterator[PlannedOperation]:
         """Yield successful writes to other objects that depend on no earlier operation."""
@@ -197,6 +202,10 @@ class Excerpts:
         start_s = min(starts, default=0.0) - _MARGIN_S
         is_in_set_up = any(is_in_first_start(fault.plan) for fault in faults)
         return times.since(spec, start_s) if start_s > 0 and not is_in_set_up else spec
+
+
+def _without_delays(spec: Spec) -> Spec:
+    return replace(spec, stall_every=0) if spec.stall_every else spec
 
 
 def _at_first_exchange(fault: PlannedFault, op: PlannedOperation) -> Iterator[PlannedFault]:

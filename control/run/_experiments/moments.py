@@ -1,7 +1,8 @@
-"""When a failure showed in a run."""
+"""When a failure showed in a run, and whether its requests overlapped."""
 
 from collections.abc import Mapping
 from datetime import datetime
+from itertools import pairwise
 from typing import Any
 
 from labrys.checkers.history import MAIN, History
@@ -22,6 +23,15 @@ def shown_s(
 def main_began_s(history: History) -> float:
     """Return when the main phase began, in seconds since the run began."""
     return history.phases.began_ns.get(MAIN, 0) / 1e9
+
+
+def has_overlap(history: History) -> bool:
+    """Whether a request of the main phase began while another was in flight."""
+    main = (each for each in history.operations if history.phases.of(each.call) == MAIN)
+    return any(
+        first.completion is None or second.call < first.completion.index
+        for first, second in pairwise(main)
+    )
 
 
 def _completed_s(history: History, finding: Finding) -> float:

@@ -20,6 +20,7 @@ from labrys.control.forking import Died, _Pool
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.causes import can_show_as
 from labrys.control.judging._failures.names import Failure, findings_of, kinds_of
+from labrys.control.run._experiments.moments import has_overlap
 from labrys.control.run._experiments.own_errors import told_by_line
 from labrys.control.run._experiments.player import Player
 from labrys.control.run._experiments.sightings import Sighting, sighting_of
@@ -51,6 +52,8 @@ class Tried(NamedTuple):
     has_error: bool = False
     strikes: tuple[Strike, ...] = ()
     has_hurried: bool = False
+    has_overlap: bool = False
+    """Whether it has failed without faults, but with requests that overlapped."""
 
     @property
     def has_failed(self) -> bool:
@@ -223,14 +226,16 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
     ]
     key = sighting.key if sighting else next((finding.key for _, finding in related), None)
     has_failed = sighting is not None or bool(related)
+    strikes = strikes_of(outcome.run, key, with_calls=has_failed)
     return Tried(
         work_of(results),
         sighting,
         related[0][0].name if related and sighting is None else "",
         has_passed=not has_failed and _could_have_shown(failure, outcome),
         has_error=bool(results["errors"]),
-        strikes=strikes_of(outcome.run, key, with_calls=has_failed),
+        strikes=strikes,
         has_hurried=outcome._has_hurried,
+        has_overlap=has_failed and not strikes and has_overlap(outcome.run.read_history()),
     )
 
 

@@ -10,6 +10,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 MODE, FILE = sys.argv[1], Path("counts.json")
+SLEEPS_S = {"races": 0.01, "slowly-races": 0.7, "slowly-stops-at-two": 0.7}
 counts = json.loads(FILE.read_text()) if FILE.exists() else {}
 written = {}
 lock = threading.Lock()
@@ -23,14 +24,14 @@ def save():
 def add(key):
     written[key] = time.monotonic()
     before = counts.get(key, 0)
-    if MODE == "races":
-        time.sleep(0.01)
+    if MODE in SLEEPS_S:
+        time.sleep(SLEEPS_S[MODE])
     with lock:
         if MODE == "removes-first":
             FILE.unlink(missing_ok=True)
             time.sleep(0.05)
-        before = before if MODE == "races" else counts.get(key, 0)
-        counts[key] = before + (MODE != "stops-at-two" or before != 2)
+        before = before if "races" in MODE else counts.get(key, 0)
+        counts[key] = before + ("stops-at-two" not in MODE or before != 2)
         if MODE not in ("forgets", "saves-at-exit"):
             save()
 

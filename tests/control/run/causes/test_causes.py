@@ -65,6 +65,8 @@ AT_ONCE = calls((0.1, "add", "k0"), (0.1, "add", "k0"))
         ("stops-at-two", IN_TURN, PAUSE, "without-faults", "fails without any fault. One request"),
         ("leaks", IN_TURN, PAUSE, "with-other-objects", "for other objects"),
         ("races", AT_ONCE, PAUSE, "in-a-race", "only when requests overlap"),
+        ("slowly-races", AT_ONCE, PAUSE, "in-a-race", "only when requests overlap"),
+        ("slowly-stops-at-two", IN_TURN, PAUSE, "without-faults", "One request at a time"),
     ],
 )
 def test_the_cause_is_what_the_experiments_have_shown(mode, operations, fault, label, sentence):

@@ -12,10 +12,12 @@ from labrys.control.judging._failures.names import failures_of, named_failures
 from labrys.control.nemesis.fault_plan import PlannedFault, _at_their_places
 from labrys.control.run._experiments.cause import Cause, Needs, Trigger
 from labrys.control.run._experiments.cause_search import variant_of
+from labrys.control.run._experiments.excerpts import _at_first_exchange
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.needed_faults import needs_of, prove_cause
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
+from labrys.workloads.generator.operation_plan import PlannedOperation
 
 TEST = {
     "env": "sim",
@@ -71,3 +73,11 @@ def test_a_fault_at_a_reply_does_not_move_to_one_that_only_begins_alike():
     pattern = _at_their_places([fault], [event])[0].plan["matching"]
     assert re.search(pattern, place)
     assert not re.search(pattern, f"{place} INSERT INTO")
+
+
+@pytest.mark.parametrize(("at", "aims"), [("time", ["reply", "call"]), ("file", [])])
+def test_only_a_timed_fault_is_aimed_at_the_first_exchange_of_its_request(at, aims):
+    fault = PlannedFault(at_s=2.5, hold_s=1, kind="kill", plan={"nodes": ["store"], "at": at})
+    aimed = [*_at_first_exchange(fault, PlannedOperation(at_s=2, worker=0, f="buy"))]
+    assert [each.plan["at"] for each in aimed] == aims
+    assert all(each.at_s < 2 and each.until_s == pytest.approx(3.5) for each in aimed)
