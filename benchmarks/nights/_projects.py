@@ -34,6 +34,8 @@ class Bug(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     partial_fix: Edits
     required: str = ""
     """One of these kinds, which `|` separates, must be part of its cause."""
+    needs_overlap: bool = False
+    """Whether its cause is a race between requests."""
     harmless: dict[str, Edits] = {}
     is_aside: bool = False
     """Whether it only measures headlines and partial fixes."""

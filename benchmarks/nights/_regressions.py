@@ -14,7 +14,13 @@ from benchmarks._measuring.running import json_lines
 from benchmarks.nights._commands import labrys
 from benchmarks.nights._projects import Bug, Catalogue, Edits
 
-from labrys.control.judging._failures.names import failures_of, sentences_of
+from labrys.control.judging._failures.names import (
+    ALONE,
+    OTHER_OBJECTS,
+    failures_of,
+    named_failures,
+    sentences_of,
+)
 
 _HUNT_S, _SHRINK_S = 120, 20
 """The CPU time for hunting and for shrinking one bug."""
@@ -70,6 +76,8 @@ def _names_the_cause(bug: Bug, run: Path) -> bool:
     failure, finding = next(iter(failures_of(results).items()))
     needs = finding.data.get("needs")
     agrees = needs is not None and bug.is_caused_by(needs["kinds"])
+    if bug.needs_overlap and named_failures(results)[0].label in (ALONE, OTHER_OBJECTS):
+        agrees = False
     print(f"  cause     {bug.cause}\n  headline  {sentences_of(results)[failure.name]}")
     print(f"  the headline {'agrees' if agrees else 'DOES NOT agree'}")
     return agrees

@@ -138,6 +138,7 @@ bugs:
     program: published
     system: file_lock.py
     cause: Two threads hold the lock at once. This needs no fault.
+    needs_overlap: true
     faults: []
     bug:
       - [file_lock.py, '"3.11.0"', '"3.10.7"']
@@ -180,6 +181,7 @@ bugs:
     program: published
     system: temporary_lock.py
     cause: Two threads lock different files of one name. This needs no fault.
+    needs_overlap: true
     faults: []
     bug:
       - [temporary_lock.py, '"4.0.0"', '"3.2.0"']
@@ -189,6 +191,7 @@ bugs:
     program: published
     system: task_locks.py
     cause: Two threads both see that the lock is free. This needs no fault.
+    needs_overlap: true
     faults: []
     bug:
       - [task_locks.py, '"3.0.2"', '"3.0.1"']
