@@ -3,8 +3,8 @@
 A variant that still fails proves that whatever it lacks was not needed. One that passes proves
 less, since any change gives the rest of a simulation other random choices. So faults are blamed
 only if the failure has survived some other change, and has not come back in the controls: that very
-variant without its faults, with two seeds. The failure is said to *need* them only if it has also
-stayed away with each other kind of fault in their place, and in bursts of racing requests.
+variant without its faults, with several seeds. The failure is said to *need* them only if it has
+also stayed away with each other kind of fault in their place, and in bursts of racing requests.
 """
 
 from collections.abc import Iterator, Mapping
@@ -46,6 +46,9 @@ variant that fails ends after the work of this many."""
 _WORK_MAX: Final = 150_000
 _SEEDS_MAX: Final = 3
 """A kind of fault counts as needed once this many seeds have passed without it."""
+_CONTROLS: Final = 2
+_CONTROLS_OF_RACE: Final = 10
+"""These miss a race that shows in every fourth seed about once in twenty searches."""
 _OWN_OBJECTS, _ALL_OBJECTS, _AT_THEIR_TIMES = (0, 3), (1, 4), 2
 """The numbers of the excerpts without faults. The second one of a pair is more patient."""
 
@@ -147,13 +150,13 @@ class CauseSearch:
                 found = self._failing(Needs(self._kinds, self._seed), self._whole)
             if found is None:
                 return None
-        for seed in (found.needs.seed, found.needs.seed + 1):
+        self._work_max = self._all_work_max
+        for seed in self._control_seeds(found):
             control = self._examine(self._control(found.spec, seed))
             if control.has_failed:
                 return self._without_faults(Needs((), seed), control)
             if not control.has_passed:
                 return None
-        self._work_max = self._all_work_max
         return self._with_alternatives(found)
 
     # ---- a variant that fails ---------------------------------------------------------------
@@ -215,6 +218,17 @@ class CauseSearch:
         return found
 
     # ---- what else makes it fail ------------------------------------------------------------
+
+    def _control_seeds(self, found: _Failing) -> Iterator[int]:
+        """Yield the seeds with which a variant has to pass without its faults.
+
+        If it fails only under thread delays, it may have a race that few seeds show.
+        """
+        seeds = range(found.needs.seed, found.needs.seed + _CONTROLS_OF_RACE)
+        yield from seeds[:_CONTROLS]
+        may_race = self._has_excerpts and found.spec.stall_every and found.tried.has_overlap
+        if may_race and not self._examine(replace(found.spec, stall_every=0)).has_failed:
+            yield from (seed for seed in seeds[_CONTROLS:] if self._has_budget)
 
     def _without_faults(self, needs: Needs, tried: Tried | None = None) -> Cause:
         """Find out which requests a failure takes that needs no fault."""

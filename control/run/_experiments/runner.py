@@ -53,7 +53,7 @@ class Tried(NamedTuple):
     strikes: tuple[Strike, ...] = ()
     has_hurried: bool = False
     has_overlap: bool = False
-    """Whether it has failed without faults, but with requests that overlapped."""
+    """Whether it has failed, and had requests that overlapped."""
 
     @property
     def has_failed(self) -> bool:
@@ -226,16 +226,15 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
     ]
     key = sighting.key if sighting else next((finding.key for _, finding in related), None)
     has_failed = sighting is not None or bool(related)
-    strikes = strikes_of(outcome.run, key, with_calls=has_failed)
     return Tried(
         work_of(results),
         sighting,
         related[0][0].name if related and sighting is None else "",
         has_passed=not has_failed and _could_have_shown(failure, outcome),
         has_error=bool(results["errors"]),
-        strikes=strikes,
+        strikes=strikes_of(outcome.run, key, with_calls=has_failed),
         has_hurried=outcome._has_hurried,
-        has_overlap=has_failed and not strikes and has_overlap(outcome.run.read_history()),
+        has_overlap=has_failed and has_overlap(outcome.run.read_history()),
     )
 
 

@@ -15,6 +15,7 @@ from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.names import named_failures
 from labrys.control.run import lifecycle
 from labrys.control.run._experiments.needed_faults import needs_in_words, prove_cause
+from labrys.control.run._experiments.runner import Tried
 from labrys.control.run.lifecycle import run_test
 from labrys.control.shrinking.failure import Sighting
 from labrys.control.shrinking.search import Search
@@ -116,6 +117,24 @@ def test_a_race_that_a_pause_has_shown_is_not_blamed_on_the_pause():
     run = run_test(resolve(TEST | steps), Path(), interruption=Interruption(), say=print).run
     assert "also fails without any fault" in prove_cause(run, NAME, threading.Event())
     assert named_failures(run.read_results())[0].label == "in-a-race"
+
+
+@pytest.mark.always
+@pytest.mark.parametrize(("needs_delays", "seeds"), [(True, 6), (False, 2)])
+def test_a_failure_that_depends_on_thread_delays_gets_more_controls(needs_delays, seeds):
+    def examine(spec, is_hasty):
+        has_fault = any(fault.at_s < spec.time_limit for fault in spec.fault_plan)
+        if (has_fault or spec.seed == 6) and (spec.stall_every or not needs_delays):
+            return Tried(sighting=Sighting("it fails", "k0", 0.3), has_overlap=True)
+        return Tried(has_passed=True)
+
+    steps = {"operations": IN_TURN, "fault_plan": [PAUSE], "native": True, "stall_every": 100_000}
+    spec = resolve(TEST | steps | {"system_options": {"mode": "stops-at-two"}})
+    run = run_test(spec, Path(), interruption=Interruption(), say=print).run
+    runner = Mock(work=0, examine=Mock(side_effect=examine))
+    headline = prove_cause(run, NAME, threading.Event(), runner)
+    assert ("also fails without any fault" in headline) == needs_delays
+    assert len({call.args[0].seed for call in runner.examine.call_args_list}) == seeds
 
 
 @pytest.mark.always
