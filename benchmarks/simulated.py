@@ -22,6 +22,7 @@ from typing import Any, Final
 import yaml
 from benchmarks.native import open_counter
 
+from labrys.control.errors import UsageError
 from labrys.control.hunt.swarm import vary
 from labrys.control.hunt.trial import MOVES_MAX
 from labrys.control.interruption import Interruption
@@ -37,7 +38,8 @@ _SEEDS_FOR_A_FLAW: Final = 10
 
 def _pairs(options: argparse.Namespace) -> bool:
     fields = {"env": "sim", "system": options.system, "seed": options.seed}
-    fields["system_options"] = dict(each.split("=", 1) for each in options.system_option)
+    pairs = (each.partition("=") for each in options.system_option)
+    fields["system_options"] = {name: yaml.safe_load(value) for name, _, value in pairs}
     given = {"compose": options.compose, "services": options.services}
     fields |= {name: value for name, value in given.items() if value}
     if options.time_limit is not None:
@@ -123,7 +125,10 @@ def main() -> int:
     flaws.add_argument("--shrink-s", type=float, default=120)
     flaws.set_defaults(run=_flaws)
     options = parser.parse_args()
-    return 0 if options.run(options) else 1
+    try:
+        return 0 if options.run(options) else 1
+    except UsageError as error:
+        parser.error(str(error))
 
 
 if __name__ == "__main__":
