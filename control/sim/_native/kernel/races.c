@@ -35,6 +35,7 @@
 #define OVERLAP_DISCOUNT 8
 
 #define LOCKSTEP_POINTS 2000
+#define STEPS_PER_TURN 20000 /* of all threads together */
 #define LAGGING_ODDS 3
 #define LAG_STEPS_MAX 8
 /* How long a thread in lockstep waits for a node in which some other thread is always ready. */
@@ -201,14 +202,27 @@ void maybe_delay_call(void) {
     maybe_delay(mix(registers->rax, callers), is_minor ? MINOR_POINT : USUAL_POINT);
 }
 
+/* Steps take no simulated time, so a large group could keep labrys waiting until it gives up. */
+static void limit_turn(long steps) {
+    static long counted_turn_ns;
+    static long steps_in_turn;
+    steps_in_turn = steps + (counted_turn_ns == told_ns ? steps_in_turn : 0);
+    counted_turn_ns = told_ns;
+    if (steps_in_turn > STEPS_PER_TURN) {
+        steps_in_turn = 0;
+        end_turn(now_ns);
+    }
+}
+
 bool begin_next_step(void) {
-    bool has_any = false;
+    long woken = 0;
     for (int i = 0; i < thread_count; i++) {
         if (threads[i]->race.delay == STEPS) {
             wake(threads[i], 0);
-            has_any = true;
+            woken++;
         }
     }
-    step_count += has_any;
-    return has_any;
+    step_count += woken > 0;
+    limit_turn(woken);
+    return woken > 0;
 }

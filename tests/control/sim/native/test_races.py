@@ -3,6 +3,7 @@
 import shutil
 import subprocess
 import sys
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -23,6 +24,7 @@ COMPILERS = {
     "static c": ["cc", "-O2", "-w", "-pthread", "-static", "-s", SOURCES / "races.c"],
     "library": ["cc", "-O2", "-w", "-pthread", "-shared", "-fPIC", SOURCES / "races.c"],
     "exchanges": ["cc", "-O2", "-pthread", SOURCES / "exchanges.c"],
+    "crowd": ["cc", "-O2", "-w", "-pthread", SOURCES / "crowd.c"],
     "rust": ["rustc", "-O", "-Ctarget-feature=+crt-static", SOURCES / "races.rs"],
     "go": ["go", "build", "-ldflags=-s", SOURCES / "races.go"],
 }
@@ -100,6 +102,25 @@ def assert_only_the_delays_find_the_race(folder, argv_for):
     assert any(run(folder, argv_for("unlocked"), seed)[0] == "race" for seed in SEEDS)
     assert run(folder, argv_for("unlocked"), stall_every=0)[0] == "done"
     assert run(folder, argv_for("locked"))[0] == "done"
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_crowd_in_lockstep_reports_to_labrys_and_so_does_not_look_stuck(folder, compiled, seed):
+    with SimulatedProgram(folder, PYTHON, seed=seed) as simulated:
+        guest = NativeGuest(Spec(seed=seed, cores=4, stall_every=NO_STALLS), folder)
+        machine = simulated.machine()
+        (file := machine.home / "switches").write_bytes(bytes(8))
+        guest.start(machine, Launch((compiled("crowd"),), {}))
+        receive, counts = machine.process._receive, [0]
+
+        def receive_and_count():
+            frame = receive()
+            counts.append(int.from_bytes(file.read_bytes(), "little"))
+            return frame
+
+        machine.process._receive = receive_and_count
+        simulated.world.sleep(5)
+    assert max(after - before for before, after in pairwise(counts)) < 25_000 < counts[-1]
 
 
 def test_only_a_given_stall_every_turns_the_delays_on():
