@@ -118,7 +118,7 @@ def _can_hit(spec: Spec, kind: str, nodes: Sequence[str]) -> bool:
 
 def _all_wait_for(faults: Sequence[PlannedFault], names: Sequence[str]) -> bool:
     """Whether each fault waits for exactly one of these events."""
-    return all(_event_of(fault).get("at") in ([name] for name in names) for fault in faults)
+    return all(_event_of(fault).get("at") in [[name] for name in names] for fault in faults)
 
 
 def _event_of(fault: PlannedFault) -> dict[str, Any]:
