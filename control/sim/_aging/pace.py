@@ -119,15 +119,18 @@ class Pace:
         now_ns, before = machine.clock.now_ns(), self._timers[machine.name]
         known, deadlines = sorted(before), sorted(machine._deadlines_ns())
         timers = self._timers[machine.name] = {}
+        new = []
         for deadline_ns in deadlines:
             if (same := _near(known, deadline_ns)) is not None and deadline_ns > now_ns:
                 timers[deadline_ns] = before[same]
             elif (left_ns := deadline_ns - now_ns) > 0:
                 kind = machine.name, round(2 * math.log2(left_ns))
                 timers[deadline_ns] = _Timer(kind, left_ns, learns)
+                new.append(timers[deadline_ns])
         for deadline_ns in known if learns else ():
             if _near(deadlines, deadline_ns) is None:
-                self._learn(before[deadline_ns], deadline_ns - now_ns)
+                ended, left_ns = before[deadline_ns], deadline_ns - now_ns
+                self._learn(_at_full_length(ended, new) if left_ns > _SAME_NS else ended, left_ns)
 
     def _learn(self, ended: _Timer, left_ns: int) -> None:
         kind, length_ns, is_whole = ended
@@ -147,6 +150,18 @@ class Pace:
                 (caller, _), (server, _) = connection.ends
                 if caller is sockets and not (connection._is_answered or connection.is_broken):
                     yield (connection, connection._responses), (caller.name, server.name)
+
+
+def _at_full_length(cancelled: _Timer, new: Sequence[_Timer]) -> _Timer:
+    """Return a cancelled timeout, or its replacement if only that shows how long it was.
+
+    Short timeouts need no such guess, because `next_tick_ns` protects them while they are unknown.
+    """
+    for timer in () if cancelled.is_whole else new:
+        fits = 1 <= timer.length_ns / cancelled.length_ns <= _TIGHT_SHARE
+        if fits and timer.length_ns > _WATCHED_MAX_NS:
+            return timer
+    return cancelled
 
 
 def _near(deadlines: Sequence[int], deadline_ns: int) -> int | None:

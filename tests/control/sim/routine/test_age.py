@@ -117,6 +117,17 @@ def test_a_timeout_that_was_first_seen_late_keeps_the_steps_of_the_next_one_shor
     assert min(pace.limit_ns(now_ns), pace.next_tick_ns()) <= tick_ns
 
 
+@pytest.mark.parametrize("seen_s", [0, 30, 70])
+def test_a_long_timeout_that_was_first_seen_late_gives_the_next_one_300_steps(seen_s):
+    machine = Mock(sockets=None)
+    pace = Pace([machine])
+    for now_s, deadline_s, learns in (seen_s, 120, False), (75, 195, True):
+        now_ns = machine.clock.now_ns.return_value = now_s * SECOND_NS
+        machine._deadlines_ns.return_value = [deadline_s * SECOND_NS]
+        pace.look(now_ns, learns=learns)
+    assert pace.limit_ns(now_ns) == 120 * SECOND_NS / 300
+
+
 @SIMULATED
 def test_a_run_records_the_timer_that_never_fired(tmp_path):
     results, _ = run_notes(tmp_path, "timer-wipes", "--faults", "none", "--time-limit", "1")
