@@ -19,7 +19,7 @@ from labrys.control.nemesis._timing import moves
 from labrys.control.nemesis._timing.events import is_in_first_start
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.run._experiments.cause import Cause, Needs, Trigger
-from labrys.control.run._experiments.excerpts import Excerpts, has_excerpts
+from labrys.control.run._experiments.excerpts import Excerpts, has_excerpts, without_delays
 from labrys.control.run._experiments.haste import can_hurry
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.moments import has_overlap, shown_s
@@ -49,8 +49,8 @@ _SEEDS_MAX: Final = 3
 _CONTROLS: Final = 2
 _CONTROLS_OF_RACE: Final = 10
 """These miss a race that shows in every fourth seed about once in twenty searches."""
-_OWN_OBJECTS, _ALL_OBJECTS, _AT_THEIR_TIMES = (0, 3), (1, 4), 2
-"""The numbers of the excerpts without faults. The second one of a pair is more patient."""
+_OWN_OBJECTS, _ALL_OBJECTS, _AT_THEIR_TIMES, _OWN_WITH_PATIENCE, _ALL_WITH_PATIENCE = range(5)
+"""The excerpts without faults, in the order of `_excerpts`. Stored runs contain these numbers."""
 
 
 def work_allowed(work: int, kinds: int) -> int:
@@ -75,12 +75,13 @@ def variant_of(run: RunDirectory, whole: Spec, finding: Finding, needs: Needs) -
 def _excerpts(excerpts: Excerpts, fault: int | None) -> list[Spec]:
     if fault is not None:
         return [*excerpts.with_fault(fault)]
-    alone = [
-        excerpts.one_at_a_time(with_other_objects=has_others, is_patient=is_patient)
-        for is_patient in (False, True)
-        for has_others in (False, True)
+    return [
+        excerpts.one_at_a_time(with_other_objects=False, is_patient=False),
+        excerpts.one_at_a_time(with_other_objects=True, is_patient=False),
+        excerpts.without_faults(),
+        excerpts.one_at_a_time(with_other_objects=False, is_patient=True),
+        excerpts.one_at_a_time(with_other_objects=True, is_patient=True),
     ]
-    return [*alone[:_AT_THEIR_TIMES], excerpts.without_faults(), *alone[_AT_THEIR_TIMES:]]
 
 
 class _Failing(NamedTuple):
@@ -227,7 +228,7 @@ class CauseSearch:
         seeds = range(found.needs.seed, found.needs.seed + _CONTROLS_OF_RACE)
         yield from seeds[:_CONTROLS]
         may_race = self._has_excerpts and found.spec.stall_every and found.tried.has_overlap
-        if may_race and not self._examine(replace(found.spec, stall_every=0)).has_failed:
+        if may_race and not self._examine(without_delays(found.spec)).has_failed:
             yield from (seed for seed in seeds[_CONTROLS:] if self._has_budget)
 
     def _without_faults(self, needs: Needs, tried: Tried | None = None) -> Cause:
@@ -237,7 +238,10 @@ class CauseSearch:
             return cause
         tests, have_passed = _excerpts(self._excerpts, None), True
         with_others = names.OTHER_OBJECTS if self._excerpts.has_objects else names.ALONE
-        for (brisk, patient), load in (_OWN_OBJECTS, names.ALONE), (_ALL_OBJECTS, with_others):
+        for brisk, patient, load in (
+            (_OWN_OBJECTS, _OWN_WITH_PATIENCE, names.ALONE),
+            (_ALL_OBJECTS, _ALL_WITH_PATIENCE, with_others),
+        ):
             number = patient if self._examine(tests[brisk]).has_overlap else brisk
             if (alone := self._examine(tests[number])).sighting is not None:
                 needs = Needs((), self._seed, excerpt=number)

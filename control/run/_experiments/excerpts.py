@@ -114,7 +114,7 @@ class Excerpts:
             room_s = 2 * took_s if is_patient else min(took_s, _DURATION_MAX_S)
             free_s = op.at_s + late_s + room_s + _GAP_S
         spec = self._excerpt([], spaced)
-        return _without_delays(spec) if is_patient else spec
+        return without_delays(spec) if is_patient else spec
 
     @cached_property
     def _placed(self) -> list[PlannedFault]:
@@ -147,7 +147,7 @@ class Excerpts:
         warm_up = [replace(op, at_s=at_s, worker=worker) for worker, op in pairs]
         operations = sorted([*warm_up, *own], key=lambda op: op.at_s)
         for each in (fault, *_at_first_exchange(fault, writes[0])):
-            yield _without_delays(self._excerpt([each], operations))
+            yield without_delays(self._excerpt([each], operations))
 
     def _first_writes(self) -> Iterator[PlannedOperation]:
         """Yield successful writes to other objects that depend on no earlier operation."""
@@ -204,7 +204,8 @@ class Excerpts:
         return times.since(spec, start_s) if start_s > 0 and not is_in_set_up else spec
 
 
-def _without_delays(spec: Spec) -> Spec:
+def without_delays(spec: Spec) -> Spec:
+    """Return the same test without thread delays."""
     return replace(spec, stall_every=0) if spec.stall_every else spec
 
 

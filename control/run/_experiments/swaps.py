@@ -45,7 +45,10 @@ class Swap(NamedTuple):
 
 
 def swaps_of(spec: Spec, kind: str, strikes: Sequence[Strike]) -> Iterator[Swap]:
-    """Return the tests with another fault in place of a kind. `strikes` are those of its run."""
+    """Return the tests with another fault in place of a kind.
+
+    `strikes` lists where the faults hit when this test ran.
+    """
     others = [each for each in survivable_kinds(spec) if each in _SWAPPED and each != kind]
     if isinstance(spec.moves, list):
         return _swaps_of_moves(spec, spec.moves, kind, others)
