@@ -292,15 +292,15 @@ def test_options_have_the_types_of_their_defaults(db: Write) -> None:
     path = db(HEAD + f"    option_defaults = {defaults}\n")
     given = {"strict": True, "count": 4, "wait": 1, "mode": "b", "binary": "/bin/x"}
     assert find_system(str(path)).parse_options(given) == given
-    for name, value in (
-        ("strict", 1),
-        ("count", True),
-        ("count", 1.5),
-        ("wait", "1"),
-        ("mode", 5),
-        ("binary", 5),
+    for name, value, wanted in (
+        ("strict", 1, "true or false"),
+        ("count", True, "a whole number"),
+        ("count", 1.5, "a whole number"),
+        ("wait", "1", "a number"),
+        ("mode", 5, "text"),
+        ("binary", 5, "text"),
     ):
-        with pytest.raises(UsageError, match=f"--system-option {name}: must be a "):
+        with pytest.raises(UsageError, match=f"--system-option {name}: must be {wanted}, not"):
             resolved(path, system_options={name: value})
     with pytest.raises(UsageError, match="unknown system option 'strct'; did you mean 'strict'"):
         resolved(path, system_options={"strct": True})
