@@ -22,6 +22,7 @@ from typing import Any, Final
 import yaml
 from benchmarks.native import open_counter
 
+from labrys.control.commands.spec_options import key_values
 from labrys.control.errors import UsageError
 from labrys.control.hunt.swarm import vary
 from labrys.control.hunt.trial import MOVES_MAX
@@ -38,8 +39,7 @@ _SEEDS_FOR_A_FLAW: Final = 10
 
 def _pairs(options: argparse.Namespace) -> bool:
     fields = {"env": "sim", "system": options.system, "seed": options.seed}
-    pairs = (each.partition("=") for each in options.system_option)
-    fields["system_options"] = {name: yaml.safe_load(value) for name, _, value in pairs}
+    fields["system_options"] = key_values(options.system_option, "--system-option", "fsync=false")
     given = {"compose": options.compose, "services": options.services}
     fields |= {name: value for name, value in given.items() if value}
     if options.time_limit is not None:
