@@ -41,7 +41,10 @@ def first_lines_of_a_new_life(fields, folder):
         nodes.begin()
         assert_leads_to(State.RUNNING, system.start, system.resume)
         assert_leads_to(State.STOPPED, nodes.pause, system.start)
-        assert_leads_to(State.DEAD, system.kill, system.pause, system.resume, system.stop)
+        # Unlike `system.kill`, this keeps labrys from restarting a program that may exit by itself.
+        assert_leads_to(State.DEAD, nodes.kill, system.pause, system.resume, system.stop)
+        nodes.sleep(1.5)
+        assert system.state("n1") is State.DEAD
         end = system.log_end("n1")
         assert_leads_to(State.RUNNING, system.start)
         nodes.await_healthy()
