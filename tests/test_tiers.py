@@ -1,6 +1,7 @@
 """The tiers lose no case, and follow from the costs that a run records."""
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -22,6 +23,10 @@ pytest_addoption = lambda parser: tiers.add_options(parser)
 
 def pytest_configure(config):
     config.pluginmanager.register(tiers.Tiers(config, config.rootpath / "durations.json"))
+
+def pytest_timeout_set_timer(item, settings):
+    print(f"{item.name} may take {settings.timeout:g} s")
+    return True
 """
 _TESTS = """
 import time
@@ -31,7 +36,7 @@ import pytest
 def shared():
     time.sleep(1.2)
 
-@pytest.mark.parametrize("size", [1, 2, 3])
+@pytest.mark.parametrize("size", [1, pytest.param(2, marks=pytest.mark.timeout(10)), 3])
 def test_sizes(size): pass
 
 def test_new(): pass
@@ -112,12 +117,23 @@ def test_workers_record_what_they_ran_and_forget_what_is_gone(tmp_path):
     assert names == {"test_sizes[1]", "test_sizes[2]", "test_shares[1]", "test_shares[2]"}
 
 
+@pytest.mark.integration
+@pytest.mark.always
+@pytest.mark.parametrize(
+    ("option", "timeouts"), [("2", ["4", "36", "2"]), ("20", ["20", "36", "20"]), ("0", ["36"])]
+)
+def test_the_recorded_time_extends_a_timeout_but_never_shortens_it(tmp_path, option, timeouts):
+    said = run_pytest(tmp_path, "--timeout", option, "-s", "-k", "sizes")
+    assert re.findall(r"may take (\d+) s", said) == timeouts
+
+
 def run_pytest(folder, *words):
     (folder / "conftest.py").write_text(_CONFTEST)
     (folder / "test_it.py").write_text(_TESTS)
     (folder / "durations.json").write_text(json.dumps({"test_it.py": _RECORD}))
     root = f"pythonpath={Path(__file__).parents[1]}"
     command = [sys.executable, "-m", "pytest", "--disable-plugin-autoload", "-q", "-o", root]
+    command += ["-p", "timeout"]
     done = subprocess.run([*command, *words], cwd=folder, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout

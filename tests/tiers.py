@@ -8,6 +8,8 @@ in it, such as a new one, counts as cheap. The tiers follow from that file and f
 - `test` has the cases marked `smoke`, and the quick cases that are not marked `integration`.
 - `integration` has all other cases.
 - `check` is the part of `test` that is cheap and not marked `integration`.
+
+The timeout of a slow case also follows from its recorded wall time.
 """
 
 import json
@@ -20,6 +22,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
+from pytest_timeout import get_env_settings
 
 CHEAP_S = 0.05
 """A case that weighs less is cheap."""
@@ -27,6 +30,8 @@ QUICK_S = 0.25
 """A case that needs fewer CPU seconds is quick enough for `make test`."""
 BUDGET_S = 0.3
 """What the cases of one function that are not cheap may weigh together outside `make nightly`."""
+TIMEOUT_FACTOR = 4
+"""A case may take this many times its recorded wall time, which varies with its neighbors' load."""
 TIERS = ("check", "test", "integration", "nightly")
 TIER = pytest.StashKey[str]()
 """The first tier that runs an item."""
@@ -149,6 +154,8 @@ class Tiers:
         tiers = tiers_of(marks, self._recorded)
         for item, case in cases.items():
             item.stash[TIER] = tiers[case]
+            if case in self._recorded:
+                _extend_timeout(item, TIMEOUT_FACTOR * self._recorded[case].wall_s)
         wanted = self._wanted(marks, tiers)
         left_out = [item for item in items if cases[item] not in wanted]
         self._config.hook.pytest_deselected(items=left_out)
@@ -272,6 +279,14 @@ def _costs(reports: Iterable[Any]) -> dict[Case, Cost]:
             cost = cost.plus(fixtures[case.file, name], 1 / users[case.file, name])
         costs[case] = cost
     return costs
+
+
+def _extend_timeout(item: pytest.Item, seconds: float) -> None:
+    """Give a case at least this much time, unless it has no timeout."""
+    mark = item.get_closest_marker("timeout")
+    limit_s = mark.args[0] if mark else get_env_settings(item.config).timeout
+    if limit_s and limit_s < seconds:
+        item.add_marker(pytest.mark.timeout(seconds), append=False)
 
 
 def _group(item: pytest.Item) -> str:

@@ -161,7 +161,6 @@ def test_the_bug_of_a_release_of_etcd_is_found():
 
 
 @pytest.mark.nightly
-@pytest.mark.timeout(300)
 def test_the_finding_of_each_first_seed_is_shrunk():
     done = yardstick("hunt", *ONE_BUG, "--seed", "5", "--first-seeds", "2", "--shrink", *ITS_SCRIPT)
     assert done.returncode == 0, done.stderr
@@ -170,7 +169,6 @@ def test_the_finding_of_each_first_seed_is_shrunk():
 
 
 @pytest.mark.nightly
-@pytest.mark.timeout(300)
 def test_interrupted_goals_are_printed_as_far_as_they_are_known():
     command = [sys.executable, "-m", "benchmarks.goals"]
     command += ["--only", "invariants", "correct", "--", "--seeds", "1", "--time-limit", "1"]
