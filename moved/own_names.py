@@ -61,6 +61,15 @@ def unused(cls: type) -> Iterator[tuple[type, str]]:
                 yield holder, name
 
 
+def is_computed_setting(holder: type, name: str) -> bool:
+    """Whether an unused member is a property in the place of a class attribute of labrys.
+
+    labrys sees its value on an instance, but the inherited value on the class.
+    """
+    is_setting = any(guard.declares(name) for guard in _GUARDS)
+    return is_setting and isinstance(vars(holder)[name].own, property | functools.cached_property)
+
+
 class _Guard:
     """Finds the names that a base class has gained in its subclasses."""
 

@@ -179,6 +179,11 @@ def _unused_command(system: type[ProcessSystem]) -> str | None:
     """Say so if a class has a member that looks as if labrys used it, and labrys does not."""
     for its in classes_of(system).values() or (system,):
         for each, name in own_names.unused(its):
+            if own_names.is_computed_setting(each, name):
+                return (
+                    f"{place_of(each)}: {each.__name__}.{name} is a property, so labrys misses it "
+                    "wherever it reads this setting from the class; make it a class attribute"
+                )
             return (
                 f"{place_of(each)}: labrys ignores {each.__name__}.{name}, because its type or "
                 f"signature does not match the `{name}` that labrys expects; `labrys docs "

@@ -194,6 +194,7 @@ class Db(ProcessSystem):
         ("aims", "aims = classmethod(lambda cls: ['fast'])"),
         ("keeps_data_mib", "keeps_data_mib = 'all'"),
         ("events", "events = []"),
+        ("probes", "probes = property(lambda self: ['rare'])"),
         ("events", "events = staticmethod(lambda first, last: [])"),
         ("probes", "probes = staticmethod(lambda: {'ready': 1})"),
     ],
@@ -204,6 +205,15 @@ def test_a_member_that_nothing_uses_is_accepted_and_named(name, member, tmp_path
     assert seen_by_labrys(found, name) == seen_by_labrys(ProcessSystem, name)
     assert f"db.py:3: labrys ignores Db.{name}," in _unused_command(found)
     assert not in_labrys("found._has_events()", found=found)
+
+
+@pytest.mark.parametrize(("name", "value"), [("log_files", ["db.log"]), ("healthy_within_s", 90)])
+def test_a_property_that_labrys_reads_is_not_reported_as_ignored(name, value, tmp_path):
+    (tmp_path / "db.py").write_text(f"{HEAD}    {name} = property(lambda self: {value})\n")
+    found = find_system(str(tmp_path / "db.py"))
+    assert seen_by_labrys(found(None), name) == value
+    assert seen_by_labrys(found, name) == seen_by_labrys(ProcessSystem, name)
+    assert f"db.py:3: Db.{name} is a property," in _unused_command(found)
 
 
 @pytest.mark.parametrize(
