@@ -267,7 +267,9 @@ class CauseSearch:
                 if tried.has_failed and tried.related in ("", found.tried.related):
                     group.append(trigger)
                 has_missed = any(each.has_missed for each in tried.strikes)
-                is_complete &= tried.has_passed and not has_missed
+                # One unhandled error can have a different message after each kind of fault.
+                may_be_same = tried.has_crashed and self._finding.kind == CRASH
+                is_complete &= tried.has_passed and not (has_missed or may_be_same)
             if len(kinds) == 1:
                 shown = [each.kind for each in group]
                 group += [Trigger(each, ()) for each in self._sufficient if each not in shown]

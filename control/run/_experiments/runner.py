@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.kinds import VIOLATION
+from labrys.checkers.kinds import CRASH, VIOLATION
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.forking import Died, _Pool
@@ -54,6 +54,8 @@ class Tried(NamedTuple):
     has_hurried: bool = False
     has_overlap: bool = False
     """Whether it has failed, and had requests that overlapped."""
+    has_crashed: bool = False
+    """Whether a process has crashed, with whatever message."""
 
     @property
     def has_failed(self) -> bool:
@@ -235,6 +237,7 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
         strikes=strikes_of(outcome.run, key, with_calls=has_failed),
         has_hurried=outcome._has_hurried,
         has_overlap=has_failed and has_overlap(outcome.run.read_history()),
+        has_crashed=CRASH in kinds_of(results),
     )
 
 

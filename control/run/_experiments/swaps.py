@@ -24,6 +24,11 @@ from labrys.control.systems._roles.stack import dependencies_of
 _SWAPPED: Final = ("kill", "restart", "answers", "pause", "partition", "reset", "power", "disk")
 """The kinds that can take the place of another."""
 _STALLS: Final = ("answers", "pause", "partition")
+_AT_OTHER_END: Final = {
+    "reset": "kill",
+    **dict.fromkeys(("partition", "silence", "flap", "loss", "delay", "bandwidth"), "pause"),
+}
+"""For each fault of a connection, the fault of a dependency that looks the same to its caller."""
 _STALL_S: Final = 7.0
 """A stall only matters if it outlasts a timeout."""
 _RECOVERY_S: Final = 3.0
@@ -95,6 +100,12 @@ def _swaps_of_faults(
     if is_of_caller and "answers" in others and _can_hit(spec, "answers", called):
         lost = [_swapped(spec, fault, "answers", called) for fault in faults]
         yield Swap("answers", called, _with_room(spec, faults, lost))
+    # A connection also fails if its other end does. One node stands for each role there.
+    if (alike := _AT_OTHER_END.get(kind, "")) in others:
+        for node in {role_of(each): each for each in reversed(called)}.values():
+            if (node,) != nodes and _can_hit(spec, alike, [node]):
+                swapped = [_swapped(spec, fault, alike, [node]) for fault in faults]
+                yield Swap(alike, (node,), _with_room(spec, faults, swapped))
 
 
 def called_nodes(spec: Spec) -> tuple[str, ...]:
