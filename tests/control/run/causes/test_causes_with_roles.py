@@ -15,6 +15,8 @@ from labrys.control.run._experiments.cause_search import variant_of
 from labrys.control.run._experiments.excerpts import _at_first_exchange
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.needed_faults import needs_of, prove_cause
+from labrys.control.run._experiments.strikes import Strike
+from labrys.control.run._experiments.variations import with_other_faults
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 from labrys.workloads.generator.operation_plan import PlannedOperation
@@ -63,6 +65,19 @@ def test_the_bug_is_examined_after_a_warm_up_and_named_after_the_lost_response(
 def test_a_kill_of_a_dependency_names_a_bug_only_if_a_lost_response_is_not_enough(hit, label):
     triggers = [Trigger(kind, [node]) for kind, node in hit.items()]
     assert Cause(Needs(("kill",), 1), [triggers], called=["store"]).label() == label
+
+
+@pytest.mark.integration(needs="native")
+@pytest.mark.parametrize(("count", "replacements"), [(4, 4), (5, 1)])
+def test_a_regression_test_with_many_kinds_of_faults_tries_each_other_kind_once(
+    count, replacements
+):
+    kinds = ["pause", "restart", "reset", "delay", "loss"][:count]
+    faults = [{"at_s": n, "hold_s": 0.1, "kind": kind} for n, kind in enumerate(kinds)]
+    strikes = [Strike(kind, ("store",), n, has_missed=False) for n, kind in enumerate(kinds)]
+    *swapped, last = with_other_faults(resolve(TEST | {"fault_plan": faults}), strikes, ())
+    assert sum("partition" in each.fault_kinds for each in swapped) == replacements
+    assert {*last.fault_kinds} == {"kill", "answers", "partition"}
 
 
 def test_a_fault_at_a_reply_does_not_move_to_one_that_only_begins_alike():
