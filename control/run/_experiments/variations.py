@@ -61,8 +61,6 @@ _LONG_TEXT: Final = 4096
 _RATE, _BURST_RATE, _MAINTENANCE_RATE = 30.0, 300.0, 400.0
 _WRITES: Final = 200
 """A fault waits for maintenance for this many writes, plus two for each listed operation."""
-_SWAPPED_KINDS_MAX: Final = 4
-"""A test with more kinds has hardly shrunk, and is too long to run for every pair of kinds."""
 _OF_CRASHES: Final = (events.REQUEST, events.FILE, events.ACK)
 """A partial fix moves the moment at which a crash does harm, so all of these are tried."""
 _PLAN_FIELDS: Final = {
@@ -93,9 +91,7 @@ def with_other_faults(
     spec: Spec, strikes: Sequence[Strike], left_out: Collection[str]
 ) -> Iterator[Spec]:
     """Yield the resolved variations with faults that a test lacks; `strikes` come from its run."""
-    swaps = [swap for kind in spec.fault_kinds for swap in swaps_of(spec, kind, strikes)]
-    if len(spec.fault_kinds) > _SWAPPED_KINDS_MAX:
-        swaps = [*{swap.kind: swap for swap in swaps}.values()]
+    swaps = (swap for kind in spec.fault_kinds for swap in swaps_of(spec, kind, strikes))
     swapped = (_fields(swap.spec) for swap in swaps if swap.kind not in left_out)
     for fields in chain(swapped, _with_all_faults(spec, left_out)):
         with suppress(UsageError):

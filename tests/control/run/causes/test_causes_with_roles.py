@@ -68,15 +68,12 @@ def test_a_kill_of_a_dependency_names_a_bug_only_if_a_lost_response_is_not_enoug
 
 
 @pytest.mark.integration(needs="native")
-@pytest.mark.parametrize(("count", "replacements"), [(4, 4), (5, 1)])
-def test_a_regression_test_with_many_kinds_of_faults_tries_each_other_kind_once(
-    count, replacements
-):
-    kinds = ["pause", "restart", "reset", "delay", "loss"][:count]
+def test_a_regression_test_tries_another_fault_in_place_of_each_of_its_kinds():
+    kinds = ["pause", "restart", "reset", "delay", "loss"]
     faults = [{"at_s": n, "hold_s": 0.1, "kind": kind} for n, kind in enumerate(kinds)]
     strikes = [Strike(kind, ("store",), n, has_missed=False) for n, kind in enumerate(kinds)]
     *swapped, last = with_other_faults(resolve(TEST | {"fault_plan": faults}), strikes, ())
-    assert sum("partition" in each.fault_kinds for each in swapped) == replacements
+    assert sum("partition" in each.fault_kinds for each in swapped) == len(kinds)
     assert {*last.fault_kinds} == {"kill", "answers", "partition"}
 
 
