@@ -20,6 +20,8 @@ BOOKING = Path(__file__).parents[2] / "docs/examples/booking"
 CUT = {"at_s": 0.8, "hold_s": 2, "kind": "partition", "options": {"shapes": ["app1/database"]}}
 KILL = {"at_s": 3, "hold_s": 0.1, "kind": "kill", "options": {"targets": ["database"]}}
 SILENCE = {"at_s": 1, "hold_s": 1, "kind": "answers", "options": {"targets": ["db/app"]}}
+# If the last two writes overlapped, the replicas contradict each other, but neither read is stale.
+CACHED_READ = r"(app1 answered|returned \d+ on app\d) .*partition \(?app1 \| database"
 
 
 class Row(NamedTuple):
@@ -33,9 +35,7 @@ class Row(NamedTuple):
 
 
 ROWS = {
-    "cache when cut off": Row(
-        "tiers", {"cache": True}, r"app1 answered .*partition \(?app1 \| database", "database"
-    ),
+    "cache when cut off": Row("tiers", {"cache": True}, CACHED_READ, "database"),
     "no cache": Row("tiers", {}, None),
     "books twice": Row("booking", {"idempotent": False}, r"has_one_seat.* len\(seats\) is [2-9]"),
     "books once": Row("booking", {"idempotent": True}, None),
@@ -142,7 +142,9 @@ def tiers(row, place, request, tmp_path):
 def booking(place, request, tmp_path, monkeypatch):
     fields = {"system": str(BOOKING / "shop.py"), "fault_plan": [SILENCE]}
     if place in ("netns", "compose"):  # On a busy machine, PostgreSQL's first answers take seconds.
-        fields["time_limit"] = 12
+        fields["time_limit"] = 24
+        # Most requests are reads, so a single outage may not interrupt any booking.
+        fields["fault_plan"] = [SILENCE | {"at_s": at_s} for at_s in range(1, 15, 3)]
     if not place.endswith("compose"):
         needs_package_of("postgres")
         return fields | request.getfixturevalue(f"in_{place}")
