@@ -34,7 +34,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 # Another Python needs another environment: make check PYTHON=python3.14
 ifneq ($(origin PYTHON),file)
-ifneq ($(shell $(PYTHON) -V),$(shell $(BIN)/python -V 2>&1))
+ifneq ($(shell $(PYTHON) -V),$(shell $(BIN)/python -V 2>&1 || true))
 ANEW := --clear
 .PHONY: $(VENV)/test-stamp $(VENV)/stamp
 endif
