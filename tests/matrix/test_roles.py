@@ -20,8 +20,8 @@ BOOKING = Path(__file__).parents[2] / "docs/examples/booking"
 CUT = {"at_s": 0.8, "hold_s": 2, "kind": "partition", "options": {"shapes": ["app1/database"]}}
 KILL = {"at_s": 3, "hold_s": 0.1, "kind": "kill", "options": {"targets": ["database"]}}
 SILENCE = {"at_s": 1, "hold_s": 1, "kind": "answers", "options": {"targets": ["db/app"]}}
-# If the last two writes overlapped, the replicas contradict each other, but neither read is stale.
-CACHED_READ = r"(app1 answered|returned \d+ on app\d) .*partition \(?app1 \| database"
+STALE_READ = r"app1 answered .*partition \(?app1 \| database"
+CONTRADICTING_READS = r"returned \d+ on app\d .*partition \(?app1 \| database"
 
 
 class Row(NamedTuple):
@@ -35,7 +35,7 @@ class Row(NamedTuple):
 
 
 ROWS = {
-    "cache when cut off": Row("tiers", {"cache": True}, CACHED_READ, "database"),
+    "cache when cut off": Row("tiers", {"cache": True}, STALE_READ, "database"),
     "no cache": Row("tiers", {}, None),
     "books twice": Row("booking", {"idempotent": False}, r"has_one_seat.* len\(seats\) is [2-9]"),
     "books once": Row("booking", {"idempotent": True}, None),
@@ -63,6 +63,9 @@ def marks_of(cell):
 )
 def test_a_cell(row, place, start, tmp_path, request):
     system, options, finding, stores_data = ROWS[row]
+    if finding == STALE_READ and place not in table.SIMULATED:
+        # If the last two writes happen to overlap, the replicas differ, but neither read is stale.
+        finding += f"|{CONTRADICTING_READS}"
     fields = {"system_options": options, "seed": 1, "time_limit": 4, "rate": 40}
     ended = getattr(starts, start)(tmp_path, fields | request.getfixturevalue(system))
     request.node.user_properties.append(("matrix", (row, place, start, ended.outcome)))
