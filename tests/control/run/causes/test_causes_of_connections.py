@@ -13,7 +13,7 @@ from labrys.control.run._experiments.needed_faults import prove_cause
 from labrys.control.run._experiments.strikes import Strike
 from labrys.control.run._experiments.swaps import swaps_of
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.spec.spec import read_spec, resolve
 
 TICKETS = Path(__file__).with_name("tickets.py")
 WORKER = """
@@ -109,6 +109,9 @@ def test_a_regression_test_with_a_reset_does_not_ask_a_cache_to_survive_a_kill(
     done = labrys("test", "test.yaml")
     assert done.returncode == code, done.stdout + done.stderr
     assert ("it injects kill," if code else "left out the fault kill") in done.stdout
+    if code:  # The kill replaced the reset, and did not come from the variation with all faults.
+        (kill,) = resolve(read_spec(Path("runs/latest/test.yaml"))).fault_plan
+        assert (kill.kind, kill.options["targets"]) == ("kill", [["store"]])
 
 
 @pytest.mark.integration(needs="native")
