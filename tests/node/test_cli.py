@@ -248,6 +248,8 @@ def test_the_request_timeout_holds_beside_a_long_election_timeout(tmp_path: Path
         server.begin_as_old_member()
         server.start("--request-timeout-ms", "300", "--election-timeout-ms", "8000")
         try:
+            # The node may connect to its peers before its own ports are open.
+            wait_for("the node listens", server.is_listening)
             wait_for("the link to the leader", lambda: "state=up" in server.log.read_text())
             with socket.create_connection(("127.0.0.1", mine), timeout=5) as link:
                 for message in (Hello("n2", "n1"), AppendRequest(1, 0, 0, (), 0, 1)):
