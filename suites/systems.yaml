@@ -44,6 +44,7 @@ include:
       - {at_s: 8.5, hold_s: 0.5, kind: kill, options: {targets: [leader]}}
       - {at_s: 11, hold_s: 7, kind: pause, options: {targets: [[n3]]}}
       - {at_s: 12, hold_s: 0.5, kind: kill, options: {targets: [[n1, n2]]}}
+  # This control sometimes finds another bug: a follower never catches up (docs/track-record.md).
   - {name: pysyncobj-kills-valid, system: pysyncobj, nodes: 3, time_limit: 22, fault_plan: *kills, expect: valid}
   - name: redis-set-invalid
     expect: invalid
@@ -66,12 +67,13 @@ include:
   - {name: postgres-bookings-invalid, system: postgres, system_options: {isolation: repeatable-read}, workload: bookings, faults: kill, expect: invalid}
   - {name: postgres-compare-valid, system: postgres, workload: compare, faults: kill, expect: valid}
   # Messages are acknowledged before they are on a disk, unless the server flushes always.
+  # After a power failure, the cluster needs about 8 s before it serves again.
   - {name: nats-valid, system: nats, workload: set, nodes: 3, faults: "partition,kill,pause", expect: valid}
-  - {name: nats-power-invalid, system: nats, workload: set, nodes: 3, faults: "power:all", expect: invalid}
-  - {name: nats-power-always-valid, system: nats, system_options: {sync: always}, workload: set, nodes: 3, faults: "power:all", expect: valid}
+  - {name: nats-power-invalid, system: nats, workload: set, nodes: 3, time_limit: 35, fault_quiet: 12, faults: "power:all", expect: invalid}
+  - {name: nats-power-always-valid, system: nats, system_options: {sync: always}, workload: set, nodes: 3, time_limit: 35, fault_quiet: 12, faults: "power:all", expect: valid}
   - {name: nats-log-valid, system: nats, workload: log, nodes: 3, faults: "partition,kill,pause", expect: valid}
-  - {name: nats-log-power-invalid, system: nats, workload: log, nodes: 3, time_limit: 10, rate: 100, faults: "power:all", expect: invalid}
-  - {name: nats-log-power-always-valid, system: nats, system_options: {sync: always}, workload: log, nodes: 3, time_limit: 10, rate: 100, faults: "power:all", expect: valid}
+  - {name: nats-log-power-invalid, system: nats, workload: log, nodes: 3, rate: 100, time_limit: 35, fault_quiet: 12, faults: "power:all", expect: invalid}
+  - {name: nats-log-power-always-valid, system: nats, system_options: {sync: always}, workload: log, nodes: 3, rate: 100, time_limit: 35, fault_quiet: 12, faults: "power:all", expect: valid}
   - {name: nats-upgrade-valid, system: nats, system_options: {version: 2.11.9}, workload: set, nodes: 3, rate: 50, time_limit: 20, fault_interval: 5, faults: {upgrade: {to: [2.12.1], targets: [majority]}}, expect: valid}
   - {name: zookeeper-valid, system: zookeeper, nodes: 3, rate: 100, faults: "partition,kill,pause", expect: valid}
   - {name: zookeeper-stale-invalid, system: zookeeper, nodes: 3, rate: 100, workload_options: {consistency: stale}, faults: partition, expect: invalid}

@@ -4,6 +4,7 @@ import re
 from pathlib import Path
 
 import pytest
+from tests.control.suite.suite_files import ROOT
 from tests.control.systems.needs import needs_package_of
 from tests.whole_runs import LIGHT, WholeRun, find_flaw, labrys
 
@@ -126,18 +127,15 @@ def test_what_a_system_cannot_get_is_told_before_anything_is_made(tmp_path: Path
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize(("workload", "checker"), [("set", "set-full"), ("log", "log")])
-def test_nats_keeps_what_it_acknowledged_if_it_flushes_at_once(
-    tmp_path: Path, workload: str, checker: str
-) -> None:
+@pytest.mark.parametrize("name", ["nats-power-always-valid", "nats-log-power-always-valid"])
+def test_nats_keeps_what_it_acknowledged_if_it_flushes_at_once(tmp_path: Path, name: str) -> None:
+    """The suite's controls must leave NATS enough time to recover, or they are inconclusive."""
     needs_package_of("nats")
-    plan = "[{at_s: 2, hold_s: 0.5, kind: power, options: {targets: [all]}}]"
-    words = ("--system", "nats", "--workload", workload, "--nodes", "3", "--rate", "50")
-    usual = ("--env", "netns", "--time-limit", "5", "--fault-plan", plan, "--seed", "1")
-    run = WholeRun(tmp_path, *words, *usual, "--option", "sync=always")
-    out = run.end()
-    assert run.results()["errors"] == [], out
-    assert run.results()["checkers"][checker]["verdict"] == "valid", out
+    suite = str(ROOT / "suites" / "systems.yaml")
+    words = ("--only", name, "--seed", "1", "--runs-dir", str(tmp_path))
+    done = labrys("suite", suite, *words, timeout_s=800)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "1 of 1 valid" in done.stdout
 
 
 @pytest.mark.nightly
