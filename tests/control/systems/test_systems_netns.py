@@ -132,7 +132,7 @@ def test_nats_keeps_what_it_acknowledged_if_it_flushes_at_once(tmp_path: Path, n
     """The suite's controls must leave NATS enough time to recover, or they are inconclusive."""
     needs_package_of("nats")
     suite = str(ROOT / "suites" / "systems.yaml")
-    words = ("--only", name, "--seed", "1", "--runs-dir", str(tmp_path))
+    words = ("--only", name, "--seed", "1", "--retries", "0", "--runs-dir", str(tmp_path))
     done = labrys("suite", suite, *words, timeout_s=800)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "1 of 1 valid" in done.stdout
