@@ -207,7 +207,6 @@ def _run(
     hidden: dict[str, str] = {}
     if searches:
         if not interruption.count:
-            interruption.asked.clear()  # A run that ends at a violation sets it.
             outcome = with_narrow_names(outcome, known_bugs(), interruption.asked)
         outcome = searched_around(
             outcome, spec, runs_dir, interruption, remarks.append, accept=hidden.update

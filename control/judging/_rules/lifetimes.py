@@ -1,7 +1,7 @@
 """For how long the objects of a run certainly have not expired.
 
 A system can state that with `keeps_data_s`. Otherwise, in the simulator, age only makes an object a
-candidate for a control run; see `labrys.control.run._experiments.expiry`. Real nodes cannot have
+candidate for a control run; see `labrys.control.run._lifecycle.expiry`. Real nodes cannot have
 one, so there an object that is over a minute old is not judged after a long outage.
 """
 

@@ -1,12 +1,12 @@
 """Connects the clients of a test to its system, and creates the interpreter that drives them."""
 
-import threading
 from collections.abc import Callable
-from typing import Any
+from functools import partial
+from typing import Any, Protocol
 
 from labrys.checkers.op import Op
 from labrys.control.clients.guarded import GuardedClient
-from labrys.control.clients.interpreter import Interpreter
+from labrys.control.clients.interpreter import Interpreter, _Flag
 from labrys.control.clients.worker import Crew
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
@@ -17,6 +17,14 @@ from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads import run_keys
 from labrys.workloads.client import Client
 from labrys.workloads.registry import WORKLOADS
+
+
+class Clockwork(Protocol):
+    """The clock of a test, and workers that follow it."""
+
+    def clock_ns(self) -> int: ...
+    def sleep(self, seconds: float, /) -> None: ...
+    def crew(self) -> Crew: ...
 
 
 class Clients:
@@ -73,6 +81,22 @@ class Clients:
             scenario.declared,
         )
 
+    def interpreter(
+        self, margin_s: float, clockwork: Clockwork, stop: _Flag, record: Callable[[Op], Op]
+    ) -> Interpreter:
+        """Return an interpreter for these clients alone, without a nemesis."""
+        return interpreter_for(
+            self._scenario,
+            partial(self.at, margin_s=margin_s),
+            margin_s,
+            clock_ns=clockwork.clock_ns,
+            sleep=clockwork.sleep,
+            crew=clockwork.crew,
+            record=record,
+            nemesis=lambda op: op,
+            stop=stop,
+        )
+
     def _may_refuse(self, op: Op) -> bool:
         """Whether a refusal of `op` with an unknown code can be an answer about the data.
 
@@ -103,7 +127,7 @@ def interpreter_for(
     crew: Callable[[], Crew],
     record: Callable[[Op], Op],
     nemesis: Callable[[Op], Op],
-    stop: threading.Event,
+    stop: _Flag,
     nemesis_timeout_s: float = 60.0,
     is_held: Callable[[], bool] = bool,
 ) -> Interpreter:

@@ -7,8 +7,6 @@ from typing import Self
 from msgspec.structs import replace
 
 from labrys.checkers.checker import Limits
-from labrys.checkers.history import FINAL, PHASE
-from labrys.checkers.op import Op
 from labrys.control.interruption import Interruption
 from labrys.control.run._deployment.branches import Branches
 from labrys.control.run.lifecycle import Outcome, run_test
@@ -50,20 +48,10 @@ class Player:
         `link` will point to the run directory. The final reads are broken off after `final_s`,
         and a run that `is_hasty` cuts its long waits short.
         """
-        until_ns = math.inf
-
-        def watch(op: Op) -> None:
-            nonlocal until_ns
-            if op.f == PHASE and op.value == FINAL:
-                until_ns = op.time + final_s * 1e9
-            elif op.time > until_ns:
-                interruption.asked.set()
-
         return run_test(
             spec,
             self._runs_dir,
             interruption=interruption,
-            watch=watch,
             say=lambda line: None,
             keep=lambda verdict: True,
             draw=False,
@@ -73,6 +61,7 @@ class Player:
             _branches=self._branches,
             _is_hasty=is_hasty,
             _is_judged=is_judged,
+            _final_s=final_s,
         )
 
 

@@ -219,18 +219,11 @@ class _Search:
         return outcome
 
     def _run(self, spec: Spec) -> Outcome | None:
-        self._clear_stop()
         try:
             outcome = self._player.play(spec, self._interruption, to_the_end=bool(self._known))
         except UsageError:
             return None
-        self._clear_stop()
         return with_narrow_names(outcome, self._known, self._interruption.asked)
-
-    def _clear_stop(self) -> None:
-        """Take back the request to stop that a run makes at its first violation."""
-        if not self._interruption.count:
-            self._interruption.asked.clear()
 
     def _count(self, variation: Spec, sort: str, outcome: Outcome) -> None:
         """Count a variation without a new bug, if it is conclusive."""

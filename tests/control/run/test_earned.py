@@ -12,6 +12,7 @@ from labrys.checkers.live import long_history
 from labrys.control.judging.check import check_paths
 from labrys.control.run import lifecycle
 from labrys.control.run._diagnostics import doubts, node_probe
+from labrys.control.run._lifecycle.main_phase import MainPhase
 from labrys.workloads import generator
 
 pytestmark = pytest.mark.integration
@@ -107,9 +108,9 @@ class Client(Client):
 """
 
 
-def forty_operations(run):
+def forty_operations(phase):
     """However long they take."""
-    ops = run._workload.generator(run._scenario.options, 3)
+    ops = phase._scenario.workload.generator(phase._scenario.options, 3)
     return generator.limit(40, generator.clients(ops))
 
 
@@ -118,7 +119,7 @@ def run(tmp_path, monkeypatch):
     rig = Rig(tmp_path / "runs", monkeypatch)
     for limit in ("SLEEPERS_TIMEOUT_S", "HEALTHY_TIMEOUT_S"):
         monkeypatch.setattr(lifecycle, limit, 0.1)
-    monkeypatch.setattr(lifecycle._Run, "_main_generator", forty_operations)
+    monkeypatch.setattr(MainPhase, "_generator", forty_operations)
     # A busy machine is a doubt, and would be one here.
     monkeypatch.setattr(doubts, "_STOOD_STILL_MAX", 1)
     monkeypatch.setattr(doubts, "_SHARE_MIN", 0)

@@ -10,7 +10,6 @@ from tests.control.judging.flags import reading
 import labrys
 from labrys.control.judging.check import check_paths
 from labrys.control.run import lifecycle
-from labrys.control.testing import nodes
 
 pytestmark = pytest.mark.integration
 
@@ -25,7 +24,7 @@ Store.end_states = ProcessSystem.end_states
 def short_waits(monkeypatch):
     needs.require("simulator")
     monkeypatch.setattr(lifecycle, "FINAL_TIMEOUT_S", 2.0)
-    monkeypatch.setattr(nodes, "HEALTHY_TIMEOUT_S", 5.0)
+    monkeypatch.setattr(lifecycle, "HEALTHY_TIMEOUT_S", 5.0)
 
 
 @pytest.fixture

@@ -48,9 +48,9 @@ def test_a_test_with_a_cluster_does_not_read_what_the_one_before_wrote(spec, tmp
 def test_a_run_uses_the_same_prefix(spec, tmp_path):
     directory = create_run(tmp_path, spec)
     run = _Run(spec, directory, Interruption(), print, print, to_the_end=True, moves=1)
-    client = run._client("n1")
+    client = run._clients.at("n1")
     client.open()
     client.invoke(Op(OpType.INVOKE, 0, "write", value=1, key="x"))
-    run._recorder.close()
-    run._log.close()
+    run._recording.close()
+    run._journal.close()
     assert find_system(spec.system).data == {f"{directory.path.name}/x": 1}

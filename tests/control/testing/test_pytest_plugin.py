@@ -19,6 +19,7 @@ from tests.whole_runs import eventually
 from labrys.control.judging.check import check_paths
 from labrys.control.report.text import run_page
 from labrys.control.run import lifecycle
+from labrys.control.run._lifecycle.main_phase import MainPhase
 from labrys.control.sim.raftkv import stage
 from labrys.control.store.run_directory import all_runs, find_run
 from labrys.control.testing import marked
@@ -535,11 +536,11 @@ def test_a_known_bug_is_an_expected_failure_and_a_spec_file_can_be_run(
 def test_an_exception_in_a_variation_of_a_regression_test_is_an_error(
     session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    generator = lifecycle._Run._main_generator
+    generator = MainPhase._generator
     monkeypatch.setattr(
-        lifecycle._Run,
-        "_main_generator",
-        lambda run: generator(run) if run.spec.seed == 1 else {}[0],
+        MainPhase,
+        "_generator",
+        lambda phase: generator(phase) if phase._scenario.spec.seed == 1 else {}[0],
     )
     result = session("""
         import pytest

@@ -13,9 +13,9 @@ from labrys.control._debugging.command import Wish, look
 from labrys.control.hunt.trial import Trial
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.names import named_failures
-from labrys.control.run import lifecycle
 from labrys.control.run._experiments.needed_faults import needs_in_words, prove_cause
 from labrys.control.run._experiments.runner import Tried
+from labrys.control.run._lifecycle import verdict
 from labrys.control.run.lifecycle import run_test
 from labrys.control.shrinking.failure import Sighting
 from labrys.control.shrinking.search import Search
@@ -90,7 +90,7 @@ def test_a_crash_in_a_recovery_is_examined_with_only_its_episode():
 
 
 def test_runs_that_are_only_compared_with_a_finding_start_no_control_runs(monkeypatch):
-    monkeypatch.setattr(lifecycle, "expired_objects", controls := Mock(return_value={}))
+    monkeypatch.setattr(verdict, "expired_objects", controls := Mock(return_value={}))
     steps = {"operations": IN_TURN, "system_options": {"mode": "stops-at-two"}, "native": True}
     hunted = Trial(resolve(TEST | steps), to_the_end=False).run(Path("runs"), 1)
     assert hunted.is_repeatable

@@ -4,7 +4,6 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
-from functools import partial
 from typing import Final, NamedTuple, Protocol
 
 from msgspec.structs import replace
@@ -15,7 +14,7 @@ from labrys.checkers.run.errors import was_answered
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
 from labrys.control.judging._rules.expiry import looks_gone
-from labrys.control.run._deployment.clients import Clients, interpreter_for
+from labrys.control.run._deployment.clients import Clients
 from labrys.control.run._deployment.deployment import Deployment
 from labrys.control.run._deployment.siblings import Serve, Sibling
 from labrys.control.run._deployment.unrecorded import again, recording
@@ -97,17 +96,7 @@ class ControlRun:
 
     def _interpreter(self, ops: list[Op]) -> Interpreter:
         stage = self._deployment.stage
-        return interpreter_for(
-            self._scenario,
-            partial(self._clients.at, margin_s=_MARGIN_S),
-            _MARGIN_S,
-            clock_ns=stage.clock_ns,
-            sleep=stage.sleep,
-            crew=stage.crew,
-            record=recording(ops),
-            nemesis=lambda op: op,
-            stop=threading.Event(),
-        )
+        return self._clients.interpreter(_MARGIN_S, stage, threading.Event(), recording(ops))
 
 
 class Control(Protocol):

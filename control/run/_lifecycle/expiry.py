@@ -45,7 +45,7 @@ from labrys.control.judging._rules.lifetimes import (
 from labrys.control.run._deployment.absence import Presence, presence_of
 from labrys.control.run._deployment.siblings import Sibling
 from labrys.control.run._deployment.unrecorded import again, outcomes
-from labrys.control.run._experiments.control_run import Control, Timed, control_run
+from labrys.control.run._lifecycle.control_run import Control, Timed, control_run
 from labrys.control.spec._scenario.scenario import Scenario
 
 _LEAD_NS: Final = SECOND_NS

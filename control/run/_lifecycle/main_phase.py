@@ -1,0 +1,136 @@
+"""Plays the operations and the faults of a run, also in two parts around a snapshot."""
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Final
+
+from labrys.checkers.history import MAIN
+from labrys.control.clients.router import Router
+from labrys.control.judging._rules.remarks import Awaited
+from labrys.control.nemesis._timing.progress import Progress
+from labrys.control.run._deployment.clients import Clients, interpreter_for
+from labrys.control.run._deployment.deployment import Deployment
+from labrys.control.run._deployment.overtime import Overtime
+from labrys.control.run._deployment.paused import Paused
+from labrys.control.run._lifecycle.journal import Journal
+from labrys.control.run._lifecycle.recording import Recording
+from labrys.control.run._lifecycle.stop import Stop
+from labrys.control.run._lifecycle.timeouts import Timeouts
+from labrys.control.spec._scenario.timing import Moves
+from labrys.control.spec.spec import stream
+from labrys.workloads import generator
+from labrys.workloads.generator import Generator
+
+_SIMULATED_DEAD_S: Final = 140.0
+"""How long simulated rounds wait for a write, which outlasts a circuit breaker of two minutes. A
+service that needs longer gets no further faults, and the final phase waits for it."""
+
+
+class MainPhase:
+    """The main phase of one run. The final phase continues with its interpreter and its router."""
+
+    def __init__(
+        self,
+        deployment: Deployment,
+        clients: Clients,
+        recording: Recording,
+        timeouts: Timeouts,
+        stop: Stop,
+    ) -> None:
+        self._deployment = deployment
+        self._scenario = scenario = deployment.scenario
+        self._recording = recording
+        self._timeouts = timeouts
+        self._stop = stop
+        self._client = partial(clients.at, margin_s=timeouts.client_margin_s)
+        spec, stage, nemesis = scenario.spec, deployment.stage, deployment.nemesis
+        assert spec.seed is not None, "only a resolved spec can be run"
+        self.router = (
+            Router(scenario.client_nodes, scenario.workload, stream(spec.seed, "router"))
+            if spec.follow_leader
+            else None
+        )
+        self.interpreter = interpreter_for(
+            scenario,
+            self._client,
+            timeouts.client_margin_s,
+            clock_ns=stage.clock_ns,
+            sleep=stage.sleep,
+            crew=stage.crew,
+            record=recording.record,
+            nemesis=nemesis.invoke,
+            stop=stop,
+            nemesis_timeout_s=nemesis._within_s,
+            is_held=nemesis._holds_clients,
+        )
+
+    def play(self, look_now: Callable[[], None]) -> Sequence[str]:
+        """Play the whole phase, and return the errors of the nemesis.
+
+        Between two moves, `look_now` checks the history.
+        """
+        self._recording.mark(MAIN)
+        if isinstance(timing := self._scenario.timing, Moves):
+            return self._play_moves(timing, look_now)
+        return self.interpreter.run(self._generator(), _router=self.router).nemesis_errors
+
+    def play_until(self, paused: Paused, until_s: float) -> None:
+        """Play for this long, and leave the rest in `paused`."""
+        self._recording.mark(MAIN)
+        until_ns = self._deployment.stage.clock_ns() + round(until_s * 1e9)
+        paused.play(self.interpreter, self._generator(), self.router, until_ns)
+
+    def resume(self, paused: Paused, journal: Journal) -> Sequence[str]:
+        """Play the rest of a snapshot's main phase, and return the errors of the nemesis."""
+        paused.say = journal.say
+        for line in paused.lines:
+            journal.say(line)
+        for op in paused.ops:
+            self._recording.catch_up(op)
+        own, self.interpreter, self.router = self.interpreter, paused.interpreter, paused.router
+        return paused.resume(self._generator(), own).nemesis_errors
+
+    def _play_moves(self, timing: Moves, look_now: Callable[[], None]) -> Sequence[str]:
+        """Play the moves with clients of their own."""
+        from labrys.control.sim._moves.load import Wiring
+        from labrys.control.sim._moves.player import Player
+
+        deployment, margin_s = self._deployment, self._timeouts.client_margin_s
+        player = Player(
+            self._scenario,
+            deployment.stage.env,
+            deployment.system,
+            deployment.nemesis,
+            Wiring(self._client, margin_s, self._recording.record, self.interpreter._context),
+            started_ns=deployment.started_ns,
+            dead_after_s=self._dead_after_s(),
+            is_stopped=self._stop.is_set,
+            is_supervised=deployment.supervisor.is_watched,
+        )
+        played = player.play(timing.moves, look_now)
+        self.interpreter._context = played.context  # no process that has been retired may come back
+        return played.nemesis_errors
+
+    def _generator(self) -> Generator:
+        """Return the ops of the clients and of the nemesis, until the time limit."""
+        scenario, spec = self._scenario, self._scenario.spec
+        progress = Progress(
+            self._recording.is_write,
+            self._deployment.started_ns,
+            None if spec.fault_rounds is None else self._dead_after_s(),
+            has_one_node=len(scenario.client_nodes) == 1,
+            clients=spec.concurrency,
+        )
+        both = scenario.timing.generator(scenario, self._deployment.nemesis, progress)
+        if spec.regression:
+            return Overtime(both, round(spec.time_limit * 1e9))
+        return generator.time_limit(spec.time_limit, both)
+
+    def _dead_after_s(self) -> float:
+        """Return after how long without a write rounds or moves are given up."""
+        spec, system = self._scenario.spec, self._deployment.system
+        promised_s = spec.progress_within or system.progress_within_s or 0
+        is_patient = self._deployment.patience.has_patience(Awaited.RECOVERY) and spec.moves is None
+        usual_s = _SIMULATED_DEAD_S if is_patient else self._timeouts.healthy_s
+        # A stall has to outlast the promise, or the run would not show that it is broken.
+        return max(usual_s, system.healthy_within_s, 2 * promised_s)

@@ -1,0 +1,114 @@
+"""Writes the history of a run, and passes each operation to the parts that follow it."""
+
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from labrys.checkers.history import PHASE, History
+from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.control.judging._rules.remarks import LOG, Remark
+from labrys.control.run._deployment.deployment import Deployment
+from labrys.control.run._lifecycle.journal import Journal
+from labrys.control.run._lifecycle.stop import Reason, Stop
+from labrys.control.store.run_directory import Recorder
+
+
+class Recording:
+    """The history of one run while it grows."""
+
+    def __init__(
+        self,
+        path: Path,
+        deployment: Deployment,
+        journal: Journal,
+        stop: Stop,
+        watch: Callable[[Op], None],
+    ) -> None:
+        """`watch` gets every recorded operation."""
+        self._path = path
+        self._stage = deployment.stage
+        self._system = deployment.system
+        self._nemesis = deployment.nemesis
+        self._workload = deployment.scenario.workload
+        self._promise = deployment.scenario.declared.promise
+        self._journal = journal
+        self._stop = stop
+        self._watch = watch
+        self._recorder = Recorder(path, is_prompt=self._stage.is_real)
+        self.failed_count = 0
+        """The number of client operations that have not succeeded."""
+
+    def record(self, op: Op) -> Op:
+        """Append an operation to the history, and return it with its index."""
+        is_write = self.is_write(op)
+        recorded = self._append(op, is_write=is_write)
+        if (leader := self._system._observed_leader) is not None:
+            leader.see(recorded, is_write=is_write)
+        if op.is_client and op.type is not OpType.INVOKE:
+            if is_write:
+                self._stage._note_write(has_succeeded=op.type is OpType.OK)
+            elif self._promise and self._promise.is_condition(op.f):
+                self._stage._note_job(is_done=op.type is OpType.OK)
+        return recorded
+
+    def catch_up(self, op: Op) -> None:
+        """Append an operation from before a snapshot. The system and the stage have seen it."""
+        self._append(op, is_write=self.is_write(op))
+
+    def mark(self, value: Any, f: str = PHASE) -> None:
+        """Append an operation of the nemesis, by default the beginning of a phase."""
+        now_ns = self._stage.clock_ns()
+        self.record(Op(type=OpType.INFO, process=NEMESIS, f=f, value=value, time=now_ns))
+
+    def remark(self, remark: Remark) -> None:
+        """Append a remark."""
+        self.mark(remark.as_value(), LOG)
+
+    def is_write(self, op: Op) -> bool:
+        """Whether this is a client's operation that may change data."""
+        return op.is_client and not self._workload.has_no_effect(op)
+
+    def so_far(self) -> History | LongHistory:
+        """Return the history as the clients saw it."""
+        return self._recorder._recorded()
+
+    def close(self) -> None:
+        """Write the rest of the history. A full disk is an error of the run."""
+        rest = self._recorder.close()
+        full = self._recorder.failure.strerror if self._recorder.failure else None
+        if rest:
+            self._journal.failures.append(
+                f"{self._path}: {full}: the last {len(rest.splitlines())} operations "
+                f"{_saved_elsewhere(rest)}"
+            )
+        elif full:
+            self._journal.failures.append(
+                f"{self._path}: {full}: the run ended early; every recorded operation "
+                "was saved once there was space again"
+            )
+
+    def _append(self, op: Op, *, is_write: bool) -> Op:
+        recorded, stop = self._recorder.append(op), self._stop
+        if self._recorder.failure is not None and stop.detail(Reason.FULL_DISK) is None:
+            why = str(self._recorder.failure.strerror)
+            self._journal.say(f"recording failed: {why}; stopping the run")
+            stop.request(Reason.FULL_DISK, why)
+        if op.is_client:
+            self.failed_count += op.type in (OpType.FAIL, OpType.INFO)
+            self._nemesis._see(recorded, is_write=is_write)
+        self._watch(recorded)
+        return recorded
+
+
+def _saved_elsewhere(rest: bytes) -> str:
+    """Save the end of the history where there may be disk space, and return where."""
+    try:
+        with tempfile.NamedTemporaryFile(
+            prefix="labrys-history-", suffix=".jsonl", delete=False
+        ) as file:
+            file.write(rest)
+    except OSError as error:
+        return f"are lost: {error}"
+    return f"are in {file.name}; free some disk space and append that file to the history"
