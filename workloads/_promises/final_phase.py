@@ -298,6 +298,13 @@ class OnlyReads(FinalPhase):
             yield [call for call in reads if call.mark.method.has_key]
 
 
+class OnlyConditions(FinalPhase):
+    """The first stage, for objects whose conditions have stopped holding."""
+
+    def _in_stages(self, ctx: Context) -> Iterator[list[_Call] | None]:
+        yield self._reads(ctx, [*self._objects.values()], Kind.EVENTUALLY)
+
+
 def _turn(call: _Call) -> tuple[int, int]:
     """Calls without an answer take turns. Conditions keep their order, as jobs in a queue do."""
     return call.unanswered, call.number

@@ -28,9 +28,9 @@ from labrys.control.run._deployment.patience import LATE_S, Patience
 from labrys.control.run._deployment.unrecorded import Aside, Call, again, ask, last_reads, outcomes
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.systems._roles.stack import Stack
-from labrys.workloads._promises.final_phase import FinalPhase
+from labrys.workloads._promises.final_phase import FinalPhase, OnlyConditions
 from labrys.workloads._promises.planner import Planning
-from labrys.workloads._promises.workload import PromiseWorkload
+from labrys.workloads._promises.workload import _FINAL_NUMBERS, PromiseWorkload
 
 _EVENTS_MAX: Final = 10_000
 """If time must not be skipped and nothing works in the background, the wait for late changes ends
@@ -96,10 +96,7 @@ class MarkedChecks:
         if account is not None:
             self._aside.remark(Remark(creations=account))
         if found:
-            self._begin_work()
-            planner = self._workload.checks_after(options, found)
-            self._calls.play(Planning(planner))
-            self.finish(planner)
+            self._check(self._workload.checks_after(options, found))
 
     def _begin_work(self) -> None:
         if self._aside.patience is not None:
@@ -141,9 +138,24 @@ class MarkedChecks:
         alike: defaultdict[Any, list[Operation]] = defaultdict(list)
         for one in sorted(changed, key=lambda one: one.key not in hurt):
             alike[one.f, outcomes(one)[0]].append(one)
-        chosen = [again(one.invoke) for each in alike.values() for one in each[:_SAME_CHANGES_MAX]]
-        if chosen:
-            self._calls.play(chosen)
+        chosen = [one for each in alike.values() for one in each[:_SAME_CHANGES_MAX]]
+        if reads_again := [again(one.invoke) for one in chosen if not self._is_undone(one)]:
+            self._calls.play(reads_again)
+        if undone := {one.key for one in chosen if self._is_undone(one)}:
+            # A job that runs again may still finish, so its condition gets the usual time.
+            ops = (op for op in self._recorded().ops if op.key in undone)
+            options, marks = self._scenario.options, self._workload.marks
+            within_s, first = options.eventually_within_s, options.unique_from + _FINAL_NUMBERS
+            self._check(OnlyConditions(self._promise, marks, within_s, ops, first))
+
+    def _is_undone(self, changed: Operation) -> bool:
+        """Whether this is a condition that has held, but no longer does."""
+        return self._promise.is_condition(changed.f) and not changed.is_ok
+
+    def _check(self, planner: FinalPhase) -> None:
+        self._begin_work()
+        self._calls.play(Planning(planner))
+        self.finish(planner)
 
     def _final_reads(self) -> dict[Call, Operation]:
         history = self._recorded()

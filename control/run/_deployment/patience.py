@@ -158,12 +158,15 @@ class Patience:
             is_late = glance is not None and self._repeat(glance, began_s, limit.watched_s)
             ending = Ending.TOO_LATE if is_late else Ending.NEVER
             ending = Ending.INTERRUPTED if self._give_up() else ending
-        waited_s = round(self.now_s - self._began_s[awaited], 3)
-        wait = Wait(awaited, ending, waited_s, limit.allowed_s)
-        self._remark(Remark(wait=wait))
+        wait = self._noted(awaited, ending, limit)
         if not is_over:
             self.failed[awaited] = wait
         return is_over
+
+    def note_end(self, awaited: Awaited) -> None:
+        """Record that a wait has just ended well, although it did not need `outlast`."""
+        if self.has_patience(awaited):
+            self._noted(awaited, Ending.IN_TIME, _LIMITS[awaited])
 
     def await_start(self, part: ProcessSystem, timeout_s: float) -> bool:
         """Wait until a role is healthy for the first time; see `ProcessSystem.await_healthy`."""
@@ -225,6 +228,12 @@ class Patience:
 
         env = simulated(self._stage.env)
         return Passage(env, Traffic(), lambda is_held: None, self._supervisor)
+
+    def _noted(self, awaited: Awaited, ending: Ending, limit: _Limit) -> Wait:
+        waited_s = round(self.now_s - self._began_s[awaited], 3)
+        wait = Wait(awaited, ending, waited_s, limit.allowed_s)
+        self._remark(Remark(wait=wait))
+        return wait
 
     def _repeat(self, has_ended: Callable[[], bool], began_s: float, limit_s: float) -> bool:
         share = _HASTY_PAUSE_SHARE if self.is_hasty else _PAUSE_SHARE

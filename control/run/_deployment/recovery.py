@@ -46,6 +46,7 @@ class Recovery:
         faults: Sequence[FaultEvent] = (),
     ) -> None:
         self._supervisor = supervisor
+        self._had_crash_loop = supervisor.has_crash_loop
         self._patience = patience
         patience.begin(Awaited.RECOVERY)
         self._stage = stage
@@ -94,6 +95,9 @@ class Recovery:
             raise
         if self.failure is not None:
             self._stage.has_not_recovered(try_again)
+        elif is_well and self._had_crash_loop:
+            # Even if it serves at once, it was time that cured it: the heal only started it again.
+            self._patience.note_end(Awaited.RECOVERY)
         return is_well
 
     def _wait(self, heal: Callable[[], object], first_s: float, then_s: float) -> bool:

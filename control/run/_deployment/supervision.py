@@ -24,8 +24,9 @@ _POLL_S: Final = 1.0
 """How often the nodes are looked at. This is also the first pause in a crash loop."""
 _STARTING_POLL_S: Final = 0.2
 """The same while a restarted program is not healthy yet, so that even a short life is noticed."""
-_RESTARTS_MAX: Final = 5
-"""A program that has exited this often in a row without becoming healthy stays down."""
+_CRASH_LOOP: Final = 5
+"""After this many restarts in a row without a healthy program, the pause no longer doubles. The
+restarts never end, because the program may be waiting for a lease or a lock to expire."""
 
 
 class Supervision:
@@ -79,6 +80,11 @@ class Supervision:
         """Whether the node is restarted whenever it exits."""
         return node in self._watched
 
+    @property
+    def has_crash_loop(self) -> bool:
+        """Whether a program keeps exiting, so that it spends most of its time waiting for us."""
+        return any(count >= _CRASH_LOOP for count in self._crashes.values())
+
     def expect_exit(self, node: str, within_s: float) -> None:
         """See `Supervising`."""
         self._expected_until_s[node] = self._now_s + within_s
@@ -107,7 +113,7 @@ class Supervision:
     def _run(self) -> None:
         wait = self._ended.wait if self._stage.is_real else self._stage.sleep
         while not self._ended.is_set() and (self._watched or self._expected_until_s):
-            is_starting = any(count < _RESTARTS_MAX for count in self._crashes.values())
+            is_starting = any(count < _CRASH_LOOP for count in self._crashes.values())
             wait(_STARTING_POLL_S if is_starting else _POLL_S)
             self._look()
         self._is_running = False
@@ -136,7 +142,7 @@ class Supervision:
             if can_tell and part._health_or_unavailable(node) is None:
                 self._crashes.pop(node, None)
             return
-        if crashes >= _RESTARTS_MAX or (crashes and since_s < _POLL_S * 2 ** (crashes - 1)):
+        if crashes and since_s < _POLL_S * 2 ** (min(crashes, _CRASH_LOOP) - 1):
             return
         if any(other._health_or_unavailable(each) is not None for other, each in needed):
             return

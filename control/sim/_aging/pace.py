@@ -7,7 +7,8 @@ cancelled. A timer counts as periodic if it is short, or if timers of its length
 been seen to expire by themselves.
 
 A timeout may guard a job that advances in ticks, and late ticks would make that job miss it. So a
-machine's timers fire on time while it has a short timeout of a length that was never seen to end.
+machine's timers fire on time while it has a short timeout of a length that was never seen to end,
+and while it runs a job that a long timer has started; see `jobs`.
 
 Steps also stay short while a request on a TCP connection is young. The caller's timeout may be
 invisible, since an event loop shows only its earliest deadline.
@@ -16,26 +17,23 @@ All times are nanoseconds. Deadlines are times on the monotonic clock of their m
 """
 
 import math
-from bisect import bisect_left
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
-from labrys.control.sim.simulator import MS_NS, SECOND_NS
+from labrys.control.sim._aging.deadlines import SAME_NS, WATCHED_MAX_NS, near
+from labrys.control.sim._aging.jobs import Job
+from labrys.control.sim.simulator import SECOND_NS
 
 STEP_SHARE: Final = 40
 """A step is at most this part of the age of the fault, and of each open request."""
 _POLL_MAX_NS: Final = 11 * SECOND_NS // 10
 """Waits of up to a second are polling intervals, even if a request often cuts them short."""
-_SAME_NS: Final = 3 * MS_NS
-"""A wait that is interrupted and begins again moves by this much, since it counts milliseconds."""
 _APPROACH_SHARE: Final = 8
 """A step takes this part of what is left of a timeout, so that other timers get their turns."""
 _TIGHT_SHARE: Final = 4
 _TIGHT_STEPS: Final = 300
 """A timeout that is cancelled only after a quarter of its length gets this many steps."""
-_WATCHED_MAX_NS: Final = 61 * SECOND_NS
-"""It would cost too much to simulate every tick during longer waits, most of which are sleeps."""
 _EXPIRIES: Final = 2
 """After a cancellation, this many timers of the same length have to expire in a row."""
 _HEARTBEATS: Final = 20
@@ -110,33 +108,39 @@ class Pace:
         for machine in self._machines:
             timers = self._timers[machine.name]
             for kind, length_ns, _ in timers.values():
-                if _POLL_MAX_NS < length_ns <= _WATCHED_MAX_NS and kind not in self._doubts:
+                if _POLL_MAX_NS < length_ns <= WATCHED_MAX_NS and kind not in self._doubts:
                     tick_ns = min(timers) - machine.clock.now_ns()
                     limits.append(max(tick_ns, length_ns / _TIGHT_STEPS))
         return min(limits, default=math.inf)
 
+    def next_job_tick_ns(self) -> float:
+        """Return the longest step that delays no tick of a job."""
+        return min(Job.of(each).next_tick_ns(each.clock.now_ns()) for each in self._machines)
+
     def _look_at_timers(self, machine: Any, *, learns: bool) -> None:
         now_ns, before = machine.clock.now_ns(), self._timers[machine.name]
         known, deadlines = sorted(before), sorted(machine._deadlines_ns())
+        if deadlines or not machine._is_busy():  # A busy process shows none of its timers.
+            Job.of(machine).look(now_ns, deadlines)
         timers = self._timers[machine.name] = {}
         new = []
         for deadline_ns in deadlines:
-            if (same := _near(known, deadline_ns)) is not None and deadline_ns > now_ns:
+            if (same := near(known, deadline_ns)) is not None and deadline_ns > now_ns:
                 timers[deadline_ns] = before[same]
             elif (left_ns := deadline_ns - now_ns) > 0:
                 kind = machine.name, round(2 * math.log2(left_ns))
                 timers[deadline_ns] = _Timer(kind, left_ns, learns)
                 new.append(timers[deadline_ns])
         for deadline_ns in known if learns else ():
-            if _near(deadlines, deadline_ns) is None:
+            if near(deadlines, deadline_ns) is None:
                 ended, left_ns = before[deadline_ns], deadline_ns - now_ns
-                self._learn(_at_full_length(ended, new) if left_ns > _SAME_NS else ended, left_ns)
+                self._learn(_at_full_length(ended, new) if left_ns > SAME_NS else ended, left_ns)
 
     def _learn(self, ended: _Timer, left_ns: int) -> None:
         kind, length_ns, is_whole = ended
-        if not is_whole and length_ns <= _WATCHED_MAX_NS and kind not in self._doubts:
+        if not is_whole and length_ns <= WATCHED_MAX_NS and kind not in self._doubts:
             return  # The rest of a long sleep says nothing about a timeout of that length.
-        if left_ns <= _SAME_NS:
+        if left_ns <= SAME_NS:
             self._doubts[kind] = max(0, self._doubts.get(kind, 0) - 1)
             return
         self._doubts[kind] = _EXPIRIES
@@ -159,13 +163,6 @@ def _at_full_length(cancelled: _Timer, new: Sequence[_Timer]) -> _Timer:
     """
     for timer in () if cancelled.is_whole else new:
         fits = 1 <= timer.length_ns / cancelled.length_ns <= _TIGHT_SHARE
-        if fits and timer.length_ns > _WATCHED_MAX_NS:
+        if fits and timer.length_ns > WATCHED_MAX_NS:
             return timer
     return cancelled
-
-
-def _near(deadlines: Sequence[int], deadline_ns: int) -> int | None:
-    """Return the deadline in a sorted list that is the same as this one, if there is any."""
-    place = bisect_left(deadlines, deadline_ns - _SAME_NS)
-    is_near = place < len(deadlines) and deadlines[place] <= deadline_ns + _SAME_NS
-    return deadlines[place] if is_near else None

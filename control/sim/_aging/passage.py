@@ -231,7 +231,10 @@ class Passage:
         # What is under way takes time of the history, and may yet cancel the earliest deadline.
         is_busy = any(each._is_busy() for each in self._machines)
         step_ns = min(max(0 if is_busy else due_ns, allowed_ns, 0), until_ns - self._now_ns)
-        if is_careful and (tick_ns := max(self._pace.next_tick_ns(), due_ns)) < step_ns:
+        tick_ns = self._pace.next_tick_ns() if is_careful else math.inf
+        if self._events < _EVENTS_MAX:
+            tick_ns = min(tick_ns, self._pace.next_job_tick_ns())
+        if (tick_ns := max(tick_ns, due_ns)) < step_ns:
             step_ns = int(tick_ns)  # Such steps are bounded, and must not end the skipping sooner.
         else:
             self._steps += 1
