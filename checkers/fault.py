@@ -60,6 +60,8 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     and `place`, and for a request `after_s`. For maintenance also the kinds of file operations
     so far, in `routine` and `maintenance`. `passed` lists the places that were passed for the first
     time during the wait. A fault at the end of a move has no `waited_s`."""
+    shadows_built_in: bool = False
+    """Whether this is a user's own fault that has the name of a built-in kind."""
 
 
 def _event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:

@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from labrys.checkers import kinds
+from labrys.checkers._support.fault_effects import effects_of_kind
 from labrys.checkers.fault import FaultEvent, FaultStage, _event_text
 from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.run._facts.calm import GRADUAL
@@ -32,9 +33,6 @@ _PHRASES: Final = {
     "restart:rolling": "rolling restart of {}",
 }
 """Faults whose names alone do not say what happened."""
-_ONLY_SLOW: Final = frozenset({"clock", "delay", "bandwidth", "fragment", "slow-cpu"})
-_STOPS: Final = frozenset({"kill", "restart", "restart-storm", "oom", "upgrade"})
-_OF_FILES: Final = frozenset({"power", "corrupt", "disk"})
 
 
 class _Harm(IntEnum):
@@ -66,16 +64,19 @@ class Applied(NamedTuple):
     """The event at which it fell."""
     has_lost_files: bool = False
     note: str = ""
+    shadows_built_in: bool = False
+    """See `FaultEvent`."""
 
     @property
     def _harm(self) -> _Harm:
         if self.has_lost_files:
             return _Harm.LOST_FILES
-        if self.is_unseen or self.kind in _ONLY_SLOW or self.plan.get("mode") in ("slow", "hang"):
+        effects = effects_of_kind(self.kind, is_own=self.shadows_built_in)
+        if self.is_unseen or effects.only_slows or self.plan.get("mode") in ("slow", "hang"):
             return _Harm.NOTHING
-        if self.kind in _OF_FILES:
+        if effects.harms_files:
             return _Harm.FILES
-        return _Harm.MEMORY if self.kind in _STOPS else _Harm.MESSAGES
+        return _Harm.MEMORY if effects.ends_process else _Harm.MESSAGES
 
     def _dated(self, node: str | None) -> str:
         return f"{self.words(node)} at {self.start_ns / 1e9:.3f} s"
@@ -99,7 +100,8 @@ class Applied(NamedTuple):
             to = f" to {','.join(map(str, towards))}" if isinstance(towards, list) else ""
             role = self.plan.get("role") if self.plan.get("targets") == "all" else None
             nodes = role or ",".join(self.targets)
-            if nodes and (phrase := _PHRASES.get(f"{self.kind}{mode}")):
+            phrase = _PHRASES.get(f"{self.kind}{mode}")
+            if nodes and phrase and not self.shadows_built_in:
                 return phrase.format(nodes)
             return f"{self.kind}{mode} {nodes}{to}".strip()
         if len(grudge) == 1 or _sides_text(grudge, self.targets):
@@ -172,13 +174,11 @@ def applied(events: Sequence[FaultEvent], _lost_files: Collection[int] = ()) -> 
         start_ns = at[FaultStage.APPLIED]
         fell_at = next((event.at for event in story if "place" in event.at), None)
         kind, has_lost = story[0].kind, story[0].id in _lost_files
-        if kind in GRADUAL:
+        is_own = story[0].shadows_built_in
+        if kind in GRADUAL and not is_own:
             start_ns = story[0].time + round(story[1].at.get("waited_s", 0) * 1e9)
-        faults.append(
-            Applied(
-                kind, targets, plan, start_ns, end_ns, is_unseen, fell_at, has_lost, _note(story)
-            )
-        )
+        outcome = is_unseen, fell_at, has_lost, _note(story)
+        faults.append(Applied(kind, targets, plan, start_ns, end_ns, *outcome, is_own))
     return sorted(faults, key=lambda fault: fault.start_ns)
 
 

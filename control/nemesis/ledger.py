@@ -90,6 +90,7 @@ class Ledger:
         bit: bool | None = None,
         error: str | None = None,
         at: Mapping[str, Any] | None = None,
+        _shadows_built_in: bool = False,
     ) -> FaultEvent:
         """Write one event with the current time, flush it to disk and return it.
 
@@ -111,6 +112,7 @@ class Ledger:
                 bit=bit,
                 error=error,
                 at=dict(at or {}),
+                shadows_built_in=_shadows_built_in,
             )
             self._append(msgspec.json.encode(event) + b"\n")
             self._is_new = False

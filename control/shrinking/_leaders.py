@@ -5,13 +5,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Final
 
+from labrys.checkers._support.fault_effects import effects_of
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.run._logs.raftkv_lines import raftkv_says
+from labrys.control.nemesis._routine.restart import ROLLING
 from labrys.control.store._files.roles import LEADER, RoleChange
 
 _ROLE: Final = re.compile(r"role=(\S+) term=(\d+)")
-_CRASHES: Final = ("kill", "power")
-"""A node that these hit cannot log that it has lost its role."""
 
 
 def raftkv_roles(logs: Mapping[str, Sequence[str]], zero: datetime) -> Iterator[RoleChange]:
@@ -34,7 +34,7 @@ class Leaders:
         ends = [
             RoleChange(applied_ns[each.id], node)
             for each in faults
-            if each.stage is FaultStage.PLANNED and each.kind in _CRASHES and each.id in applied_ns
+            if each.stage is FaultStage.PLANNED and each.id in applied_ns and _ends_role(each)
             for node in each.targets
         ]
         self._changes = sorted([*changes, *ends], key=lambda change: change.time)
@@ -65,6 +65,11 @@ class Leaders:
         leading.sort(key=lambda change: -change.time)
         told = " and ".join(f"{each.node} leads{_in_term(each.term)}" for each in leading)
         return told or "no node leads"
+
+
+def _ends_role(planned: FaultEvent) -> bool:
+    """Whether the targets are down once a fault is applied. They may not have logged that."""
+    return effects_of(planned).keeps_process_down and planned.plan.get("mode") != ROLLING
 
 
 def _in_term(term: int | None) -> str:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from functools import cached_property
 from typing import Final, NamedTuple
 
+from labrys.checkers._support.fault_effects import effects_of
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER, History
@@ -22,8 +23,6 @@ from labrys.checkers.run._logs.marks import (
     without_time,
 )
 
-_CUTS: Final = frozenset({"partition", "flap", "loss", "reset", "silence"})
-_RESTARTS: Final = frozenset({"kill", "power", "restart"})
 _SLACK_NS: Final = 10**9
 """How much later than the ledger or the history says a process may start or serve."""
 _BACK_WITHIN_NS: Final = 10 * 10**9
@@ -82,7 +81,7 @@ class Outages:
             return _Span(begin_ns, max(self._served_after(end_ns), end_ns + least_ns))
 
         for planned, span in self._faults:
-            if planned.kind in _CUTS or role in map(self._role_of, planned.targets):
+            if effects_of(planned).cuts_connections or role in map(self._role_of, planned.targets):
                 yield until_back(*span)
         for node in nodes:
             for life, age_ms in self._marks_of(node).ages_ms.items():
@@ -119,7 +118,7 @@ class Outages:
         """Return the times in which faults started a node; faults that overlap count as one."""
         spans: list[_Span] = []
         for planned, span in self._faults:
-            if planned.kind in _RESTARTS and node in planned.targets:
+            if effects_of(planned).keeps_process_down and node in planned.targets:
                 if spans and span.begin_ns <= spans[-1].end_ns:
                     spans[-1] = _Span(spans[-1].begin_ns, max(spans[-1].end_ns, span.end_ns))
                 else:

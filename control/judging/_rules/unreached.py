@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from labrys.checkers._promises.promise import Kind
+from labrys.checkers._support.fault_effects import effects_of
 from labrys.checkers.fault import FaultStage
 from labrys.checkers.run._logs.marks import NO_CONTACT
 from labrys.checkers.run.coverage import FaultCoverage
@@ -12,7 +13,6 @@ from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import ended
 from labrys.control.judging._rules.facts import Facts, Results
 
-_STOPPING: Final = frozenset({"kill", "pause", "power"})
 _OPERATIONS_MIN: Final = 3
 _HINT: Final = (
     "to test a library, remove `command` and `health` from the system's class; labrys then runs "
@@ -58,12 +58,21 @@ def _times_without_nodes(facts: Facts) -> Iterator[tuple[int, int]]:
     """Yield the first half of each fault that stopped all nodes. In the second they may start."""
     nodes, began_ns = {*facts.spec.node_names}, dict[int, int]()
     for event in facts.evidence.faults:
-        is_total = event.kind in _STOPPING and event.bit and nodes <= {*event.targets}
-        is_down = all(
-            isinstance(seen, dict) and seen.get("after") in ("dead", "stopped")
-            for seen in map(event.observed.get, nodes)
-        )
+        is_total = effects_of(event).halts_node and event.bit and nodes <= {*event.targets}
+        is_down = all(_shows_halt(event.observed.get(node)) for node in nodes)
         if event.stage is FaultStage.EVIDENCE and is_total and is_down:
             began_ns.setdefault(event.id, event.time)
         elif event.stage is FaultStage.UNDONE and event.id in began_ns:
             yield began_ns[event.id], (began_ns[event.id] + event.time) // 2
+
+
+def _shows_halt(seen: object) -> bool:
+    """Whether the evidence from one node shows that its program no longer runs."""
+    match seen:
+        case {"after": "dead" | "stopped"}:
+            return True
+        case {"processes": int(frozen_count)}:
+            return frozen_count > 0
+        case {"stop_s": _, **rest}:
+            return "problem" not in rest  # Only a rolling restart, which starts it again, has this.
+    return False

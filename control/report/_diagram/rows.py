@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from labrys.checkers._support.fault_effects import effects_of_kind
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import PHASE, History
 from labrys.checkers.op import Op, OpType
@@ -26,7 +27,6 @@ _LATE_NS: Final = 50_000_000
 _CLIENTS_FARTHER: Final = 4
 """Their rows count as so much farther away: they are many, and the report has them too."""
 _OF_MESSAGES: Final = (Kind.SEND, Kind.ARRIVAL)
-_HOLDS: Final = ("pause", "freeze")
 _WORDS: Final = {Kind.START: "the process starts", Kind.END: "the process has ended"}
 _RANKS: Final = {"phase": 0, "invoke": 0, "op": 0, "undone": 0, "fault": 2, "end": 3, "start": 3}
 """Among rows of the same time; all others have 1. A fault may follow an event at once."""
@@ -259,7 +259,9 @@ def _faults(ledger: Iterable[FaultEvent], nodes: Sequence[str]) -> Iterator[Span
         words = f"{fault.kind} of {', '.join(fault.targets)}" if fault.targets else fault.kind
         text = cut(one_line(f"{words}: {fault.plan}".rstrip(": ")))
         yield Span("fault", text, since_ns, until_ns, one_line(fault.evidence[:WHOLE_BYTES_MAX]))
-        for node in fault.targets if fault.kind in _HOLDS and fault.id not in of_threads else ():
+        effects = effects_of_kind(fault.kind)
+        is_held = effects.halts_node and not effects.ends_process and fault.id not in of_threads
+        for node in fault.targets if is_held else ():
             yield Span("held", node, since_ns, until_ns)
 
 

@@ -1,14 +1,11 @@
 """Tracks of other systems than labrys' own store, from the roles that the run recorded."""
 
 from collections.abc import Iterator, Sequence
-from typing import Final
 
+from labrys.checkers._support.fault_effects import effects_of_kind
 from labrys.control.report.data.tracks import UNTOLD
 from labrys.control.report.schema import FaultData, RoleData, Track
 from labrys.control.store._files.roles import RoleChange
-
-_KILLING: Final = ("kill", "power", "restart")
-"""A node that these hit cannot log that it has lost its role."""
 
 
 def recorded_tracks(
@@ -18,13 +15,13 @@ def recorded_tracks(
     if not any(change.role for change in changes):
         return []
     is_asked = any(change.is_asked for change in changes)
+    # A node that these faults hit cannot log that it has lost its role.
+    stops = [fault for fault in faults if effects_of_kind(fault.kind).keeps_process_down]
     tracks = []
     for node in nodes:
         own = [change for change in changes if change.node == node]
         kills = [
-            fault.applied
-            for fault in faults
-            if fault.kind in _KILLING and node in fault.targets and fault.applied is not None
+            fault.applied for fault in stops if node in fault.targets and fault.applied is not None
         ]
         told = [one for one in own if one.commit is not None or one.role is None]
         told = told if any(one.commit is not None for one in told) else []

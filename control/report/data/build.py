@@ -101,7 +101,9 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
         notices.append(f"{told.cut} more findings are listed without a detailed explanation")
     checkers = _checkers(run, timeline, told)
     of_nodes = tracks(run.logs, end)
-    recorded = _recorded_roles.recorded_tracks(roles, nodes, faults, end)
+    shadowing = {event.id for event in run.faults if event.shadows_built_in}
+    known = [fault for fault in faults if fault.id not in shadowing]
+    recorded = _recorded_roles.recorded_tracks(roles, nodes, known, end)
     if recorded and not (of_nodes and recorded[0].is_asked):  # a log is more exact than answers
         of_nodes = recorded
     notices += _recorded_roles.notices(roles)

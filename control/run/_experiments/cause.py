@@ -6,28 +6,17 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
+from labrys.checkers._support.fault_effects import effects_of_kind
 from labrys.control.judging._failures import names
 from labrys.control.nemesis._timing import moves
 from labrys.control.nemesis._timing.moves import Move
 from labrys.control.node_names import NO_ROLE, role_of
 from labrys.control.spec.spec import Spec
 
-_NOUNS: Final = {
-    "kill": "a kill",
-    "restart": "a graceful restart",
-    "answers": "a lost or late response",
-    "pause": "a pause",
-    "partition": "a partition",
-    "reset": "a connection reset",
-    "silence": "a silent connection",
-    "power": "a power failure",
-    "disk": "a disk fault",
-    "clock": "a clock fault",
-    "age": "the passing of time",
-    "delay": "a network delay",
-    "loss": "packet loss",
-    "flap": "a flapping link",
-}
+_NAMING_ORDER: Final = (
+    *("kill", "restart", "answers", "pause", "partition", "reset", "silence", "power", "disk"),
+    *("clock", "age", "delay", "loss", "flap"),
+)
 """Of several kinds that show a bug, the first one in this order names it."""
 _WITHOUT_TARGET: Final = ("partition", "age")
 _LOADS: Final = {
@@ -69,12 +58,14 @@ class Trigger(NamedTuple):
     kind: str
     nodes: Sequence[str] = ()
     sides: str = ""
+    is_own: bool = False
+    """Whether the fault is from the system's file."""
 
     def in_words(self, *, names_nodes: bool) -> str:
         """Return it with its roles, or in a system without roles perhaps with its nodes."""
         roles = {*map(role_of, self.nodes)}
         hit = roles if roles != {NO_ROLE} else {*self.nodes} if names_nodes else set()
-        noun = _NOUNS.get(self.kind, f"the fault {self.kind}")
+        noun = effects_of_kind(self.kind, is_own=self.is_own).noun
         if self.kind in _WITHOUT_TARGET or not hit:
             return f"{noun} ({self.sides})" if self.sides and names_nodes else noun
         return f"{noun} of {' and '.join(sorted(hit))}"
@@ -124,7 +115,7 @@ class Cause(NamedTuple):
         """Return the last part of a narrower name, which tells this cause from others."""
         if self.load or not self.triggers:
             return self.load
-        order = [*_NOUNS, *sorted(each.kind for its in self.triggers for each in its)]
+        order = [*_NAMING_ORDER, *sorted(each.kind for its in self.triggers for each in its)]
         first = {min(self._naming_kinds(its), key=order.index) for its in self.triggers}
         return names.label_of_faults(sorted(first, key=order.index))
 

@@ -35,6 +35,7 @@ from labrys.control.run._experiments.work import work_of
 from labrys.control.spec.spec import Spec
 from labrys.control.store.plans import moves_in
 from labrys.control.store.run_directory import RunDirectory
+from labrys.control.systems.registry import faults_in_file_of
 
 _WORK: Final = 8_000
 """The work for the experiments of one failure, unless its run is too long for that."""
@@ -262,7 +263,8 @@ class CauseSearch:
         for kind in kinds:
             own = [each for each in strikes if each.kind == kind]
             nodes = [node for each in own for node in each.nodes]
-            group = [Trigger(kind, nodes, own[0].sides if len(own) == 1 else "")]
+            sides = own[0].sides if len(own) == 1 else ""
+            group = [Trigger(kind, nodes, sides, kind in faults_in_file_of(found.spec.system))]
             for trigger, tried in self._swapped(found, kind, group):
                 if tried.has_failed and tried.related in ("", found.tried.related):
                     group.append(trigger)

@@ -3,6 +3,7 @@
 from contextlib import suppress
 from typing import Any, Final
 
+from labrys.checkers._support.fault_effects import effects_of_kind
 from labrys.control.disks import fuse, volume
 from labrys.control.environments._backends.table import SIM
 from labrys.control.errors import UsageError
@@ -10,10 +11,11 @@ from labrys.control.nemesis.nemesis import ALL, packages_for, possible
 from labrys.control.sim._native import requirements
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, read_project_defaults
+from labrys.control.systems.registry import faults_in_file_of
 
 _USUAL: Final = ("kill", "restart", "answers", "pause", "partition", "reset", "power", "disk")
 """What any system meets. Rarer kinds are added only if the system or its project lists them."""
-_CRASHES: Final = ("kill", "restart", "power")
+_CRASHES: Final = tuple(kind for kind in _USUAL if effects_of_kind(kind).ends_process)
 
 
 def survivable_kinds(spec: Spec) -> list[str]:
@@ -43,7 +45,10 @@ def doubtful_kinds(spec: Spec) -> set[str]:
     """
     if _of_project() is not None or Scenario.of(spec).system.survives_faults is not None:
         return set()
-    stops_program = not {*_CRASHES, "restart-storm", "oom"}.isdisjoint(spec.fault_kinds)
+    own = faults_in_file_of(spec.system)
+    stops_program = any(
+        effects_of_kind(kind, is_own=kind in own).ends_process for kind in spec.fault_kinds
+    )
     return ({"power"} if stops_program else {*_CRASHES}) - {*spec.fault_kinds}
 
 

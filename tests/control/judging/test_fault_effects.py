@@ -1,0 +1,81 @@
+"""The table of what faults do, and the rule that no fault reaches the tested code."""
+
+import random
+
+import pytest
+from tests.control.sim.sim_rig import running
+
+from labrys.checkers._support.fault_effects import EFFECTS, effects_of, effects_of_kind
+from labrys.checkers.checker import Evidence
+from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.history import History
+from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.control.judging._rules.facts import Facts
+from labrys.control.judging._rules.unreached import require_reach
+from labrys.control.nemesis.ledger import Ledger, read_ledger
+from labrys.control.nemesis.nemesis import Nemesis, packages_for
+from labrys.control.nemesis.own import package_of
+from labrys.control.nemesis.package import Outcome
+from labrys.control.spec.spec import resolve
+from labrys.control.systems.own_fault import Fault
+
+NODES = ["n1", "n2", "n3"]
+SECOND_NS = 10**9
+
+
+def test_every_built_in_kind_has_a_row():
+    assert EFFECTS.keys() == packages_for("raftkv").keys()
+
+
+def recorded(package, plan, path):
+    """Return the ledger of one fault that lasts from second 1 to second 9."""
+    now_s = 1
+    with Ledger(path / "faults.jsonl", lambda: now_s * SECOND_NS, is_durable=False) as ledger:
+        nemesis = Nemesis([package], ledger, random.Random(1))
+        nemesis.invoke(Op(OpType.INFO, NEMESIS, package.start_f, value=plan))
+        now_s = 9
+        nemesis.invoke(Op(OpType.INFO, NEMESIS, package.stop_f))
+    return read_ledger(path / "faults.jsonl")
+
+
+def test_an_own_fault_has_no_known_effects_whatever_its_name(tmp_path):
+    class Reload(package_of("restart", Fault)):
+        def _caller(self, system):
+            return None
+
+        def apply(self, planned):
+            return Outcome()
+
+        undo = staticmethod(Outcome)
+
+    with running() as rig:
+        package = Reload(rig.stage.env, rig.system, Reload.options_type())
+        events = recorded(package, {"targets": "all", "nodes": NODES}, tmp_path)
+    assert {effects_of(event) for event in events} == {effects_of_kind("restart", is_own=True)}
+    assert not effects_of(events[0]).ends_process
+    assert effects_of(FaultEvent(1, FaultStage.PLANNED, 0, "restart")).ends_process
+
+
+@pytest.mark.parametrize(
+    ("kind", "options", "verdict"),
+    [
+        *((kind, {}, Verdict.UNKNOWN) for kind in ("kill", "power", "pause", "freeze")),
+        ("restart", {"modes": ["together"]}, Verdict.UNKNOWN),
+        ("restart", {"modes": ["rolling"]}, Verdict.VALID),
+        ("freeze", {"targets": ["majority"]}, Verdict.VALID),
+        ("slow-cpu", {}, Verdict.VALID),
+    ],
+)
+def test_operations_that_succeed_without_any_node_test_nothing(kind, options, verdict, tmp_path):
+    faults = {kind: {"targets": ["all"], **options}}
+    with running(faults=faults) as rig:
+        events = recorded(rig.package, rig.package.plan(0, "seed"), tmp_path)
+    ops = [
+        Op(outcome, 0, "read", time=2 * SECOND_NS + index, index=index)
+        for index, outcome in enumerate([OpType.INVOKE, OpType.OK] * 3)
+    ]
+    spec = resolve({"env": "sim", "nodes": 3, "seed": 1, "faults": faults})
+    facts = Facts(spec, History(ops), Evidence(faults=events))
+    results = require_reach({"coverage": CheckResult(Verdict.VALID, "")}, facts)
+    assert results["coverage"].verdict is verdict
