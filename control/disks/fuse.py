@@ -148,8 +148,13 @@ class Server:
                 if error.errno == errno.ENODEV:
                     return
                 raise
-            _, opcode, unique, number, uid, gid, _, _, _ = unpack(buffer)
-            self._take(Request(opcode, unique, number, uid, gid, view[header_size:size]))
+            _, opcode, unique, number, uid, gid, pid, _, _ = unpack(buffer)
+            request = Request(opcode, unique, number, uid, gid, view[header_size:size])
+            is_faulty = self._is_cut or self._condition is not None
+            if is_faulty and _is_read_of_logs(request, pid):
+                self._answer(request)
+            else:
+                self._take(request)
 
     def _take(self, request: Request) -> None:
         if request.opcode == Op.INIT:
@@ -435,6 +440,14 @@ class Server:
 
 def _by_age(request: Request) -> int:
     return request.unique
+
+
+def _is_read_of_logs(request: Request, pid: int) -> bool:
+    """Whether labrys itself is reading the `log_files`, which no fault may prevent."""
+    if _kind(request) == READ and request.number != CONTROL_NUMBER:
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/comm", "rb") as name:
+            return name.read() == b"labrys-logs\n"
+    return False
 
 
 def _is_control_looked_up(request: Request) -> bool:

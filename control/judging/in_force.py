@@ -202,6 +202,8 @@ def _place(
         seen_ns = max([end_ns, *((one.completion or one.invoke).time for one in named)])
         return node_of(operation), operation.invoke.time, end_ns, seen_ns
     node, line = finding.data.get("node"), finding.data.get("line")
+    if isinstance(node, str) and isinstance(ended_ns := finding.data.get("ended_ns"), int):
+        return node, ended_ns, ended_ns + LOG_TICK_NS, ended_ns
     if isinstance(node, str) and isinstance(line, int):
         at_ns = line_time(node, line)
         if at_ns is not None:
