@@ -5,8 +5,8 @@ kernel's protocol (linux/fuse.h) over /dev/fuse, so a node needs no FUSE library
 
     python3 -m labrys.control.disks.fuse DIRECTORY TOKEN
 
-mounts an empty volume on DIRECTORY and serves it until it is unmounted or the process ends. The
-kernel caches nothing: every read and write takes about 16 us of CPU here.
+mounts a volume with a copy of DIRECTORY over it, and serves it until it is unmounted or the process
+ends. The kernel caches nothing: every read and write takes about 16 us of CPU here.
 
 Commands come through a hidden file in the mounted directory, `.labrys-disk`: write a JSON object to
 it, and read the answer from the same descriptor. So the control works wherever a shell can reach
@@ -45,6 +45,7 @@ import time
 from typing import Any, NamedTuple
 
 from labrys.control.disks import wire
+from labrys.control.disks._installed import copy_of
 from labrys.control.disks.filesystem import FileSystem
 from labrys.control.disks.places import Places, Steps
 from labrys.control.disks.volume import CAPACITY_BYTES, LOSE, WRITEBACK_S, Volume
@@ -101,11 +102,11 @@ class _Due(NamedTuple):
 class Server:
     """One mounted volume and its faults. Single-threaded: everything happens in `serve`."""
 
-    def __init__(self, device: int, token: str) -> None:
+    def __init__(self, device: int, token: str, _volume: Volume | None = None) -> None:
         """`device` is an open /dev/fuse that is mounted; `token` names the run that mounted it."""
         self._device = device
         self._token = token
-        self._volume = Volume()
+        self._volume = _volume or Volume()
         self._files = FileSystem(self._volume, self._lies)
         self._condition: Condition | None = None
         self._is_cut = False
@@ -489,10 +490,11 @@ def unmount(directory: str) -> None:
 def main(argv: list[str]) -> None:
     """Mount and serve."""
     directory, token = argv
+    volume = copy_of(directory)
     device = mount(directory)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     try:
-        Server(device, token).serve()
+        Server(device, token, volume).serve()
     finally:
         unmount(directory)
 

@@ -28,7 +28,8 @@ def build(base: str, folder: Path) -> None:
     service = Path(example.__path__[0]) / "mydb_service.py"
     (folder / service.name).write_bytes(service.read_bytes())
     start = '["python3", "/mydb_service.py", "--port", "8000", "--data", "/data", "--strict"]'
-    (folder / "Dockerfile").write_text(f"FROM {base}\nCOPY *.py /\nENTRYPOINT {start}\n")
+    seed = "RUN mkdir /data && echo first >/data/seeded"
+    (folder / "Dockerfile").write_text(f"FROM {base}\nCOPY *.py /\n{seed}\nENTRYPOINT {start}\n")
     docker("build", "-q", "-t", IMAGE, str(folder))
 
 

@@ -20,6 +20,11 @@ class Made(Store):
     def data_dir(self, node):
         return "/data"
 
+    def start(self, node):
+        super().start(node)
+        if "fuse" in self.env._needs:  # The disk must not hide the data of the image.
+            assert self.env.run(node, "cat /data/seeded").out == "first\\n"
+
     def docker_options(self, node):
         return ["-e", "PYTHONUNBUFFERED=1"]
 

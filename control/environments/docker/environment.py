@@ -229,6 +229,16 @@ class DockerEnvironment(ContainerNodes):
         """Give containers that faults need more than NET_ADMIN the capabilities for it."""
         self._needs = needs
 
+    def upload(self, node: str, files: Mapping[str, bytes]) -> None:
+        """See `ContainerNodes`. The engine cannot see a faulty disk, so the node copies to it."""
+        if "fuse" not in self._needs or not files:
+            super().upload(node, files)
+            return
+        staged = f"upload-{token_hex(4)}"
+        super().upload(node, {f"{staged}/{path}": content for path, content in files.items()})
+        script = f"cd {_HOME} && cp -R --remove-destination {staged}/. . && rm -r {staged}"
+        check(node, "uploading files", self.run(node, script, timeout_s=_SEND_TIMEOUT_S))
+
     def provision(self) -> None:
         """Create network and containers, and first the image if it is missing.
 

@@ -6,12 +6,14 @@ shares the processes of the node, and its first one is `control/nemesis/gate.c`,
     python3 graft.py GATE FOLDER
 
 GATE is the name of that program. FOLDER, where both have the data, gets the owner that it has in
-the image. The calls are those of open_tree(2), setns(2) and move_mount(2).
+the image, and at the first start its content. The calls are those of open_tree(2), setns(2) and
+move_mount(2).
 """
 
 import ctypes
 import os
 import signal
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -22,6 +24,8 @@ _HERE = -100
 _CLONE, _CLOSE_ON_EXEC = 1, 0o2000000
 _EMPTY_PATH = 4
 _WITHIN_S = 10.0
+_CONTROL = ".labrys-disk"
+"""See `control/disks/fuse.py`."""
 
 
 def main(gate: str, folder: str) -> None:
@@ -29,6 +33,7 @@ def main(gate: str, folder: str) -> None:
     pid = _waiting(gate)
     seen = Path(f"/proc/{pid}/root{folder}")
     if seen.is_dir():
+        _copy_once(seen, folder)
         there = seen.stat()
         os.chown(folder, there.st_uid, there.st_gid)
         os.chmod(folder, there.st_mode & 0o7777)
@@ -39,6 +44,15 @@ def main(gate: str, folder: str) -> None:
     os.makedirs(folder, exist_ok=True)
     _call(_MOVE_MOUNT, tree, b"", _HERE, folder.encode(), _EMPTY_PATH)
     os.kill(pid, signal.SIGCONT)
+
+
+def _copy_once(source: Path, folder: str) -> None:
+    """Put what the image has in its data folder on the disk that will cover it, durably."""
+    done = Path(__file__).with_suffix(".copied")
+    if not done.exists() and any(source.iterdir()):
+        subprocess.run(["cp", "-a", f"{source}/.", folder], check=True)
+        Path(folder, _CONTROL).write_text('{"do": "sync"}')
+    done.touch()
 
 
 def _waiting(gate: str) -> int:

@@ -286,6 +286,30 @@ echo x >unflushed
         self.begin()
         return {"empty": not empty, "mounts": self.mounts(), "goes on": self.grows(self.node)}
 
+    def installed(self) -> dict[str, Any]:
+        """What was in the data folder is on the disk, also after a power failure."""
+        node, data = self.node, shlex.quote(self.system.data_dir(self.node))
+
+        def run(script: str) -> str:
+            return check(node, "using its data", self.env.run(node, f"cd {data} && {script}"))
+
+        self.system.kill(node)
+        self.layer.unmount(node)
+        self.env.upload(node, {"data/first/rows": b"row"})
+        run("ln first/rows hard && ln -s first/rows soft && chmod 600 hard && chmod 700 . first")
+        listing = "cat soft; find . -printf '%p %y %m %U %n %T@\\n' | sort"
+        before = run(listing)
+        self.layer.mount(node)
+        is_same = run(listing) == before
+        self.env.upload(node, {"data/later": b", later"})
+        uploaded = run("cat soft later")
+        self.layer.command(node, "cut")
+        self.layer.restore(node)
+        left = run("cat hard")
+        self.layer.unmount(node)
+        run("find . -mindepth 1 -delete")
+        return {"is the same": is_same, "uploaded": uploaded, "left": left}
+
     def torn_down(self) -> dict[str, Any]:
         """Nothing is left of the disks, unless a database runs on them."""
         disk = Disk(self.env, self.system, DiskOptions())
@@ -325,6 +349,7 @@ EXPECTED: dict[str, dict[str, Any]] = {
 }
 """By mode: what is seen besides `ALWAYS`."""
 
+INSTALLED = {"is the same": True, "uploaded": "row, later", "left": "row"}
 ALWAYS: dict[str, Any] = {
     "others go on": True,
     "goes on": True,

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.control.disks.disk_scenarios import ALWAYS, EXPECTED, PLANS
+from tests.control.disks.disk_scenarios import ALWAYS, EXPECTED, INSTALLED, PLANS
 from tests.control.environments.inside import run_inside
 from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSystem
 from tests.whole_runs import LIGHT, WholeRun, eventually
@@ -121,6 +121,21 @@ class TestInNamespaces:
     def test_spoiled_disk_is_felt_where_it_is_and_mended(self, tmp_path: Path, mode: str) -> None:
         found = inside(tmp_path, f"tell(play.spoiled({mode!r}, **{PLANS[mode]!r}))")
         assert found == [{**ALWAYS, **EXPECTED[mode]}]
+
+    def test_disk_hides_nothing_that_was_installed(self, tmp_path: Path) -> None:
+        assert inside(tmp_path, "tell(play.installed())") == [INSTALLED]
+
+    def test_data_that_does_not_fit_is_refused(self, tmp_path: Path) -> None:
+        code = """
+from labrys.control.errors import UsageError
+env.run("n1", "cd " + env.home("n1") + " && mkdir -p data && truncate -s 2G data/large")
+try:
+    play.layer.mount("n1")
+except UsageError as error:
+    tell(str(error))
+"""
+        (said,) = inside(tmp_path, code)
+        assert "data/large to the faulty disk: it holds at most 1 GiB" in said
 
     def test_process_on_a_hung_disk_can_be_killed(self, tmp_path: Path) -> None:
         found = inside(tmp_path, "tell(play.killed_on_a_hung_disk())")
