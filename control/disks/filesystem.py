@@ -5,6 +5,7 @@ This file runs on the nodes, so it uses only the standard library and the volume
 
 import errno
 import os
+import struct
 import time
 from collections.abc import Callable
 
@@ -13,6 +14,7 @@ from labrys.control.disks.volume import CAPACITY_BYTES, Directory, File, Link, N
 from labrys.control.disks.wire import Op, Request, attributes, name_in
 
 FALLOC_KEEP_SIZE = 1
+_FSYNC_IN, _DATA_ONLY = struct.Struct("<QI"), 1
 _NAMINGS: dict[int, tuple[str, int]] = {
     Op.CREATE: ("create", 16), Op.MKNOD: ("create", 16), Op.MKDIR: ("create", 8),
     Op.LINK: ("create", 8), Op.SYMLINK: ("create", 0), Op.UNLINK: ("remove", 0),
@@ -162,7 +164,7 @@ class FileSystem:
             node.modified_ns = time.time_ns()
         elif valid & wire.SET_MTIME:
             node.modified_ns = mtime * 1_000_000_000 + mtime_ns
-        node.changed_ns = time.time_ns()
+        self._volume._touch(node)
         return bytes(16) + attributes(node)
 
     def _readlink(self, request: Request) -> bytes:
@@ -256,14 +258,16 @@ class FileSystem:
         written = self._volume.write(file, offset, data)
         self.counts["short"] += written < size
         if flags & os.O_DSYNC and not self._lies():
-            self._volume.sync_file(file, (offset, offset + written))
+            is_data_only = flags & os.O_SYNC != os.O_SYNC
+            self._volume.sync_file(file, (offset, offset + written), _is_data_only=is_data_only)
         return wire.WRITE_OUT.pack(written, 0)
 
     def _fsync(self, request: Request) -> bytes:
         self.counts["fsyncs"] += 1
         file = self._file(request.number)
+        _, flags = _FSYNC_IN.unpack_from(request.body)
         if not self._lies():
-            self._volume.sync_file(file)
+            self._volume.sync_file(file, _is_data_only=bool(flags & _DATA_ONLY))
         return b""
 
     def fail_to_sync(self, request: Request) -> None:

@@ -12,10 +12,10 @@ Appending saves nothing and a flush only forgets, so both stay cheap. Names are 
 current one and the durable one, and the list of changes between them.
 
 When names become durable depends on the file system (`Volume.names`). With `journal`, the default,
-any flush makes all earlier changes of names durable, like the single journal of ext4 and XFS. With
-`posix` a change needs a flush of one of its directories, which also makes the earlier changes
-durable that it depends on. No common file system is as strict, so losses that only `posix` allows
-are counted separately.
+a flush that commits the single journal of ext4 and XFS makes all earlier changes of names durable;
+`_journal` knows which flushes do. With `posix` a change needs a flush of one of its directories,
+which also makes the earlier changes durable that it depends on. No common file system is as strict,
+so losses that only `posix` allows are counted separately.
 
 The journal also orders the sizes of files. A truncation or an extension is one step in it, like a
 rename, and becomes durable with the names (`File._commit_size`). A size that grows by appending
@@ -49,6 +49,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from labrys.control.disks import losses
+from labrys.control.disks._journal import Metadata
 from labrys.control.disks.room import Room
 
 SECTOR_BYTES = 512
@@ -59,7 +60,7 @@ UNSYNCED = (LOSE, TEAR, HOLES, KEEP, ALWAYS_TEAR)
 """What happens to unflushed data; see `Volume.power_failure`."""
 JOURNAL, POSIX = "journal", "posix"
 NAMES = (JOURNAL, POSIX)
-"""What makes names durable: any flush, or only one of their directory."""
+"""What makes names durable: any commit of the journal, or only a flush of their directory."""
 WRITEBACK_S = 30.0
 """After how long the kernel writes unflushed changes back (vm.dirty_expire_centisecs)."""
 CAPACITY_BYTES = 1 << 30
@@ -82,6 +83,7 @@ class Node:
         self.gid = gid
         self.links = 1
         self.modified_ns = self.changed_ns = time.time_ns()
+        self._metadata = Metadata()
 
     @property
     def size(self) -> int:
@@ -325,9 +327,10 @@ class Volume:
         self._pending: list[_Pending] = []
         self._resized: set[File] = set()
         """With a journal: the files that were truncated or extended since its last commit."""
-        self._flushed_ns = 0
-        """When a file was last flushed: with a journal, all earlier changes of names are
-        durable."""
+        self._transaction = 0
+        """The number of the journal's running transaction."""
+        self._committed_ns = 0
+        """When a flush last committed the journal, or would have if the file system had one."""
         self.root = Directory(1, 0o755, os.geteuid(), os.getegid())
 
     # ---- names --------------------------------------------------------------------------------
@@ -365,7 +368,7 @@ class Volume:
 
     def add_name(self, node: Node, directory: Directory, name: bytes) -> None:
         """Add another name for a file."""
-        self._add(directory, name, node)
+        self._add(directory, name, node, is_new=False)
         node.links += 1
 
     def unlink(self, directory: Directory, name: bytes) -> None:
@@ -417,8 +420,8 @@ class Volume:
 
     def sync_directory(self, directory: Directory) -> None:
         """Make the names in `directory` durable, with the earlier changes that they depend on."""
+        self._commit_for(directory, is_data_only=False)
         if self.names == JOURNAL:
-            self._sync_names()
             return
         touched = {directory}
         flushed: list[_Pending] = []
@@ -434,6 +437,20 @@ class Volume:
             _make_durable(pending.change)
         self._pending = rest[::-1]
 
+    def _commit_for(self, node: Node, *, is_data_only: bool) -> None:
+        """Commit the journal if a flush of this file or directory has to."""
+        if node._metadata.waits_for(self._transaction, is_data_only=is_data_only):
+            self._committed_ns = time.time_ns()
+            if self.names == JOURNAL:
+                self._sync_names()
+            else:
+                self._transaction += 1
+
+    def _touch(self, node: Node) -> None:
+        """Note a change of an owner, a mode or a time."""
+        node._metadata.touch(self._transaction)
+        node.changed_ns = time.time_ns()
+
     def _sync_names(self, before_ns: float = math.inf) -> None:
         """Make the changes of names durable that happened before that time.
 
@@ -443,6 +460,7 @@ class Volume:
             before_ns = math.inf if self._resized else before_ns
             while self._resized:
                 self._resized.pop()._commit_size()
+        self._transaction += before_ns == math.inf
         kept = 0
         for pending in self._pending:
             if pending.since_ns >= before_ns:
@@ -472,6 +490,7 @@ class Volume:
             file._room.write(before, offset, end)
             self.used_bytes -= file._room.missing_bytes(max(before, end), low, high)
         self._begin_change(file, offset, end)
+        file._metadata.write(self._transaction, before, offset, end)
         if offset < file.synced_size:
             file.save(offset, min(end, file.synced_size))
         if offset > before:
@@ -501,6 +520,7 @@ class Volume:
         if file._is_resized and self.names == JOURNAL:
             self._resized.add(file)
         file._set_size = size
+        file._metadata.resize(self._transaction, before, size)
         file._room.resize(before, size)
         if file.links:
             self.used_bytes += file.room_bytes - had
@@ -513,6 +533,8 @@ class Volume:
         more, had = file._room.missing_bytes(file.size, offset, offset + size), file.room_bytes
         if more and self.used_bytes + more > self.capacity_bytes:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        if more:
+            file._metadata.reshape(self._transaction)
         file._room.reserve(offset, offset + size)
         self.used_bytes += file.room_bytes - had
 
@@ -523,22 +545,25 @@ class Volume:
         if file.links:
             self.used_bytes += file.room_bytes - had
 
-    def sync_file(self, file: File, part: tuple[int, int] | None = None) -> None:
-        """Make the content durable, or only the pages of a part; with a journal also all names."""
+    def sync_file(
+        self, file: File, part: tuple[int, int] | None = None, *, _is_data_only: bool = False
+    ) -> None:
+        """Make the content durable, or only the pages of a part. That may commit the journal."""
+        file._metadata.write_out(self._transaction, part)
         if part is None:
             file.sync()
         else:
             file.sync_pages(*part)
         file.was_flushed = True
-        if self.names == JOURNAL:
-            self._sync_names()
-        else:
-            self._flushed_ns = time.time_ns()
+        self._commit_for(file, is_data_only=_is_data_only)
 
     def sync_all(self) -> None:
         """Make everything durable."""
+        files = [*_files(self.root)]
+        for file in files:
+            file._metadata.write_out(self._transaction)
         self._sync_names()
-        for file in _files(self.root):
+        for file in files:
             file.sync()
 
     def _begin_test(self) -> None:
@@ -557,6 +582,7 @@ class Volume:
                 self._write_file_back(file)
 
     def _write_file_back(self, file: File) -> None:
+        file._metadata.write_out(self._transaction)
         if self.names == JOURNAL and (file._is_resized or file.size != file.synced_size):
             self._sync_names(math.inf if self._resized else file._written_ns)
         file.sync()
@@ -600,7 +626,7 @@ class Volume:
         if not self._was_written:
             facts["never_written"] = 1
         if self.names == POSIX:
-            journaled = [one for one in self._pending[kept:] if one.since_ns <= self._flushed_ns]
+            journaled = [one for one in self._pending[kept:] if one.since_ns <= self._committed_ns]
             facts["names_a_journal_keeps"] = len(journaled)
         self._pending, self._resized = [], set()
         self.used_bytes = 0
@@ -611,6 +637,8 @@ class Volume:
                 content, lost_bytes, is_torn = surviving(old, unsynced, rng)
                 new.content = content
                 new.sync()
+                new._metadata = old._metadata
+                new._metadata.write_out(self._transaction)
                 new._room = old._room
                 new._room.fill_holes()
                 self.used_bytes += new.room_bytes
@@ -618,6 +646,7 @@ class Volume:
                 facts["torn_files"] += is_torn
                 if lost_bytes and not old.was_flushed:
                     facts["never_flushed"] += 1
+        self._transaction += 1
         gone = [file for file in before if file.content and file not in survivors]
         facts["lost_bytes"] += sum(len(file.content) for file in gone)
         facts["never_flushed"] += sum(not file.was_flushed for file in gone)
@@ -684,15 +713,17 @@ class Volume:
         ):
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    def _add(self, directory: Directory, name: bytes, node: Node) -> None:
+    def _add(self, directory: Directory, name: bytes, node: Node, *, is_new: bool = True) -> None:
         _check_length(name)
         if name in directory.names:
             raise OSError(errno.EEXIST, os.strerror(errno.EEXIST))
         self._change(((directory, name, node),))
+        if is_new:
+            node._metadata.reshape(self._transaction)
 
     def _drop(self, node: Node) -> None:
         node.links -= 1
-        node.changed_ns = time.time_ns()
+        self._touch(node)
         if not node.links and isinstance(node, File):
             self.used_bytes -= node.room_bytes
 
@@ -702,6 +733,8 @@ class Volume:
                 directory.names.pop(name, None)
             else:
                 directory.names[name] = node
+                node._metadata.touch(self._transaction)
+            directory._metadata.touch(self._transaction)
             directory.modified_ns = time.time_ns()
         self._pending.append(_Pending(time.time_ns(), change))
         if len(self._pending) > PENDING_MAX:
@@ -803,7 +836,8 @@ def surviving(file: File, unsynced: str, rng: random.Random) -> tuple[bytearray,
         if len(old) % SECTOR_BYTES and size > len(old):
             kept.add(len(old) // SECTOR_BYTES)
     else:
-        size = rng.choice(sizes)
+        # ext4 records the growth within a file's last block before it allocates further blocks.
+        size = rng.choice([*sizes, *{len(old) + -len(old) % PAGE_BYTES}.intersection(borders)])
         kept = {sector for sector in changed if rng.random() < 0.5}
     if file._cut_size is not None:
         # The truncation is lost, and what was written after it went to other blocks.

@@ -35,9 +35,10 @@ class PowerOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_onl
     """What happens to writes and file names that were not flushed; each fault draws one: `lose`,
     `tear`, `always-tear` or `holes`. Not even a correct database has to survive `holes`."""
     names: str | None = None
-    """When new file names become durable. With `journal`, the default, any later flush makes them
-    durable, as on ext4 and XFS. With `posix`, only a flush of their directory does, which is
-    stricter than all common file systems. The simulated raftkv defaults to `posix`."""
+    """When new file names become durable. With `journal`, the default, any later flush that
+    changes metadata makes them durable, as on ext4 and XFS. With `posix`, only a flush of their
+    directory does, which is stricter than all common file systems. The simulated raftkv defaults to
+    `posix`."""
     expire_s: float | None = None
     """How long the kernel waits before it writes unflushed changes to disk (default: 30 s).
     Simulated disks write them back only if you set this option, and never for raftkv."""

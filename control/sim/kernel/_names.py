@@ -1,10 +1,11 @@
 """The names in the data folder of a node, and which of them survive a power failure.
 
-The rules are those of `labrys.control.disks.volume`: with `journal` any flush makes all names
-durable, with `posix` only a flush of their folder. A program changes the real folders by itself, so
-they are listed at each flush. A second link keeps each file with a durable name from going away.
+The rules are those of `labrys.control.disks.volume`: with `journal` any commit of the journal makes
+all names durable, with `posix` only a flush of their folder. A program changes the real folders by
+itself, so they are listed at each flush. A second link keeps each file with a durable name from
+going away.
 
-Kinder than `volume`: the changes since the last flush are lost together or not at all.
+Kinder than `volume`: the changes since the last commit are lost together or not at all.
 """
 
 import os
@@ -44,13 +45,20 @@ class Names:
         self._listings = Listings()
         self.flush_all()
 
-    def flush(self, inode: int) -> None:
-        """Make the names durable that a flush of this file or folder covers."""
-        self._journaled = now = self._list()
-        if self._rule == volume.JOURNAL:
+    def flush(self, inode: int, *, commits: bool, is_data_only: bool) -> bool:
+        """Make the names durable that a flush of this file or folder covers.
+
+        `commits` says whether its content needs a commit of the journal. Returns whether there is
+        one, which its names can need too; see `labrys.control.disks._journal`.
+        """
+        now = self._list()
+        if commits := commits or self._waits_for_names(inode, now, is_data_only=is_data_only):
+            self._journaled = now
+        if self._rule == volume.JOURNAL and commits:
             self._keep(now)
-        elif inode in now:
+        elif self._rule == volume.POSIX and inode in now:
             self._keep(self._durable | {each: now.get(each, {}) for each in self._tied(inode, now)})
+        return commits
 
     def flush_all(self) -> None:
         """Make all names durable."""
@@ -83,6 +91,15 @@ class Names:
         self.flush_all()
         self.end_life()
         return facts, losses
+
+    def _waits_for_names(self, inode: int, now: _Tree, *, is_data_only: bool) -> bool:
+        """Whether the running transaction has a change of names that a flush needs."""
+        if now == self._journaled:
+            return False
+        if now.get(inode) != self._journaled.get(inode):
+            return True
+        names, before = _names_of(inode, now), _names_of(inode, self._journaled)
+        return names != before and not (is_data_only and before)
 
     def _named(self, tree: _Tree) -> dict[str, _losses.Named]:
         """Return the files of the last listing, by path."""
@@ -173,6 +190,15 @@ class Names:
                     (path / name).chmod(facts.st_mode)
                     os.chown(path / name, facts.st_uid, facts.st_gid)
                     waiting.append((inode, path / name, {}))
+
+
+def _names_of(inode: int, tree: _Tree) -> set[tuple[int, str]]:
+    return {
+        (folder, name)
+        for folder, names in tree.items()
+        for name, each in names.items()
+        if each == inode
+    }
 
 
 def _differences(one: _Tree, other: _Tree) -> set[tuple[int, str]]:

@@ -13,10 +13,11 @@ from labrys.control.sim.disk_fault import Condition
 
 FLUSH: Final = "flush"
 OPERATIONS: Final = {
-    **{"F": FLUSH, "R": "read", "N": "create", "O": "open"},
+    **{"F": FLUSH, "D": FLUSH, "R": "read", "N": "create", "O": "open"},
     **{"W": "append", "A": "append", "Z": "append"},
 }
-"""By the letter in `guest.c`: the name for `Condition.meet`. `A` allocates, and `Z` sets a size."""
+"""By the letter in `guest.c`: the name for `Condition.meet`. `D` flushes like fdatasync(2), `A`
+allocates, and `Z` sets a size."""
 
 
 class DiskCondition(Condition):

@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 
 from labrys.control.disks import losses as _losses
 from labrys.control.disks import volume
+from labrys.control.disks._journal import Metadata
 from labrys.control.disks.room import Room
 from labrys.control.sim.kernel._changes import Change, Changes, Part
 from labrys.control.sim.kernel._names import Names
@@ -50,6 +51,10 @@ class Files:
         """By inode: how its size has jumped since the last comparison. None is a commit."""
         self._resized: set[int] = set()
         """The files that were truncated or extended since the journal's last commit."""
+        self._transaction = 0
+        """The number of the journal's running transaction."""
+        self._metadata: defaultdict[int, Metadata] = defaultdict(Metadata)
+        """By inode."""
         self._rooms: defaultdict[int, Room] = defaultdict(Room)
         """By inode."""
         self._left: dict[int, tuple[int, int]] | None = {}
@@ -69,6 +74,7 @@ class Files:
             inode = path.stat().st_ino
             self._changes.pop(inode, None)
             self._jumps.pop(inode, None)
+            self._metadata.pop(inode, None)
             self._rooms.pop(inode, None)
             if self._compared is not None:
                 self._compared[inode] = content
@@ -80,14 +86,14 @@ class Files:
     def flush(self, inode: int, content: bytes, *, fails: bool = False) -> None:
         """Make the content of a file durable, or lose it: see `volume.File.fail_to_sync`."""
         self._compare(inode, content)
-        self._end_flush(inode, self._last, fails=fails)
+        self._end_flush(inode, self._begin_flush(inode), fails=fails)
 
     def flush_all(self) -> None:
         """Make everything durable, but what a failed flush has lost."""
         self._compare_all()
         for changes in self._changes.values():
             changes.flush(self._last, fails=False)
-        self._resized.clear()
+        self._forget_journal()
         self._flush_names()
 
     def lose_unflushed(self, unsynced: str, seed: str) -> dict[str, Any]:
@@ -122,7 +128,7 @@ class Files:
                 facts["lost_bytes"] += lost_bytes
                 facts["torn_files"] += is_torn
         self._changes.clear()
-        self._resized.clear()
+        self._forget_journal()
         for room in self._rooms.values():
             room.fill_holes()
         return facts | _losses.listed([_losses.seen_from(str(self._home), one) for one in losses])
@@ -166,8 +172,16 @@ class Files:
         """Note a write or a change of the size; see `Change`."""
         self._last += 1
         self._changes[inode].add(Change(self._last, size, at, written, old))
+        if written:
+            self._metadata[inode].write(self._transaction, size, at, at + written)
+        else:
+            self._metadata[inode].resize(self._transaction, size, at)
         if not written and self._compared is None:
             self._resized.add(inode)
+
+    def _note_blocks(self, inode: int) -> None:
+        """Note that fallocate(2) has given blocks to a file, or has taken some away."""
+        self._metadata[inode].reshape(self._transaction)
 
     def _note_jump(self, inode: int, size: int, at: int, written: int) -> None:
         """Note a change of the size, or a write beyond the end, for the next comparison."""
@@ -211,15 +225,27 @@ class Files:
         if len(now) > size:
             jump(size, len(now) - size)
 
+    def _begin_flush(self, inode: int, part: Part | None = None) -> int:
+        """Begin a flush of a file or folder, and return the number of the last change."""
+        self._metadata[inode].write_out(self._transaction, part)
+        return self._last
+
     def _end_flush(
-        self, inode: int, last: int, *, fails: bool = False, part: Part | None = None
+        self,
+        inode: int,
+        last: int,
+        *,
+        fails: bool = False,
+        part: Part | None = None,
+        is_data_only: bool = False,
     ) -> None:
         """End a flush of a file or folder that began after the change with this number."""
         if inode in self._changes and (fails or not self.ignores_flushes):
             self._changes[inode].flush(last, fails=fails, part=part)
         if self._names is not None and not fails:
-            self._names.flush(inode)
-            if not self.ignores_flushes:
+            commits = self._metadata[inode].waits_for(self._transaction, is_data_only=is_data_only)
+            commits = self._names.flush(inode, commits=commits, is_data_only=is_data_only)
+            if commits and not self.ignores_flushes:
                 self._commit_sizes()
 
     def _commit_sizes(self) -> None:
@@ -230,6 +256,14 @@ class Files:
             elif inode in self._changes:
                 self._changes[inode].commit()
         self._resized.clear()
+        self._transaction += 1
+
+    def _forget_journal(self) -> None:
+        """Note that no change of a file is waiting for the journal any more."""
+        for metadata in self._metadata.values():
+            metadata.write_out(self._transaction)
+        self._resized.clear()
+        self._transaction += 1
 
     def _is_dirty(self, inode: int) -> bool:
         return inode in self._changes and self._changes[inode].is_dirty

@@ -223,19 +223,20 @@ static ssize_t admitted(int file, size_t size, off_t at) {
     return ask_about('W', file, facts.st_size, at, at + size);
 }
 
-/* Flush the pages with the bytes from `low` to `high`; without any, the whole file. */
-static int flush(int file, off_t low, off_t high) {
+/* Flush the pages with the bytes from `low` to `high`; without any, the whole file. `kind` is 'F'
+ * for a flush like fsync, and 'D' for one like fdatasync. */
+static int flush(char kind, int file, off_t low, off_t high) {
     struct stat facts;
     if (labrys_sim.kernel < 0) return 0;
     if (fstat(file, &facts)) return -1;
     if (!S_ISREG(facts.st_mode) && !S_ISDIR(facts.st_mode)) return 0;
-    if (ask_about('F', file, labrys_sim.asks && is_data_file(file), low, high) >= 0) return 0;
+    if (ask_about(kind, file, labrys_sim.asks && is_data_file(file), low, high) >= 0) return 0;
     labrys_sim.tells = 1;
     return -1;
 }
 
-int fsync(int file) { return flush(file, 0, 0); }
-int fdatasync(int file) { return flush(file, 0, 0); }
+int fsync(int file) { return flush('F', file, 0, 0); }
+int fdatasync(int file) { return flush('D', file, 0, 0); }
 int syncfs(int file) { return labrys_sim.kernel < 0 ? 0 : ask('S', file); }
 void sync(void) { syncfs(-1); }
 
@@ -320,7 +321,7 @@ int rmdir(const char *path) { return unlinkat(AT_FDCWD, path, AT_REMOVEDIR); }
 int mkdir(const char *path, mode_t mode) { return mkdirat(AT_FDCWD, path, mode); }
 
 /* Every write comes here; `at` is negative where the file itself knows the place. With O_SYNC or
- * O_DSYNC, or if the caller says that it `flushes`, the written pages are durable afterwards. */
+ * O_DSYNC, or their RWF flags in `flushes`, the written pages are durable afterwards. */
 static ssize_t write_at(int file, const void *data, size_t size, off64_t at, int flushes) {
     struct stat before;
     if (file == labrys_sim.kernel || fstat(file, &before) || !S_ISREG(before.st_mode))
@@ -334,7 +335,8 @@ static ssize_t write_at(int file, const void *data, size_t size, off64_t at, int
     date(file);
     if (written <= 0) return written;
     if (labrys_sim.tells && is_data_file(file)) ask_about('C', file, before.st_size, low, low + written);
-    return (flushes || flags & O_DSYNC) && flush(file, low, low + written) ? -1 : written;
+    char kind = flushes & RWF_SYNC || (flags & O_SYNC) == O_SYNC ? 'F' : 'D';
+    return (flushes || flags & O_DSYNC) && flush(kind, file, low, low + written) ? -1 : written;
 }
 
 ssize_t write(int file, const void *data, size_t size) { return write_at(file, data, size, -1, 0); }
@@ -396,7 +398,7 @@ int msync(void *start, size_t size, int flags) {
         int file = syscall(SYS_openat, AT_FDCWD, path, O_RDONLY);
         if (file >= 0) {
             date(file);
-            error = flush(file, offset + MAX(low, from) - from, offset + MIN(high, to) - from);
+            error = flush('D', file, offset + MAX(low, from) - from, offset + MIN(high, to) - from);
             syscall(SYS_close, file);
         }
     }

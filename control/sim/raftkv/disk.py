@@ -51,7 +51,7 @@ class SimDisk:
         self.lies: Callable[[], bool] | None = None
         """Called at each flush: whether to ignore it. None: no flush is ignored."""
         self.has_journal = False
-        """Whether a flush of a file makes all names durable; see `volume.Volume.names`."""
+        """Whether a flush of a changed file makes all names durable; see `volume.Volume.names`."""
         self.names_now: dict[Path, Inode] = {}
         self._names_durable: dict[Path, Inode] = {}
         self._changes: list[tuple[Path, str, Path, Inode | None]] = []
@@ -72,8 +72,11 @@ class SimDisk:
         """Make the content of a file durable."""
         self._tell("flush of {} ends", inode)
         if self.lies is None or not self.lies():
+            # raftkv overwrites nothing, so every change of a file changes its metadata.
+            is_new = any(change[1::2] == ("link", inode) for change in self._changes)
+            commits = self.has_journal and (is_new or inode.is_dirty)
             inode.sync()
-            if self.has_journal:
+            if commits:
                 self._flush_names()
 
     def flush_all(self) -> None:

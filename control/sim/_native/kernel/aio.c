@@ -79,7 +79,7 @@ static long refusal_to_submit(const struct iocb *job) {
 static long perform(const struct iocb *job, File *file) {
     int operation = job->aio_lio_opcode;
     if (!is_transfer(operation)) {
-        return flush_file(file);
+        return operation == IOCB_CMD_FDSYNC ? flush_data(file) : flush_file(file);
     }
     struct iovec one = {(void *)job->aio_buf, job->aio_nbytes};
     bool is_one = operation == IOCB_CMD_PREAD || operation == IOCB_CMD_PWRITE;

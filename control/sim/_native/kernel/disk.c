@@ -100,10 +100,14 @@ long truncate_file(File *file, long size) {
 }
 
 long flush_file(File *file) {
-    return flush_pages(file, 0, 0); /* without any bytes, labrys flushes all */
+    return flush_pages(DISK_FLUSH, file, 0, 0); /* without any bytes, labrys flushes all */
 }
 
-long flush_pages(File *file, long start, long end) {
+long flush_data(File *file) {
+    return flush_pages(DISK_FLUSH_DATA, file, 0, 0);
+}
+
+long flush_pages(const char *letter, File *file, long start, long end) {
     if (file->kind != &real_file) {
         return -EINVAL;
     }
@@ -115,7 +119,7 @@ long flush_pages(File *file, long start, long end) {
     }
     report_operation("flush", file);
     note_flush();
-    long outcome = operate_disk(DISK_FLUSH, file, start, end);
+    long outcome = operate_disk(letter, file, start, end);
     return MIN(outcome, 0);
 }
 
@@ -199,7 +203,9 @@ static long write_real(File *file, Transfer *transfer) {
         release(start.iov_base);
     }
     bool flushes = file->flags & O_DSYNC || transfer->flags & FLUSHES_PAGES;
-    long error = done > 0 && flushes ? flush_pages(file, offset, offset + done) : 0;
+    bool has_times = (file->flags & O_SYNC) == O_SYNC || transfer->flags & FLUSHES_TIMES;
+    const char *letter = has_times ? DISK_FLUSH : DISK_FLUSH_DATA;
+    long error = done > 0 && flushes ? flush_pages(letter, file, offset, offset + done) : 0;
     return error ? error : done;
 }
 
@@ -313,7 +319,7 @@ const Call disk_calls[] = {
     CALL(truncate, sys_truncate, PATH),
     CALL(fallocate, sys_fallocate, OPEN_FILE),
     CALL(fsync, flush_file, OPEN_FILE),
-    CALL(fdatasync, flush_file, OPEN_FILE),
+    CALL(fdatasync, flush_data, OPEN_FILE),
     CALL(sync, sys_sync),
     CALL(syncfs, sys_sync, OPEN_FILE),
     CALL(sync_file_range, succeed, OPEN_FILE), /* on Linux it makes nothing durable either */

@@ -22,6 +22,7 @@ typedef struct Inode {
 
 /* The operations for which labrys is asked; the letters are those of kernel/disk_condition.py. */
 #define DISK_FLUSH "F"
+#define DISK_FLUSH_DATA "D"
 #define DISK_WRITE "W"
 #define DISK_RESERVE "A"
 #define DISK_RESIZE "Z"
@@ -41,10 +42,13 @@ long size_of(const File *file);
 void tell_write(File *file, long offset, long size);
 long truncate_file(File *file, long size);
 long flush_file(File *file);
-/* Flush only the pages with the bytes from `start` to `end`. */
-long flush_pages(File *file, long start, long end);
-/* In the flags of a transfer: as if the file had O_DSYNC. No flag for messages has this bit. */
+long flush_data(File *file);
+/* Flush only the pages with the bytes from `start` to `end`; `letter` is one of the two flushes. */
+long flush_pages(const char *letter, File *file, long start, long end);
+/* In the flags of a transfer: as if the file had O_DSYNC, or with both O_SYNC. No flag for messages
+ * has these bits. */
 #define FLUSHES_PAGES (1 << 20)
+#define FLUSHES_TIMES (1 << 21)
 
 /* ---- path_resolution.c and open_rename.c ---- */
 

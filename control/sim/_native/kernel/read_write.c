@@ -153,7 +153,8 @@ long transfer_with_flags(Direction direction, File *file, const struct iovec *pa
         return not_simulated(-EOPNOTSUPP, "flags", flags);
     }
     bool flushes = flags & flushing && file->is_tracked;
-    return transfer_parts(direction, file, parts, count, offset, flushes ? FLUSHES_PAGES : 0);
+    int how = FLUSHES_PAGES | (flags & RWF_SYNC ? FLUSHES_TIMES : 0);
+    return transfer_parts(direction, file, parts, count, offset, flushes ? how : 0);
 }
 
 static long transfer_vector(Direction direction, File *file, const struct iovec *parts, int count,

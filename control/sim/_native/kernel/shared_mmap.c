@@ -228,7 +228,7 @@ long flush_mappings(u64 start, u64 size) {
         long to_offset = lowest->offset - lowest->start;
         long from = MAX(at, lowest->start);
         at = MIN(lowest->end, PAGE_UP(start + size));
-        long error = flush_pages(lowest->file, from + to_offset, at + to_offset);
+        long error = flush_pages(DISK_FLUSH_DATA, lowest->file, from + to_offset, at + to_offset);
         if (error) {
             return error;
         }

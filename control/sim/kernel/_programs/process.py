@@ -474,8 +474,11 @@ class GuestProcess(ABC):
                 room.resize(size, high)
                 self._machine.files._note_jump(inode, size, high, 0)
             case "reserve":
+                if room.missing_bytes(size, low, high):
+                    self._machine.files._note_blocks(inode)
                 room.reserve(low, high)
             case _:
+                self._machine.files._note_blocks(inode)
                 room.punch(size, low, high)
 
     def _on_wrote(self, inode: int, path: bytes) -> None:
@@ -509,8 +512,8 @@ class GuestProcess(ABC):
         bytes covers the whole file. The outcome of a write is the number of bytes that fit.
         """
         files, condition = self._machine.files, self._machine.condition
-        operation, last = OPERATIONS[letter], files._last
-        part = (low, high) if low < high else None
+        operation, part = OPERATIONS[letter], (low, high) if low < high else None
+        last = files._begin_flush(inode, part) if operation == FLUSH else files._last
         last_write = self._machine.unflushed.number
         traced = self._traced if operation == FLUSH else None
         if traced is not None:
@@ -525,7 +528,7 @@ class GuestProcess(ABC):
             if self._stalled_flushes is not None:
                 self._stalled_flushes.append(flushed)
             elif self.is_alive:
-                files._end_flush(inode, last, part=part)
+                files._end_flush(inode, last, part=part, is_data_only=letter == "D")
                 if part is None or files.ignores_flushes or not files._is_dirty(inode):
                     self._machine.unflushed.flushed(inode, last_write)
                 if traced is not None:

@@ -18,7 +18,7 @@ from labrys.control.sim.own.guest.clock import facts
 
 _HOLD_NO_LOCK: Final = ("fsync", "fdatasync", "write", "writev", "pwrite", "pwritev")
 """Functions of `os` that may flush."""
-_VERBS: Final = {b"W": "write", b"F": "flush"}
+_VERBS: Final = {b"W": "write", b"F": "flush", b"D": "flush"}
 """By the letters of `guest.c` for operations on an open file."""
 _ROOM: Final = {b"z": "resize", b"a": "reserve", b"p": "punch"}
 """By the letters for changes that have happened."""
@@ -81,9 +81,9 @@ def _operate(letter: bytes, file: int, more: int, low: int, high: int) -> int:
     if letter in b"RWNOAZ" and not _State.is_faulty:
         return high - low  # a sound disk admits all of it
     answer = _ask("disk", letter.decode(), file, more, low, high)
-    if letter in b"FS" and threads.get_ident() not in _in_os and threads.others_are_due():
+    if letter in b"FDS" and threads.get_ident() not in _in_os and threads.others_are_due():
         escapes.prefer_native("flushes in C code while another thread could run")
-    _State.has_failed |= letter == b"F" and answer < 0
+    _State.has_failed |= letter in b"FD" and answer < 0
     return answer
 
 
@@ -93,7 +93,7 @@ def _operation(letter: bytes, file: int, more: int, *, grows: bool) -> tuple[str
         return "truncate", _path(file)
     if letter in b"AZ":
         return ("truncate", _path(file)) if letter == b"A" and grows else None
-    if letter == b"W" or (letter == b"F" and more):
+    if letter == b"W" or (letter in b"FD" and more):
         return _VERBS[letter], _path(file)
     (verb, path, truncates), _State.naming = _State.naming or ("change", b"a name", False), None
     if letter == b"N":

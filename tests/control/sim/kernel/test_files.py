@@ -114,7 +114,8 @@ def tree(home):
         (volume.POSIX, "a", "new"),
         (volume.POSIX, "b", "old"),
         (volume.POSIX, "a/state", "old"),
-        (volume.JOURNAL, "b/other", "new"),
+        (volume.JOURNAL, "a/state", "new"),
+        (volume.JOURNAL, "b/other", "old"),
         (volume.JOURNAL, None, "old"),
     ],
 )
@@ -127,7 +128,7 @@ def test_a_rename_needs_the_flush_that_the_rule_names(home, rule, flushed, state
     facts = files.lose_unflushed(volume.LOSE, "")
     assert tree(home) == {"a/state": state, "b/other": "other"}
     assert facts["lost_names"] == (state == "old")
-    assert facts.get("names_a_journal_keeps", 0) == (state == "old" and rule == volume.POSIX)
+    assert facts.get("names_a_journal_keeps", 0) == ((rule, flushed) == (volume.POSIX, "a/state"))
 
 
 @pytest.mark.parametrize("flushed", ["a", "b"])
@@ -220,7 +221,9 @@ class TestWhatExt4AndXfsCanLeave:
         def steps(program):
             program.change(8192)
             program.change(2048, b"n" * 100)
+            (program.data / "ready").touch()
             program.flush_folder()
             program.change(0)
 
-        assert fates(steps, volume.LOSE, 1) == [{"log": ("o" * 2048).ljust(8192, "\0")}]
+        log = ("o" * 2048).ljust(8192, "\0")
+        assert fates(steps, volume.LOSE, 1) == [{"log": log, "ready": ""}]
