@@ -61,6 +61,14 @@ def unused(cls: type) -> Iterator[tuple[type, str]]:
                 yield holder, name
 
 
+def holder_of_own(cls: type, name: str) -> type | None:
+    """Return the class whose attribute of this name labrys ignores, if there is such a class."""
+    holder = next(each for each in cls.__mro__ if name in vars(each))
+    member = vars(holder)[name]
+    is_apart = isinstance(member, _TwoMeanings) and member.own not in (member.shared, _MISSING)
+    return holder if is_apart and not hasattr(member.own, "__get__") else None
+
+
 def is_computed_setting(holder: type, name: str) -> bool:
     """Whether an unused member is a property in the place of a class attribute of labrys.
 

@@ -36,6 +36,7 @@ from labrys.control.systems import base
 from labrys.control.systems._clients import promises as _promises
 from labrys.control.systems._clients.assertions import keeping_values, message_of
 from labrys.control.systems._programs import run_code
+from labrys.control.systems._programs.own_code import reads_attribute
 from labrys.control.systems._reading import files_read
 from labrys.control.systems._roles import checks
 from labrys.control.systems._roles.serving import serving_role
@@ -188,6 +189,12 @@ def _unused_command(system: type[ProcessSystem]) -> str | None:
                 f"{place_of(each)}: labrys ignores {each.__name__}.{name}, because its type or "
                 f"signature does not match the `{name}` that labrys expects; `labrys docs "
                 "system-class` shows the expected form"
+            )
+        if holder := own_names.holder_of_own(its, "log_files"):
+            return (
+                f"{place_of(holder)}: labrys does not read the files in "
+                f"{holder.__name__}.log_files; if they are logs, list paths with wildcards only "
+                "in the file name, and absolute paths in a container"
             )
     system = next(iter(classes_of(system).values()), system)
     for each in system.__mro__:
@@ -360,6 +367,8 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     is_lifetime = system.keeps_data_s is None or system.keeps_data_s > 0
     if not is_lifetime and own_names.is_used(system, "keeps_data_s"):
         own_names.set_apart(system, "keeps_data_s")  # In its own code, 0 may mean "for ever".
+    if not _is_log_files(system.log_files) and reads_attribute(system, "log_files"):
+        own_names.set_apart(system, "log_files")  # Its own code means something else by the name.
     for name, value, fits, told in (
         ("offers", system.offers, is_words(system.offers), "a set of names, e.g. {'get', 'put'}"),
         ("image", system.image, isinstance(system.image, str | None), "a string, e.g. 'redis:7'"),
@@ -400,8 +409,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
         (
             "log_files",
             system.log_files,
-            is_words(system.log_files)
-            and not any(glob.has_magic(os.path.dirname(each)) for each in system.log_files),
+            _is_log_files(system.log_files),
             "a list of paths with wildcards only in the file name, e.g. ['logs/*.log']",
         ),
         (
@@ -480,6 +488,10 @@ def _is_patterns(value: object) -> bool:
         return all(isinstance(re.compile(pattern).pattern, str) for pattern in value)
     except (re.error, TypeError):
         return False
+
+
+def _is_log_files(value: Any) -> bool:
+    return is_words(value) and not any(glob.has_magic(os.path.dirname(each)) for each in value)
 
 
 def _is_codes(value: object) -> bool:

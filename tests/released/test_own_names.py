@@ -17,6 +17,7 @@ from tests.released.test_names import members, parsed
 
 from labrys import system as for_users
 from labrys.control.commands.cli import main
+from labrys.control.spec.spec import resolve
 from labrys.control.systems._clients.http_answer import Answer
 from labrys.control.systems.own_file import _unused_command
 from labrys.control.systems.registry import find_system
@@ -313,3 +314,14 @@ def test_a_system_with_all_these_names_is_simulated(system, shape, command, tmp_
     assert ended.value.code == 0
     if command == "test":
         assert json.loads(Path("runs/latest/results.json").read_text())["errors"] == []
+
+
+@pytest.mark.parametrize(
+    ("member", "env"),
+    [("log_files = ['*/wal']", "sim"), ("log_files, image = ['wal'], 'db:1'", "docker")],
+)
+def test_log_files_that_the_system_uses_for_another_purpose_get_a_warning(member, env, tmp_path):
+    (tmp_path / "db.py").write_text(f"{HEAD}    {member}\nBACKED_UP = Db.log_files\n")
+    found = find_system(resolve({"env": env, "system": str(tmp_path / "db.py")}).system)
+    assert (len(found.log_files), seen_by_labrys(found, "log_files")) == (1, ())
+    assert "Db.log_files" in _unused_command(found)

@@ -60,6 +60,8 @@ class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
     promise: Promise
     states_patience: bool = False
     """Whether the user has given `eventually_within_s` to `Workload.of`."""
+    stated_options: frozenset[str] = frozenset()
+    """The names of all options that the user has given to it."""
 
     @property
     def has_one_object(self) -> bool:
@@ -183,6 +185,7 @@ def workload_of(
         marks=marks,
         promise=promise,
         states_patience="eventually_within_s" in defaults,
+        stated_options=frozenset(defaults),
     )
 
 

@@ -77,6 +77,14 @@ def idle_kinds(covered: Covered, subject: Subject) -> list[str]:
     return [kind for kind in _MAIN_KINDS if kind in allowed and kind not in covered.faults]
 
 
+def idle_own_kinds(covered: Covered, subject: Subject) -> list[str]:
+    """Return the user's faults that have never taken effect, unless `--faults` leaves them out."""
+    own = users_kinds(subject.spec)
+    if "faults" in subject.asked_for:
+        own = [kind for kind in own if kind in subject.kinds()]
+    return [kind for kind in own if kind not in covered.faults]
+
+
 def _activity_gaps(covered: Covered, subject: Subject) -> Iterator[Gap]:
     """Yield the activities that have taken place, but that no fault has interrupted."""
     faults, promise = covered.faults, subject.scenario.declared.promise

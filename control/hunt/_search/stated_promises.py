@@ -4,7 +4,12 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from labrys.control.errors import UsageError
-from labrys.control.hunt._strategies.subject import can_confine, users_kinds
+from labrys.control.hunt._strategies.subject import (
+    can_confine,
+    only_by_name,
+    users_kinds,
+    wanted_kinds,
+)
 from labrys.control.nemesis.nemesis import ALL, packages_for, possible
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
@@ -50,15 +55,12 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
     if chooses_faults and promises_power and is_file(spec.system):
         _, obstacles = possible(["power"], spec.env, spec.system, system)
         found += [f"power failures are not tested: {why}" for why in obstacles.values()]
-    if chooses_faults and not can_confine(spec) and (own := ",".join(users_kinds(spec))):
-        found.append(
-            f"left out your own faults, because only the simulator can keep them from changing "
-            f"this machine; to inject them, pass --faults {own}"
-        )
+    found += _own_fault_lines(spec, system) if chooses_faults else ()
     found += _spared_lines(system)
     if system.survives_faults is None or not chooses_faults:
         return found
-    kinds = [kind for kind in ALL if packages[kind].refusal(system, {}) is None]
+    wanted = dict.fromkeys([*wanted_kinds(spec), *users_kinds(spec)])
+    kinds = [kind for kind in wanted if packages[kind].refusal(system, {}) is None]
     if all(
         packages[kind].nodes_min > spec.nodes
         for kind in possible(ALL, spec.env, spec.system, system)[0]
@@ -67,11 +69,27 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
             f"{name}: survives_faults has no fault that a hunt can inject here; add one, such as "
             "kill, or give --faults"
         )
-    if others := ", ".join(kind for kind in kinds if kind not in system.survives_faults):
+    if others := ", ".join(kind for kind in kinds if not packages[kind]._is_survived_by(system)):
         found.append(
             f"left out the faults {others}, because {name}.survives_faults does not list them"
         )
     return found
+
+
+def _own_fault_lines(spec: Spec, system: type[ProcessSystem]) -> Iterator[str]:
+    """Yield a line about the user's faults that a hunt injects only by name."""
+    if not (own := ",".join(only_by_name(spec))):
+        return
+    if not can_confine(spec):
+        yield (
+            "left out your own faults, because only the simulator can keep them from changing "
+            f"this machine; to inject them, pass --faults {own}"
+        )
+    elif system.survives_faults is None:
+        yield (
+            "left out your faults that use run, upload or pid, because they may break a correct "
+            f"system; to inject them, list them in survives_faults, or pass --faults {own}"
+        )
 
 
 def _spared_lines(system: type[ProcessSystem]) -> Iterator[str]:

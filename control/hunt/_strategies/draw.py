@@ -127,9 +127,11 @@ class Draw:
         }
 
     def with_growth(self, fields: Fields, writes: int) -> Fields:
-        """Let one object of marked methods grow, unless the user has chosen its size."""
+        """Let one object of marked methods grow, unless the user has stated a size."""
         workload = self.subject.scenario.workload
-        if not (writes and isinstance(workload, PromiseWorkload)) or workload.options().grow_to:
+        if not (writes and isinstance(workload, PromiseWorkload)):
+            return fields
+        if workload.stated_options.union(self.spec.workload_options) & {"ops_per_key", "grow_to"}:
             return fields
         can_grow = workload.promise.of_kind(Kind.OPERATION)
         drawn = {"grow_to": writes} if can_grow else {}

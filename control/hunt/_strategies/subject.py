@@ -17,10 +17,12 @@ from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import APPLICATION, CLUSTER, is_under_load
 from labrys.control.spec.spec import Spec, _native_fields
 from labrys.control.systems._hosting.system import KillProcess, host_of
+from labrys.control.systems._programs.fault_limits import acts_on_machines
 from labrys.control.systems._programs.start_command import starts_python
 from labrys.control.systems._roles.stack import classes_of, dependencies_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import is_file
+from labrys.control.systems.registry import faults_in_file_of
 from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.register import REGISTER
 
@@ -201,8 +203,20 @@ def wanted_kinds(spec: Spec) -> list[str]:
     # On real nodes, a correct program's own timeout can outlast the wait for its recovery.
     silence = [Silence.kind] if answers and can_confine(spec) else []
     kinds = dict.fromkeys([*ALL, *answers, *silence, *ROUTINE, *own])
-    left_out = () if can_confine(spec) else users_kinds(spec)
+    left_out = only_by_name(spec)
     return [kind for kind in kinds if kind in packages and kind not in left_out]
+
+
+def only_by_name(spec: Spec) -> list[str]:
+    """Return the user's faults that a hunt injects only if the user names them.
+
+    A fault that runs commands or replaces files may be meant to break even a correct system.
+    """
+    if not can_confine(spec):
+        return users_kinds(spec)
+    system, faults = Scenario.of(spec).system, faults_in_file_of(spec.system)
+    unlisted = (kind for kind in users_kinds(spec) if kind not in (system.survives_faults or ()))
+    return [kind for kind in unlisted if kind in faults and acts_on_machines(faults[kind], system)]
 
 
 def users_kinds(spec: Spec) -> list[str]:

@@ -1,7 +1,8 @@
 """Gives the seeds of an application the same set-up, so that they can continue from a snapshot.
 
 The seeds of a cluster keep their own, because that decides who leads first. So do those of programs
-on the Python guest, which has no snapshots and usually starts at once.
+on the Python guest, which has no snapshots and usually starts at once. A system that reads its
+`seed` may build another set-up from each one, so it shares none either.
 """
 
 from typing import Final
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 from labrys.control.sim._native import requirements
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
+from labrys.control.systems._programs.own_code import reads_attribute
 from labrys.control.systems._programs.start_command import starts_only_python
 from labrys.control.systems._roles.stack import Stack
 
@@ -25,7 +27,7 @@ def with_shared_set_up(spec: Spec) -> Spec:
     is_of_programs = backend.is_simulated and backend.runs_programs and backend.has_network
     if spec.setup_seed is not None or not (is_of_programs and scenario.is_application):
         return spec
-    if requirements.obstacle() is not None:
+    if requirements.obstacle() is not None or reads_attribute(system, "seed"):
         return spec
     # A one-off job, such as a migration, costs more than the Python guest saves.
     has_job = issubclass(system, Stack) and any(role.once for role in system.roles.values())

@@ -48,10 +48,13 @@ class ReadOnlyThreads:
         sys.modules["greenlet"].settrace(self._on_switch)
 
     def confine_this_thread(self) -> None:
-        """Begin a call of a fault. Raises ClusterError if an open file leads around the view."""
+        """Begin a call of a fault. Raises ClusterError if an open folder leads around the view.
+
+        An open file, such as a log, leads only to itself, and the user has chosen to write to it.
+        """
         self.choose()
-        for path in self._open_outside():
-            raise ClusterError(f"the system file keeps {path} open, so the fault could change it")
+        for name in self._open_folders():
+            raise ClusterError(f"the system file keeps {name} open, so the fault could change it")
 
     def _on_switch(self, _event: str, threads: tuple[Any, Any]) -> None:
         if threads[1].parent is not None:  # The scheduler runs no code of the user.
@@ -72,15 +75,14 @@ class ReadOnlyThreads:
         self._is_read_only = is_confined
         sys.modules[_ESCAPES]._set_dispensable(is_confined)
 
-    def _open_outside(self) -> Iterator[str]:
-        """Yield the files that are open for writing, and the open folders, outside the run."""
+    def _open_folders(self) -> Iterator[str]:
+        """Yield the open folders outside the run."""
         for number in sorted(os.listdir("/proc/self/fd")):
             link = f"/proc/self/fd/{number}"
             with suppress(OSError):  # The descriptor of the listing itself is closed by now.
                 facts, path = os.stat(link), os.readlink(link)
-                is_written = stat.S_ISREG(facts.st_mode) and os.lstat(link).st_mode & stat.S_IWUSR
                 is_in_run = path.startswith(self._folder) and not path.startswith(self._users)
-                if (is_written or stat.S_ISDIR(facts.st_mode)) and facts.st_nlink and not is_in_run:
+                if stat.S_ISDIR(facts.st_mode) and facts.st_nlink and not is_in_run:
                     yield os.path.basename(path)
 
 

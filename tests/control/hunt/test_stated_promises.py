@@ -8,7 +8,9 @@ from tests.whole_runs import labrys
 
 from labrys.control.errors import UsageError
 from labrys.control.hunt._search.stated_promises import lines
-from labrys.control.hunt._strategies.subject import Subject
+from labrys.control.hunt._strategies.subject import Subject, wanted_kinds
+from labrys.control.hunt._workers.shared_set_ups import with_shared_set_up
+from labrys.control.hunt.swarm import vary
 from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.usefixtures("assumed_kernel")
@@ -27,6 +29,23 @@ class _Cache(_Base):
 
 class Db(_Base):
     {members}
+"""
+FAULT = """
+from labrys.system import Fault
+
+class Own(Fault):
+    def apply(self, node): {body}
+"""
+MARKED = """
+from labrys.system import Workload, invariant, operation
+
+class Lists:
+    @operation
+    def add(self, key): pass
+    @invariant
+    def is_short(self, key): assert len(key) < 9
+
+LISTS = Workload.of(Lists, {stated})
 """
 NUMBERS = [*range(30), *range(300, 330)]
 
@@ -116,3 +135,56 @@ def test_a_mistake_is_named(members, message, tmp_path):
 def test_a_member_of_the_same_name_stays_the_users_own(tmp_path):
     system = system_with(tmp_path, "def survives_faults(self): return True")
     assert {"kill", "power", "partition"} <= kinds_of(system=system)
+
+
+def test_every_kind_that_survives_faults_leaves_out_is_named(tmp_path):
+    members = "survives_faults = ['kill']" + FAULT.format(body="pass")
+    (line,) = lines(
+        resolve({"env": "sim", "system": system_with(tmp_path, members)}), chooses_faults=True
+    )
+    assert {"answers", "silence", "own", "power"} <= {*line.replace(",", "").split()}
+    assert "restart," not in line  # Whatever survives a kill also gets graceful restarts.
+
+
+@pytest.mark.parametrize(
+    ("members", "body", "is_injected"),
+    [
+        ("pass", "self.system.kill(node)", True),
+        ("pass", "self.system.run(node, 'rm data')", False),
+        ("def empty(self, node): self.upload(node, {})", "self.system.empty(node)", False),
+        ("pass", "import_only_here.erase(self.system, node)", False),
+        ("survives_faults = ['kill', 'own']", "self.system.run(node, 'rm cache')", True),
+    ],
+)
+def test_a_fault_that_runs_commands_must_be_named(members, body, is_injected, tmp_path):
+    (tmp_path / "import_only_here.py").write_text("def erase(db, node): db.run(node, 'rm data')")
+    members += FAULT.format(body=body) + "\nimport import_only_here"
+    spec = resolve({"env": "sim", "system": system_with(tmp_path, members)})
+    assert ("own" in wanted_kinds(spec)) is is_injected
+    assert any("--faults own" in each for each in lines(spec, chooses_faults=True)) != is_injected
+
+
+@pytest.mark.parametrize(
+    ("used", "setup_seed"),
+    [("random.seed(1)", 1), ("self.seed", None), ("vars(self)['seed']", None)],
+)
+@pytest.mark.integration(needs="native")
+def test_a_system_that_reads_its_seed_shares_no_set_up(used, setup_seed, tmp_path):
+    system = system_with(tmp_path, f"def draw(self): return {used}" + MARKED.format(stated=""))
+    spec = resolve({"env": "sim", "system": system, "workload": "lists", "seed": 3})
+    assert with_shared_set_up(spec).setup_seed == setup_seed
+
+
+@pytest.mark.parametrize(
+    ("stated", "options", "grows"),
+    [
+        ("", {}, True),
+        ("ops_per_key=20", {}, False),
+        ("grow_to=0", {}, False),
+        ("", {"ops_per_key": 10}, False),
+    ],
+)
+def test_no_object_grows_if_a_size_is_stated(stated, options, grows, tmp_path):
+    system = system_with(tmp_path, "only_nodes = 1" + MARKED.format(stated=stated))
+    given = {"env": "sim", "system": system, "workload": "lists", "workload_options": options}
+    assert bool(vary(resolve(given), 1, given).workload_options.get("grow_to")) is grows

@@ -181,13 +181,24 @@ def test_a_read_only_fault_still_finds_a_bug(outside):
 
 
 @SIMULATED
-def test_it_is_not_called_while_a_file_of_this_machine_is_open_for_writing(outside):
+def test_an_open_log_neither_disables_it_nor_lifts_its_limits(outside):
     more = (
-        "OPEN = open(OUTSIDE / 'direct', 'ab', buffering=0)\n"
-        "class Writes(Fault):\n def apply(self, node): OPEN.write(b'x')"
+        "LOG = open(OUTSIDE / 'log', 'ab', buffering=0)\n"
+        "class Logs(Fault):\n def apply(self, node): LOG.write(b'x')"
     )
-    assert not inject(outside, ["writes"], more=more, read_only=True)[1]
-    assert not (outside / "direct").read_bytes()
+    _, effective = inject(outside, ["logs", "direct"], more=more, read_only=True)
+    assert (left(outside), effective) == (VICTIMS, {"logs"})
+    assert (outside / "log").read_bytes() == b"x"
+
+
+@SIMULATED
+def test_it_is_not_called_while_a_folder_of_this_machine_is_open(outside):
+    more = (
+        "OPEN = os.open(OUTSIDE, os.O_RDONLY)\n"
+        "class Removes(Fault):\n def apply(self, node): os.remove('direct', dir_fd=OPEN)"
+    )
+    _, effective = inject(outside, ["removes"], more=more, read_only=True)
+    assert (left(outside), effective) == (VICTIMS, set())
 
 
 @pytest.mark.integration
