@@ -5,16 +5,25 @@ from tests.released import whole_programs
 from tests.released.listing import RELEASES
 from tests.released.whole_programs import CASES
 
+HUNTS = [case for case in CASES if case.command.startswith("HUNT")]
+
 
 def with_requirement(case):
     needs = "netns" if "netns" in case.command else "simulator"
+    needs = "native" if "--native" in case.command else needs
     marks = pytest.mark.integration(needs=needs)
     return pytest.param(case, marks=marks, id=f"{case.release}-{case.name}")
 
 
 @pytest.mark.always
-@pytest.mark.parametrize("case", [*map(with_requirement, CASES)])
+@pytest.mark.parametrize("case", [with_requirement(each) for each in CASES if each not in HUNTS])
 def test_a_program_reaches_the_verdict_of_its_release(case, tmp_path):
+    whole_programs.check(case, tmp_path)
+
+
+@pytest.mark.nightly  # By day, `test_stated_promises.py` checks what these hunts choose.
+@pytest.mark.parametrize("case", [*map(with_requirement, HUNTS)])
+def test_a_hunt_reaches_the_verdict_of_its_release(case, tmp_path):
     whole_programs.check(case, tmp_path)
 
 

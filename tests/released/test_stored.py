@@ -7,8 +7,9 @@ finding and its shrunk form, a simulated system of one's own, and a run of `labr
 third has a power failure, a system with roles on the native kernel and a Maelstrom run, with the
 files that only such runs have, and runs that later checks would reject. The fourth has recorded
 calls, moves, marked methods, and verdicts that later releases would not give. The fifth has
-interrupted creations, skipped hours, a masked option, and a suite with a known bug. Reports were
-left out for their size, and paths begin with `/srv`.
+interrupted creations, skipped hours, a masked option, and a suite with a known bug. The sixth has a
+log file, a read-only fault, a grown object and the seed of a set-up. Reports were left out for their
+size, and paths begin with `/srv`.
 """
 
 import json
@@ -38,6 +39,7 @@ from labrys.control.viewer.app import make_app
 
 STORED = Path(__file__).with_name("stored")
 FIRST, SECOND, THIRD, FOURTH, FIFTH = "2209df6", "ff7de3a", "f6de06e1", "fd9ee7b2", "78785fe6"
+SIXTH = "4f200914"
 RUNS = [
     (path.parents[2].name, str(path.relative_to(path.parents[2])))
     for path in sorted(STORED.glob("*/results/*/2*"))
@@ -48,6 +50,7 @@ STATE_HASHES = {
     THIRD: "ca64fe4383df84d5",
     FOURTH: "a13a7cb6bc19cd1e",
     FIFTH: "a6189967c57c3c0c",
+    SIXTH: "34431211d2f60d2b",
 }
 NEIGHBOURS = ("db", "app_base")
 EXIT_CODES = {"valid": 0, "invalid": 1, "unknown": 3}
@@ -119,7 +122,8 @@ def test_a_run_is_shown_and_judged_as_it_was(labrys, run):
         checked = json.loads(said.splitlines()[0])  # standard error follows
         gone = lost(shape(results["checkers"]), shape(checked["checkers"]))
         # A suite adds `needs` to a finding after its experiments; no check has ever given it.
-        assert [field for field in gone if not field.endswith(".data.needs")] == []
+        added_later = (".data.needs", ".data.needs_in_words")
+        assert [field for field in gone if not field.endswith(added_later)] == []
 
 
 @pytest.mark.parametrize(("release", "run"), RUNS)
@@ -175,7 +179,7 @@ def test_a_shrunk_spec_still_fails(labrys):
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH])
+@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH, SIXTH])
 def test_a_cluster_stores_the_fields_that_it_did(stored):
     with cluster(nodes=3, env="sim", seed=1, runs_dir="new") as nodes:
         nodes.client("n1").put("x", 1)

@@ -20,6 +20,7 @@ PROGRAMS = Path(__file__).resolve().with_name("programs")
 SHARED = ("service.py", "app_service.py", "app_base.py")
 ABBREVIATIONS = {
     r"APP (\w+)": r"labrys test --system ./\1.py --env sim --seed 1 --time-limit 1 --rate 30",
+    r"HUNT (\w+)": r"labrys hunt --system ./\1.py --seed 1 --jobs 1 --rate 10",
     "DB ": "labrys test --system ./db.py --env sim --nodes 1 --seed 1 --time-limit 2 --rate 30 "
     "--concurrency 2 --system-option habit=",
     "KILLS": "--faults kill --fault-interval 0.5 --time-limit 3",

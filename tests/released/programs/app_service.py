@@ -1,6 +1,6 @@
 """The application that programs with marked methods test. Usage: app_service.py HABIT.
 
-It stores documents durably. The habits `splits-hosts` and `complains` are bugs.
+It stores documents durably. The bugs are `splits-hosts`, `complains` and `complains-in-file`.
 """
 
 import json
@@ -34,6 +34,9 @@ def respond(method, key, body):
             body = {"host": host, "length": len(body["url"])}
         if HABIT == "complains" and key == "k1":
             print("BUG in authorization: inconsistent role table", flush=True)
+        if HABIT == "complains-in-file" and key == "k1":
+            with open("errors.log", "a") as log:
+                print("BUG: inconsistent role table", file=log)
         return 200, save(key, body)
     row = db.execute("SELECT value FROM documents WHERE key = ?", (key,)).fetchone()
     if row is None:
