@@ -8,8 +8,8 @@ third has a power failure, a system with roles on the native kernel and a Maelst
 files that only such runs have, and runs that later checks would reject. The fourth has recorded
 calls, moves, marked methods, and verdicts that later releases would not give. The fifth has
 interrupted creations, skipped hours, a masked option, and a suite with a known bug. The sixth has a
-log file, a read-only fault, a grown object and the seed of a set-up. Reports were left out for their
-size, and paths begin with `/srv`.
+log file, a read-only fault, a grown object and the seed of a set-up. Reports were left out for
+their size, and paths begin with `/srv`.
 """
 
 import json
