@@ -13,9 +13,10 @@ import os
 import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache
-from typing import Any, Final
+from typing import IO, Any, Final
 from urllib.parse import quote
 
+from labrys.control._secrets import compressed
 from labrys.control._secrets.credentials import (
     TOKEN,
     URL_PASSWORD,
@@ -139,6 +140,22 @@ def has_known(content: str | bytes) -> bool:
     if isinstance(content, bytes):
         return any(os.fsencode(value) in content for value in [*_labels])
     return any(value in content for value in [*_labels])
+
+
+def hides_known(name: str, file: IO[bytes]) -> bool:
+    """Whether a compressed file contains a known credential, or may and cannot be unpacked."""
+    if not _labels or not (format_ := compressed.format_of(name, file.read(compressed.HEAD_BYTES))):
+        return False
+    file.seek(0)
+    overlap, before = 4 * max(map(len, [*_labels])), b""
+    try:
+        for piece in compressed.unpacked(file, format_):
+            if has_known(before + piece):
+                return True
+            before = (before + piece)[-overlap:]
+    except (EOFError, compressed.UnreadableError):
+        return True
+    return False
 
 
 def with_labels(text: str) -> str:

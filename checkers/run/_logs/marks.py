@@ -19,6 +19,8 @@ import msgspec
 STARTED: Final = "labrys: starts the process"
 ENDED: Final = "labrys: the process had ended by itself"
 UNFLUSHED: Final = "labrys: a file of assertions is empty or cut off"
+LEFT_OUT: Final = "labrys: left out: "
+"""Begins a line that takes the place of a compressed log, and says why it was not unpacked."""
 UNKNOWN_CALL: Final = "labrys: unknown system call"
 INEXACT: Final = "labrys: not decided by the seed"
 OF_CLIENTS: Final = ", in the clients"

@@ -81,7 +81,7 @@ class Deployment:
         self._connect(give_up, remark)
         self._own_errors = ErrorWatch()
         self._log_files = LogFiles(scenario.backend, stage.system, self._tell)
-        self._capture = PacketCapture(stage.env, self._tell)
+        self._capture = PacketCapture(scenario.backend, stage.system, self._tell)
         self._is_harmed_by_text = False
         self._has_booted = False
         self._began_at = time.time()

@@ -5,6 +5,7 @@ of size and time, and only an invalid one writes them. Runs are uploaded and pas
 neither secrets nor the user's files that the run has not changed.
 """
 
+import io
 import os
 import shutil
 import stat
@@ -204,7 +205,8 @@ def _publishable(copy: Copy, given: dict[int, list[Path]]) -> Copy:
     kept = Copy({}, [*copy.left_out])
     for path, content in copy.files.items():
         data = content.data
-        if has_secret_name(path) or is_private_key(data) or masking.has_known(data):
+        has_credential = masking.has_known(data) or masking.hides_known(path, io.BytesIO(data))
+        if has_secret_name(path) or is_private_key(data) or has_credential:
             kept.left_out.append((path, len(data), _SECRET))
         elif data and any(_has_content(file, data) for file in given.get(len(data), ())):
             kept.left_out.append((path, len(data), UNCHANGED))

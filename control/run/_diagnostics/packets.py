@@ -1,5 +1,6 @@
 """Captures the packets of each node, for `--capture-packets`."""
 
+import glob
 import shlex
 from collections.abc import Callable
 from contextlib import suppress
@@ -7,10 +8,13 @@ from pathlib import Path
 from typing import Final
 
 from labrys.control.environments import process
-from labrys.control.environments.base import Environment, check, on_nodes
+from labrys.control.environments._backends.table import Backend
+from labrys.control.environments.base import check, on_nodes
 from labrys.control.errors import MachineError
 from labrys.control.run._diagnostics import node_capture
 from labrys.control.run._diagnostics.on_node import source_of
+from labrys.control.systems._roles.stack import parts_of
+from labrys.control.systems.process_system import ProcessSystem
 
 FOLDER: Final = "packets"
 """The folder in the run, and the one in a node's `log_dir`."""
@@ -23,8 +27,10 @@ _START_S: Final = 10
 class PacketCapture:
     """One process on each node, which writes among that node's logs."""
 
-    def __init__(self, env: Environment, say: Callable[[str], None]) -> None:
-        self._env = env
+    def __init__(self, backend: Backend, system: ProcessSystem, say: Callable[[str], None]) -> None:
+        self._env = system.env
+        self._system = system
+        self._shares_hosts = backend.uses_hosts
         self._say = say
         self._started: list[str] = []
 
@@ -53,6 +59,10 @@ class PacketCapture:
         file, folder = shlex.quote(path), shlex.quote(f"{env.log_dir(node)}/{FOLDER}")
         check(node, "preparing the packet capture", env.run(node, f"mkdir -p {folder}"))
         argv = [env.python(node), "-I", "-S", "-c", source_of(node_capture), path, str(_BYTES_MAX)]
+        if self._shares_hosts:
+            ports = ",".join(str(part.port) for part in parts_of(self._system) if part.port)
+            pid_files = f"{glob.escape(env.home(node))}/*.pid"
+            argv += [pid_files, ports, ",".join(map(env.address, env.nodes))]
         process.start(env, node, _PROCESS, argv, self._log(node))
         self._started.append(node)
         wait = (

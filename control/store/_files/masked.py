@@ -14,7 +14,8 @@ import msgspec
 from labrys.checkers._responses.calls_file import CALLS
 from labrys.checkers.history import History
 from labrys.checkers.op import Op
-from labrys.control._secrets import masking
+from labrys.checkers.run._logs.marks import LEFT_OUT
+from labrys.control._secrets import compressed, masking
 from labrys.control._secrets.files import has_secret_name, is_secret
 from labrys.control.store._files import originals
 from labrys.control.store.run_state import HISTORY
@@ -71,7 +72,7 @@ def mask_logs(run_dir: Path) -> bool:
 
     Returns whether that has changed a file that the checkers read.
     """
-    has_changed = False
+    has_changed = any([*map(_unpack, _logs(run_dir))])
     for file in (*_logs(run_dir), *filter(Path.exists, [run_dir / _LEDGER])):
         is_removed = has_secret_name(file.name) and ".log" not in file.suffixes
         if not is_removed and not _has_credential(file):
@@ -117,8 +118,31 @@ def checksum_if_masked(run_dir: Path, end_states: object) -> str | msgspec.Unset
 def remove_secret_files(folder: Path) -> None:
     """Remove the files that are secret or contain a known credential. Raises OSError."""
     for file in _files_below(folder):
-        if is_secret(file, folder) or any(map(masking.has_known, _pieces(file))):
+        with file.open("rb") as content:
+            is_hidden = masking.hides_known(file.name, content)
+        if is_hidden or is_secret(file, folder) or any(map(masking.has_known, _pieces(file))):
             file.unlink()
+
+
+def _unpack(file: Path) -> bool:
+    """Replace a compressed log by its text, or else by a note. Return whether it was one."""
+    with file.open("rb") as content:
+        format_ = compressed.format_of(file.name, content.read(compressed.HEAD_BYTES))
+        if format_ is None:
+            return False
+        content.seek(0)
+        file.unlink()
+        plain = file.with_name(compressed.plain_name(file.name))
+        while plain.exists():
+            plain = plain.with_name(f"{plain.name}.unpacked")
+        with plain.open("wb") as text:
+            try:
+                text.writelines(compressed.unpacked(content, format_))
+            except EOFError:
+                pass  # The program was killed while it compressed the file.
+            except compressed.UnreadableError as error:
+                text.write(f"\n{LEFT_OUT}{file.name} {error}\n".encode())
+    return True
 
 
 def _has_credential(file: Path) -> bool:
