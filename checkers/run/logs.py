@@ -11,14 +11,18 @@ process survived are counted and shown. In a log without marks nobody can tell, 
 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from datetime import datetime
 from signal import SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGINT, SIGKILL, SIGSEGV, SIGTERM, SIGTRAP
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
+
+import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.run._logs.excuses import Excuses
+from labrys.checkers.run._logs.last_words import reason_of_abort
 from labrys.checkers.run._logs.lives import ASSERTION, MEMORY_ERROR, Life, LogReader, Survived
 from labrys.checkers.run._logs.marks import ENDED as ENDED
 from labrys.checkers.run._logs.marks import (
@@ -33,6 +37,7 @@ from labrys.checkers.run._logs.marks import (
 )
 from labrys.checkers.run._logs.marks import STARTED as STARTED
 from labrys.checkers.run._logs.marks import without_time as without_time
+from labrys.checkers.run._logs.skim import found_in
 from labrys.checkers.run._logs.traces import Entry
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
@@ -49,6 +54,13 @@ _AFTER_UNKNOWN_CALLS: Final = "crashed_after_unknown_calls"
 _LINE_CHARS_MAX: Final = 300
 _TOLD_PER_NODE_MAX: Final = 10
 _ERROR_LINES_MAX: Final = 20
+
+
+class _Ending(NamedTuple):
+    """What the output of a node says about the end of a process."""
+
+    end: End | None = None
+    is_explained: bool = False
 
 
 @reads_run
@@ -80,46 +92,69 @@ class LogPatterns:
 
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """Search the logs of `evidence`."""
-        tally = _Tally()
+        tally = _Tally(evidence._started_at)
         has_served = bool(history.operations)
         by_others = self._by_others(history, evidence)
         for node, lines in evidence.logs.items():
             excuses = Excuses(evidence.faults, node)
             is_marked = any(without_time(line).startswith(STARTED) for line in lines)
             own = self._of_node(node)
+            in_files = own._lives_in_files(evidence._log_files.get(node, {}))
+            endings: dict[int, _Ending] = {}
             for life in own._reader.lives(lines, is_marked=is_marked):
+                beside = [
+                    its for _, its in in_files if its.start_line and its.number == life.number
+                ]
                 bad_disk = own._bad_disk(life, excuses, _report_times(life, lines, evidence))
-                explained = bad_disk or own._explained(life, excuses, has_served=has_served)
+                explained = bad_disk or own._explained(life, beside, excuses, has_served=has_served)
                 if explained is None and life.end is not None and not _is_always_bug(life):
                     explained = by_others(node, life)
+                endings[life.number] = _Ending(life.end, bool(explained) and not bad_disk)
                 is_found = tally.add(node, life, explained, on_bad_disk=bad_disk is not None)
                 if is_found and not own._must_survive:  # raftkv has no such settings
                     tally.suggest(node, life, self._where_to_set(node), is_crash=explained is None)
-            files = evidence._log_files.get(node, {})
-            for path, report in own._reports_in_files(files, lines, excuses):
-                tally.add_from_file(node, path, report, self._where_to_set(node))
+            reports = []
+            for path, life in in_files:
+                tally.add_gaps(path, life)
+                reports += [(path, *one) for one in own._unexcused(life, endings, excuses)]
+            # A line that is also in the output has been judged there.
+            repeated = found_in(lines, {report.text.strip() for _, report, _ in reports})
+            for path, report, end in reports:
+                if report.text.strip() not in repeated:
+                    tally.add_from_file(node, path, report, end, self._where_to_set(node))
         for service, lines in evidence._service_logs.items():
             tally.add_service(service, lines)
         return tally.result()
 
-    def _reports_in_files(
-        self, files: Mapping[str, Sequence[str]], output: Sequence[str], excuses: Excuses
-    ) -> Iterator[tuple[str, Entry]]:
-        """Yield the reports of crashes in a node's `log_files`, each after the path of its file.
+    def _lives_in_files(self, files: Mapping[str, Sequence[str]]) -> list[tuple[str, Life]]:
+        """Return what each process wrote to the `log_files`, after the path of the file."""
+        return [
+            (path, life)
+            for path, lines in files.items()
+            for life in self._reader.lives(lines, is_marked=True)
+        ]
 
-        Such a file does not show which process wrote a line, so a bad disk at any time excuses it.
-        A line that is also in the `output` has been judged there.
+    def _unexcused(
+        self, life: Life, endings: Mapping[int, _Ending], excuses: Excuses
+    ) -> Iterator[tuple[Entry, End | None]]:
+        """Yield the reports of a process in a file, each with the end that followed it, if any.
+
+        The output says how the process ended, and so the same excuses apply to both.
         """
-        for path, lines in files.items():
-            for life in self._reader.lives(lines, is_marked=True):
-                for report in life.reports:
-                    text = report.text.strip()
-                    is_exit = any(pattern.search(text) for pattern in self._exit_logs)
-                    is_excused = (is_exit and not _proves_bug(report)) or (
-                        excuses.had_bad_disk() and not MEMORY_ERROR.search(text)
-                    )
-                    if not (is_excused or any(text in line for line in output)):
-                        yield path, report
+        end, is_explained = endings.get(life.number, _Ending()) if life.start_line else _Ending()
+        if life.start_line is None:  # Earlier releases did not record which process wrote a line.
+            on_bad_disk = excuses.had_bad_disk()
+        else:
+            life.end = end
+            on_bad_disk = self._bad_disk(life, excuses, ()) is not None
+        for report in life.reports:
+            text, is_last = report.text.strip(), report in life.last_lines
+            is_exit = (is_explained and is_last) or any(one.search(text) for one in self._exit_logs)
+            is_excused = (is_exit and not _proves_bug(report)) or (
+                on_bad_disk and not MEMORY_ERROR.search(text)
+            )
+            if not is_excused:
+                yield report, end if is_last else None
 
     def _of_node(self, node: str) -> "LogPatterns":
         return self
@@ -142,7 +177,9 @@ class LogPatterns:
             return None
         return excuses.bad_disk(life.number, end.age_ms, reports_ns)
 
-    def _explained(self, life: Life, excuses: Excuses, *, has_served: bool) -> str | None:
+    def _explained(
+        self, life: Life, in_files: Sequence[Life], excuses: Excuses, *, has_served: bool
+    ) -> str | None:
         """Return why the end of a process is no crash, if it has one."""
         end = life.end
         if end is None:
@@ -153,7 +190,8 @@ class LogPatterns:
             return "the system exits with this code on purpose"
         if _is_always_bug(life):
             return None
-        if any(exit.search(one.text) for exit in self._exit_logs for one in life.last_lines):
+        last_lines = [one for log in (life, *in_files) for one in log.last_lines]
+        if any(exit.search(one.text) for exit in self._exit_logs for one in last_lines):
             return "its log says that it exited on purpose"
         if life.fatal is not None and self._reader.is_harmless(life.fatal):
             return "its last error is declared harmless in the system's class"
@@ -205,7 +243,11 @@ class _OfAllNodes:
 class _Tally:
     """What all lives together say."""
 
-    def __init__(self) -> None:
+    def __init__(self, started_at: datetime | None) -> None:
+        self._started_at = started_at
+        self._gaps: dict[str, str] = {}
+        """By log: why a part of it could not be read."""
+        self._left_out: list[str] = []
         self._counts: dict[str, int] = {}
         self._findings: dict[str, list[Finding]] = {}
         self._ends: list[dict[str, Any]] = []
@@ -225,6 +267,7 @@ class _Tally:
     def add(self, node: str, life: Life, explained: str | None, *, on_bad_disk: bool) -> bool:
         """Count a life, and return whether it has a finding. `explained` excuses its end."""
         self._counts.setdefault(node, 0)
+        self.add_gaps(f"the log of {node}", life)
         if life.end is not None:
             end = {"node": node, "line": life.end_line, "how": life.end.how}
             self._ends.append({**end, "explained": explained})
@@ -239,7 +282,7 @@ class _Tally:
         if on_bad_disk and (life.end or life.reports):
             self._on_bad_disks[node] = None
         if explained is None or not (on_bad_disk or _is_about_end(life)):
-            found = [*_findings(node, life, is_crash=explained is None)]
+            found = [*_findings(node, life, self._started_at, is_crash=explained is None)]
             since = life.unknown_call_line
             if found and since is not None and all(one.data["line"] > since for one in found):
                 self._after_unknown_calls[node] = None
@@ -253,13 +296,22 @@ class _Tally:
             return bool(found)
         return False
 
-    def add_from_file(self, node: str, path: str, report: Entry, where: str) -> None:
-        """Count a report in one of the `log_files` of a node."""
+    def add_gaps(self, log: str, life: Life) -> None:
+        """Note the parts of a log that could not be read."""
+        self._left_out += life.left_out
+        if life.gaps:
+            self._gaps.setdefault(log, life.gaps[0][:_LINE_CHARS_MAX])
+
+    def add_from_file(
+        self, node: str, path: str, report: Entry, end: End | None, where: str
+    ) -> None:
+        """Count a report in one of the `log_files` of a node; `end` followed it."""
         if node in self._with_unknown_calls:
             self._after_unknown_calls[node] = None
             return
         self._counts[node] += 1
-        self._findings.setdefault(node, []).append(_finding(node, report, None, path))
+        finding = _dated(_finding(node, report, None, path), end, self._started_at)
+        self._findings.setdefault(node, []).append(finding)
         self._suggest_harmless(node, where)
 
     def _suggest_harmless(self, node: str, where: str) -> None:
@@ -305,14 +357,17 @@ class _Tally:
             data["failed_services"] = self._services
         if self._mentions:
             data["mentions"] = self._mentions
-        otherwise = Verdict.UNKNOWN if self._after_unknown_calls else Verdict.VALID
+        if self._gaps:
+            data["gaps"] = self._gaps
+        otherwise = Verdict.UNKNOWN if self._after_unknown_calls or self._gaps else Verdict.VALID
+        is_incomplete = self._gaps and not self._after_unknown_calls
         return CheckResult(
             Verdict.INVALID if any(self._counts.values()) else otherwise,
             self._summary(survived),
             hint=self._hint(),
             findings=tuple(one for told in self._findings.values() for one in told),
             data=data,
-            cause=Cause.UNSUPPORTED,
+            cause=Cause.INCOMPLETE if is_incomplete else Cause.UNSUPPORTED,
         )
 
     def _summary(self, survived: Sequence[Mapping[str, Any]]) -> str:
@@ -327,6 +382,9 @@ class _Tally:
             nodes = ", ".join(self._after_unknown_calls)
             crashed = f"{nodes} crashed after a system call that the simulation does not support"
             summary = f"{summary}; {crashed}" if total else crashed
+        for log, why in self._gaps.items():
+            missing = f"lines may be missing in {log}: {why}"
+            summary = missing if summary.startswith("no crash") else f"{summary}; {missing}"
         if errors := sum(group["count"] for group in survived):
             summary += (
                 f", {'and' if total else 'but'} the program survived {counted(errors, 'error')}"
@@ -336,6 +394,8 @@ class _Tally:
             summary += f"; {nodes} crashed after the disk had failed, which is allowed"
         for service, how in self._services.items():
             summary += f"; the service {service}, which is not a node, ended with {how}"
+        if self._left_out:
+            summary += f"; {counted(len(self._left_out), 'file')} left out: {self._left_out[0]}"
         if self._mentions:
             nodes, line = ", ".join(self._mentions), next(iter(self._mentions.values()))
             summary += f'; {nodes} kept running after a line such as "{shortened(line)}"'
@@ -351,6 +411,11 @@ class _Tally:
         if self._after_unknown_calls:
             return "the simulation may have caused that crash; test it on real processes"
         hints = [*self._cures.values()]
+        if self._gaps:
+            hints.append(
+                "a crash could be among the missing lines; make the log rotate less often and keep "
+                "its older parts, in a format such as gzip if they are compressed"
+            )
         if self._unflushed:
             hints.append(
                 f"{', '.join(self._unflushed)}: an assertion file is empty or truncated, so a "
@@ -384,7 +449,8 @@ def _proves_bug(report: Entry) -> bool:
 
 
 def _gist(finding: Finding) -> str:
-    return re.sub(r"\d+", "", finding.data.get("last_words") or finding.data["text"])
+    data = finding.data
+    return re.sub(r"\d+", "", data.get("abort_reason") or data.get("last_words") or data["text"])
 
 
 def _is_about_end(life: Life) -> bool:
@@ -392,24 +458,45 @@ def _is_about_end(life: Life) -> bool:
     return all(one in life.last_lines and not _proves_bug(one) for one in life.reports)
 
 
-def _findings(node: str, life: Life, *, is_crash: bool) -> Iterator[Finding]:
+def _findings(
+    node: str, life: Life, started_at: datetime | None, *, is_crash: bool
+) -> Iterator[Finding]:
     """Yield a finding for each report, and for the end if it `is_crash` and none tells of it."""
     end = life.end if is_crash else None
     told = [*life.reports, *([life.fatal] if end and life.fatal else [])]
     last_words = next((one for one in reversed(told) if end and one in life.last_lines), None)
     for entry in sorted(told, key=lambda entry: entry.line):
-        yield _finding(node, entry, end if entry is last_words else None)
+        its_end = end if entry is last_words else None
+        yield _dated(_finding(node, entry, its_end), its_end, started_at)
     if end is not None and last_words is None:
-        text = "the process had ended by itself" + (f", with {end.how}" if end.how else "")
-        said = life.last_lines[-1].text.strip() if life.last_lines and end.how else ""
-        yield Finding(
-            f"Crash of {node}: {text} (log line {life.end_line})."
-            + (f"\nIts last line: {said[:_LINE_CHARS_MAX]}" if said else ""),
-            data={"node": node, "line": life.end_line, "text": text}
-            # A signal comes after any line.
-            | ({"last_words": said[:_LINE_CHARS_MAX]} if said and end.signal is None else {}),
-            kind=kinds.CRASH,
-        )
+        yield _dated(_finding_of_end(node, life, end), end, started_at)
+
+
+def _finding_of_end(node: str, life: Life, end: End) -> Finding:
+    text = "the process had ended by itself" + (f", with {end.how}" if end.how else "")
+    lines = [entry.text.strip()[:_LINE_CHARS_MAX] for entry in life.last_lines]
+    message = f"Crash of {node}: {text} (log line {life.end_line})."
+    data = {"node": node, "line": life.end_line, "text": text}
+    if end.signal in _ABORTS and (reason := reason_of_abort(lines)):
+        message += f' Its last words: "{reason}".'
+        data["abort_reason"] = reason
+    elif lines and end.how:
+        message += f"\nIts last line: {lines[-1]}"
+        if end.signal is None:  # A signal comes after any line.
+            data["last_words"] = lines[-1]
+    return Finding(message, data=data, kind=kinds.CRASH)
+
+
+def _dated(finding: Finding, end: End | None, started_at: datetime | None) -> Finding:
+    """Add the time of the end of a real process. The simulation dates every line instead."""
+    if end is None or end.at_ms is None or started_at is None:
+        return finding
+    ended_ns = max(0, end.at_ms - round(started_at.timestamp() * 1000)) * 10**6
+    head, newline, rest = finding.message.partition("\n")
+    message = f"{head} It exited at {ended_ns / 1e9:.2f} s.{newline}{rest}"
+    return msgspec.structs.replace(
+        finding, message=message, data={**finding.data, "ended_ns": ended_ns}
+    )
 
 
 def _finding(node: str, entry: Entry, end: End | None, file: str | None = None) -> Finding:

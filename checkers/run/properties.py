@@ -20,6 +20,7 @@ from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.proof import logged
+from labrys.checkers.run._logs.skim import batches
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
@@ -109,10 +110,7 @@ def has_properties(logs: Mapping[str, Sequence[str]]) -> bool:
 
 def _assertions(lines: Sequence[str]) -> Iterator[tuple[int, _Assertion | str]]:
     """Yield line number and assertion; of one that cannot be read, its text."""
-    for number, line in enumerate(lines, 1):
-        line = _plain(line)
-        if _NAME not in line:
-            continue
+    for number, line in _named(lines):
         starts = [found.end() for found in _START.finditer(line)]
         for start, stop in zip(starts, [*starts[1:], None], strict=False):
             found = _read(line[start:])
@@ -120,6 +118,15 @@ def _assertions(lines: Sequence[str]) -> Iterator[tuple[int, _Assertion | str]]:
                 rest = map(_plain, lines[number : number + _LINES_MAX])
                 found = _read("\n".join([line[start:], *rest]))
             yield number, found or line[start:stop]
+
+
+def _named(lines: Sequence[str]) -> Iterator[tuple[int, str]]:
+    """Yield each line that may have an assertion, after its number."""
+    first = 1
+    for batch in batches(lines):
+        if _NAME in _plain("\n".join(batch)):
+            yield from (each for each in enumerate(map(_plain, batch), first) if _NAME in each[1])
+        first += len(batch)
 
 
 def _plain(line: str) -> str:

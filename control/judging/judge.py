@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime
-from functools import lru_cache, partial
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -42,6 +42,7 @@ if TYPE_CHECKING:
 
 # What only runs need is imported where it is used: it would double the time for a small file.
 
+_FIRST_LOG_LINES: Final = 2_000
 _PAUSE_MAX_S: Final = 2.5
 """If no operation begins for so much longer than one may take, the clients stood still."""
 
@@ -299,11 +300,13 @@ def _line_time(evidence: Evidence, started_at: datetime | None) -> "LineTime":
     from labrys.control.store.log_times import bends
     from labrys.control.store.run_files import line_times
 
-    @lru_cache(maxsize=1)
-    def times(node: str) -> list[int | None]:
-        return line_times(evidence.logs.get(node, ()), started_at, bends(evidence.faults, node))
+    def line_time(node: str, line: int) -> int | None:
+        log, bent = evidence.logs.get(node, ()), bends(evidence.faults, node)
+        # The first lines show how the clocks stood before a fault changed them.
+        first = () if bent is None else log[: min(line - 1, _FIRST_LOG_LINES)]
+        return line_times([*first, log[line - 1]], started_at, bent)[-1]
 
-    return lambda node, line: times(node)[line - 1]
+    return line_time
 
 
 def ended_early(

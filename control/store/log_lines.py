@@ -1,16 +1,20 @@
 """The lines of a node's logs, which a long run does not hold in memory."""
 
+from array import array
+from bisect import bisect_right
 from collections.abc import Iterator, Sequence
-from itertools import islice
+from itertools import chain, islice
 from pathlib import Path
-from typing import Final, overload
+from typing import IO, Final, overload
 
 from labrys.checkers.run._logs.marks import ASSERTIONS, UNFLUSHED
 
 LONG_BYTES: Final = 4 << 20
 """Longer logs are read whenever needed."""
-_STEP: Final = 200
-"""The place of one line in so many is known."""
+_STEP: Final = 1 << 17
+"""The lines are read in blocks of about this many bytes, whose places are known."""
+_LINE_BYTES_MAX: Final = 1 << 20
+"""A longer line is read as several."""
 
 
 def log_lines(files: Sequence[Path]) -> Sequence[str]:
@@ -40,25 +44,27 @@ class LogLines(Sequence[str]):
         """Look for the lines in `files`, after which comes `last`. Raises OSError."""
         self._last = () if last is None else (last,)
         self._files = files
-        self._places: list[tuple[int, int]] = []
-        """The file of one line in so many, and where it begins there."""
+        self._numbers, self._starts, self._firsts = array("q"), array("q"), array("q")
+        """For each block: its file, where it begins there, and the index of its first line."""
         self._count = 0
         for number, file in enumerate(files):
-            start = 0
-            with file.open("rb") as lines:
-                for line in lines:
-                    if self._count % _STEP == 0:
-                        self._places.append((number, start))
-                    self._count += 1
-                    start += len(line)
-        self._places.append((len(files), 0))
+            with file.open("rb") as content:
+                while block := _block(content):
+                    self._add_block(number, content.tell() - len(block))
+                    self._count += block.count(b"\n") + (not block.endswith(b"\n"))
+        self._add_block(len(files), 0)
         self._count += len(self._last)
+
+    def _add_block(self, number: int, start: int) -> None:
+        self._numbers.append(number)
+        self._starts.append(start)
+        self._firsts.append(self._count)
 
     def __len__(self) -> int:
         return self._count
 
     def __iter__(self) -> Iterator[str]:
-        return self._from(0, 0)
+        return chain.from_iterable(self._blocks_from(0, 0))
 
     @overload
     def __getitem__(self, place: int) -> str: ...
@@ -75,13 +81,20 @@ class LogLines(Sequence[str]):
     def _lines_from(self, place: int) -> Iterator[str]:
         if place >= self._count:
             return iter(())
-        return islice(self._from(*self._places[place // _STEP]), place % _STEP, None)
+        block = bisect_right(self._firsts, place) - 1
+        blocks = self._blocks_from(self._numbers[block], self._starts[block])
+        return islice(chain.from_iterable(blocks), place - self._firsts[block], None)
 
-    def _from(self, number: int, start: int) -> Iterator[str]:
+    def _blocks_from(self, number: int, start: int) -> Iterator[Sequence[str]]:
         for file in self._files[number:]:
-            with file.open("rb") as lines:
-                lines.seek(start)
-                for line in lines:
-                    yield line.decode(errors="replace").rstrip("\r\n")
+            with file.open("rb") as content:
+                content.seek(start)
+                while block := _block(content):
+                    lines = block.decode(errors="replace").removesuffix("\n").split("\n")
+                    yield [line.rstrip("\r") for line in lines] if b"\r" in block else lines
             start = 0
-        yield from self._last
+        yield self._last
+
+
+def _block(content: IO[bytes]) -> bytes:
+    return content.read(_STEP) + content.readline(_LINE_BYTES_MAX)

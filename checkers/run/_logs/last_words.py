@@ -13,6 +13,27 @@ _OF_STACK: Final = re.compile(
 )
 _FATAL: Final = re.compile(r"\b(fatal|panic|panicked|critical|emerg)\b", re.IGNORECASE)
 _ERROR: Final = re.compile(r"(error|exception)\b", re.IGNORECASE)
+_OF_RUNTIME: Final = re.compile(
+    r"^\s*what\(\): |^terminate called |\bterminating (due to|with) uncaught exception"
+    r"|^(\w+\(\): |double free|corrupted )|^\*\*\* .* \*\*\*|^memory allocation of "
+    r"|^fatal runtime error: |\bCheck failed: "
+)
+"""What C and C++ libraries and Rust print before they abort."""
+_COMPLAINT: Final = re.compile(
+    r"\b(fatal|critical|error|abort\w*|bug|corrupt\w*|fail\w*|cannot|unable|invalid|unexpected\w*"
+    r"|unreachable|impossible|giving up)\b",
+    re.IGNORECASE,
+)
+
+
+def reason_of_abort(last_lines: Sequence[str]) -> str | None:
+    """Return the line that says why a process aborted, if one of its last lines does.
+
+    Other threads may have logged anything just before, so an ordinary line is not a reason.
+    """
+    reasons = [line for line in last_lines if _OF_RUNTIME.search(line)]
+    reasons = reasons or [line for line in last_lines[-1:] if _COMPLAINT.search(line)]
+    return " ".join(reasons[-1].split()) if reasons else None
 
 
 def last_words(log: Sequence[str], count: int) -> list[str]:

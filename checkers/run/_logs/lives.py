@@ -9,20 +9,26 @@ such a mention counts only if a Go stack follows it, or if the process ends soon
 import re
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator
+from itertools import compress, count
 from signal import SIGABRT
 from typing import Final
 
 from labrys.checkers.run._logs.marks import (
     ENDED,
+    GAP,
+    LEFT_OUT,
     OF_CLIENTS,
     STARTED,
     UNFLUSHED,
     UNKNOWN_CALL,
     End,
+    has_times,
+    life_in,
     read_end,
     without_time,
 )
-from labrys.checkers.run._logs.traces import Entry, Trace, entries
+from labrys.checkers.run._logs.skim import batches, places_with
+from labrys.checkers.run._logs.traces import TRACE_WORDS, Dull, Entry, Trace, skimmed
 
 ASSERTION: Final = re.compile(
     r"\bAssertionError(:|\(|$)|(?<!SAML )(?<!type )\bassert(ion)? (`.*[`'] )?"
@@ -77,6 +83,14 @@ _ERROR_LINE: Final = re.compile(
     r'|level"?[=:] ?"?(error|fatal)\b'
 )
 """The levels of the usual loggers. They stand near the beginning of a line."""
+_NOTABLE_WORDS: Final = (
+    *(word for word in TRACE_WORDS if word != "panic"),
+    *("labrys: ", "ERR", "CRITICAL", "SEVERE", "[error]", "error: ", "runtime stack:"),
+    *("BUG REPORT", "Sanitizer: ", "DATA RACE"),
+)
+_NOTABLE_IN_ANY_CASE: Final = ("assert", "panic", "fatal", "segmentation", "sigsegv", "signal")
+_NOTABLE_PATTERNS: Final = (re.compile(r"E\d{4} "), re.compile(r'level"?[=:] ?"?error'))
+"""A line without any of these matches none of the patterns above, and is only skimmed."""
 _LEVEL_WITHIN_CHARS: Final = 120
 _OF_SDK: Final = '"antithesis_assert"'
 """Such a line says itself whether it holds, whatever its message is; see `properties`."""
@@ -136,6 +150,12 @@ class Life:
         """Where it first made a system call that the simulation does not have."""
         self.is_unflushed = False
         """Whether a file of assertions is not whole; these follow the last life."""
+        self.gaps: list[str] = []
+        """Why parts of the log could not be read."""
+        self.left_out: list[str] = []
+        """Why compressed files were not unpacked."""
+        self.mark_lines: list[int] = []
+        """The numbers of the lines that labrys has added."""
 
 
 class LogReader:
@@ -153,15 +173,26 @@ class LogReader:
         """Yield the lives of a log; unless it `is_marked` at starts, each trace is a crash."""
         life, starts = Life(1), 0
         last: Entry | None = None
-        for entry in entries(map(without_time, lines)):
-            is_start = entry.text.startswith(STARTED)
+        plain = ([*map(without_time, one)] if has_times(one) else one for one in batches(lines))
+        for entry in skimmed(plain, self._notable):
+            is_start = isinstance(entry, Entry) and entry.text.startswith(STARTED)
             starts += is_start
             # Without marks of starts, the next life begins after an end.
             if (is_start and starts > 1) or (life.end is not None and not is_marked):
                 yield self._closed(life, last, is_marked=is_marked)
                 life, last = Life(life.number + 1), None
+            if isinstance(entry, Dull):
+                life.last_lines.extend(entry.last(_LAST_LINES) if life.end is None else ())
+                continue
+            if entry.text.startswith((STARTED, ENDED, GAP, LEFT_OUT, UNKNOWN_CALL)):
+                life.mark_lines.append(entry.line)
             if is_start:
                 life.start_line = entry.line
+                life.number = life_in(entry.text) or life.number
+            elif entry.text.startswith(GAP):
+                life.gaps.append(entry.text.removeprefix(GAP))
+            elif entry.text.startswith(LEFT_OUT):
+                life.left_out.append(entry.text.removeprefix(LEFT_OUT))
             elif entry.text.startswith(ENDED):
                 life.end, life.end_line = read_end(entry.text), entry.line
                 life.number = life.end.life or life.number
@@ -187,6 +218,12 @@ class LogReader:
                     last = None if is_report else entry
         life.is_last = True
         yield self._closed(life, last, is_marked=is_marked)
+
+    def _notable(self, batch: list[str]) -> set[int]:
+        places = places_with(batch, _NOTABLE_WORDS, _NOTABLE_IN_ANY_CASE, _NOTABLE_PATTERNS)
+        for crash in self._crashes:
+            places.update(compress(count(), map(crash.search, map(str.strip, batch))))
+        return places
 
     def _is_report(self, entry: Entry) -> bool:
         text = entry.text.strip()

@@ -4,11 +4,12 @@
     labrys: the process had ended by itself: life=1 code=139 age_ms=2130 during=oom
 
 A life is one process, from its start to its end. One that labrys ended has no second line. Earlier
-releases wrote that line without fields.
+releases wrote that line without fields. In the copy of one of the `log_files`, the first line has
+the field `life` and stands before the lines of that process.
 """
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from datetime import datetime
 from signal import Signals
@@ -19,6 +20,9 @@ import msgspec
 STARTED: Final = "labrys: starts the process"
 ENDED: Final = "labrys: the process had ended by itself"
 UNFLUSHED: Final = "labrys: a file of assertions is empty or cut off"
+GAP: Final = "labrys: lines may be missing here: "
+"""Begins a line that says why labrys could not read a part of a log."""
+NOT_STORED: Final = "labrys: lines that were checked but are not stored: "
 LEFT_OUT: Final = "labrys: left out: "
 """Begins a line that takes the place of a compressed log, and says why it was not unpacked."""
 UNKNOWN_CALL: Final = "labrys: unknown system call"
@@ -46,7 +50,7 @@ BY_SIGNAL: Final = 128
 KILLED: Final = BY_SIGNAL + Signals.SIGKILL
 GRACE_S: Final = 10
 """How long a graceful stop waits before it kills, unless a container has its own limit."""
-_FIELD: Final = re.compile(r" (life|code|age_ms)=(\d{1,18})\b")
+_FIELD: Final = re.compile(r" (life|code|age_ms|at_ms)=(\d{1,18})\b")
 _DURING: Final = re.compile(r" during=(\S+)")
 _TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z ")
 
@@ -59,6 +63,8 @@ class End(msgspec.Struct, frozen=True):
     code: int | None = None
     age_ms: int | None = None
     during: Collection[str] = ()
+    at_ms: int | None = None
+    """The Unix time of the end on a real node, by the clock of the machine that runs labrys."""
 
     @property
     def signal(self) -> Signals | None:
@@ -77,6 +83,7 @@ class End(msgspec.Struct, frozen=True):
     def line(self) -> str:
         """Return the line for the log."""
         numbers = {"life": self.life, "code": self.code, "age_ms": self.age_ms}
+        numbers["at_ms"] = self.at_ms
         words = [f"{name}={value}" for name, value in numbers.items() if value is not None]
         words += [f"during={what}" for what in sorted(self.during)]
         return f"{ENDED}: {' '.join(words)}" if words else ENDED
@@ -91,6 +98,16 @@ def read_end(line: str) -> End:
     """Return what a line that begins with `ENDED` says."""
     numbers = {name: int(value) for name, value in _FIELD.findall(line)}
     return End(**numbers, during=tuple(_DURING.findall(line)))
+
+
+def life_in(line: str) -> int | None:
+    """Return the number of the life that a line that begins with `STARTED` names, if any."""
+    return read_end(line).life
+
+
+def has_times(lines: Iterable[str]) -> bool:
+    """Whether `without_time` would change one of the lines."""
+    return any(map(_TIME.match, lines))
 
 
 def without_time(line: str) -> str:

@@ -7,16 +7,21 @@ line along.
 
 import re
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from itertools import islice, starmap
+from operator import itemgetter
 from typing import Final, NamedTuple
 
 from labrys.checkers.run._logs import frames as _frames
 from labrys.checkers.run._logs.frames import Frame, Owner
+from labrys.checkers.run._logs.skim import batches
 
 _AHEAD_MAX: Final = 8
 """How many other lines may stand between two parts of a trace."""
 
 _TRACEBACK: Final = "Traceback (most recent call last)"
+TRACE_WORDS: Final = (_TRACEBACK, "goroutine ", "panic", "Exception", "Error", "Throwable")
+"""The first line of each trace contains one of these."""
 _PYTHON_MARGIN: Final = re.compile(r"^ *[|+] ?")
 """Of a group of exceptions."""
 _PYTHON_ERROR: Final = re.compile(r"[A-Za-z_][\w.<>]*(: .*|:)?$")
@@ -62,25 +67,72 @@ class Entry(NamedTuple):
     trace: Trace | None = None
 
 
+class Dull(NamedTuple):
+    """Consecutive lines that need no closer look."""
+
+    line: int
+    """The number of the first."""
+    texts: Sequence[str]
+
+    def last(self, count: int) -> list[Entry]:
+        """Return the last lines that are not empty."""
+        numbered = zip(
+            range(self.line + len(self.texts) - 1, 0, -1),
+            map(str.rstrip, reversed(self.texts)),
+            strict=False,
+        )
+        return [*starmap(Entry, islice(filter(itemgetter(1), numbered), count))][::-1]
+
+
 def entries(lines: Iterable[str]) -> Iterator[Entry]:
     """Yield the lines of a log, each trace as one."""
-    log = _Log(lines)
+    log = _Log(batches(lines))
     while (line := log.take()) is not None:
-        number = log.number
-        read = _reader(line)
-        trace = None if read is None else read(line, log)
-        text = line.rstrip()
-        if trace is not None and trace.error.removeprefix("panic: ") not in text:
-            text = f"{text} ... {trace.error}"
-        yield Entry(number, text, trace)
+        yield _entry(line, log)
+
+
+def skimmed(
+    log_batches: Iterable[list[str]], notable: Callable[[list[str]], Collection[int]]
+) -> Iterator[Entry | Dull]:
+    """Yield the entries that begin at notable lines, and all other lines in bulk.
+
+    `notable` returns their indexes in a batch, which must include the lines with `TRACE_WORDS`.
+    """
+    log = _Log(log_batches, notable)
+    while True:
+        if texts := log.take_dull():
+            yield Dull(log.number - len(texts) + 1, texts)
+        elif (line := log.take()) is not None:
+            yield _entry(line, log)
+        else:
+            return
+
+
+def _entry(line: str, log: "_Log") -> Entry:
+    number = log.number
+    read = _reader(line)
+    trace = None if read is None else read(line, log)
+    text = line.rstrip()
+    if trace is not None and trace.error.removeprefix("panic: ") not in text:
+        text = f"{text} ... {trace.error}"
+    return Entry(number, text, trace)
 
 
 class _Log:
     """Lines, with a look at the next ones."""
 
-    def __init__(self, lines: Iterable[str]) -> None:
-        self._lines = iter(lines)
-        self._ahead: deque[str] = deque()
+    def __init__(
+        self,
+        log_batches: Iterable[list[str]],
+        notable: Callable[[list[str]], Collection[int]] = lambda batch: (),
+    ) -> None:
+        self._batches = iter(log_batches)
+        self._find_notable = notable
+        self._lines: list[str] = []
+        self._place = 0
+        """The index in `_lines` of the next line."""
+        self._notable: deque[int] = deque()
+        """How many lines of the log precede each notable line that has been loaded."""
         self.number = 0
         """Of the line that was taken last."""
         self.before = ""
@@ -91,18 +143,41 @@ class _Log:
         """Return the last of so many lines; None at the end."""
         line = None
         for _ in range(count):
-            line = self._ahead.popleft() if self._ahead else next(self._lines, None)
+            line = self._lines[self._place] if self._has(1) else None
+            self._place += line is not None
             self.before, self._last = self._last, line or ""
         self.number += count
         return line
 
+    def take_dull(self) -> list[str]:
+        """Return the lines before the next notable one, or some of them."""
+        self._has(1)
+        while self._notable and self._notable[0] < self.number:
+            self._notable.popleft()
+        count = self._notable[0] - self.number if self._notable else len(self._lines)
+        if dull := self._lines[self._place : self._place + count]:
+            self._place += len(dull)
+            self.number += len(dull)
+            self._last = dull[-1]
+        return dull
+
     def peek(self, skipped: int = 0) -> str | None:
         """Return a later line of the same process, if there is one."""
-        while len(self._ahead) <= skipped and (line := next(self._lines, None)) is not None:
-            self._ahead.append(line)
-        lines = [*self._ahead][: skipped + 1]
-        is_there = len(lines) > skipped and not any(line.startswith("labrys: ") for line in lines)
-        return lines[-1] if is_there else None
+        if not self._has(skipped + 1):
+            return None
+        lines = self._lines[self._place : self._place + skipped + 1]
+        return None if any(line.startswith("labrys: ") for line in lines) else lines[-1]
+
+    def _has(self, count: int) -> bool:
+        """Load this many further lines, and return whether the log has them."""
+        while (left := len(self._lines) - self._place) < count:
+            if (batch := next(self._batches, None)) is None:
+                return False
+            self._notable.extend(
+                self.number + left + at for at in sorted(self._find_notable(batch))
+            )
+            self._lines, self._place = self._lines[self._place :] + batch, 0
+        return True
 
     def distance(self, fits: Callable[[str], object]) -> int | None:
         """Return how many lines come before one that fits, if it is near and of the same trace."""

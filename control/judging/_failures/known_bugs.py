@@ -10,7 +10,7 @@ from typing import Final
 from labrys.checkers.run import liveness
 from labrys.checkers.run.logs import LogPatterns
 from labrys.control.errors import UsageError
-from labrys.control.judging._failures.names import ERROR, is_among
+from labrys.control.judging._failures.names import ERROR, is_among, without_abort_reason
 from labrys.control.spec._project.settings import KNOWN_BUGS, read_settings
 from labrys.control.spec.project import defaults_file
 
@@ -49,7 +49,7 @@ def absent_lines(known: Iterable[str], seen: Collection[str]) -> list[str]:
     return [
         f"the known bug {name} did not appear; if it is fixed, remove it from {KNOWN_BUGS}"
         for name in known
-        if name not in seen
+        if name not in seen and name not in map(without_abort_reason, seen)
     ]
 
 

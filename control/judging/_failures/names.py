@@ -22,6 +22,7 @@ LABEL: Final = "label"
 ALONE, OTHER_OBJECTS, RACE = "without-faults", "with-other-objects", "in-a-race"
 """The labels of failures that need no fault."""
 _LABELLED: Final = re.compile(rf":({ALONE}|{OTHER_OBJECTS}|{RACE}|after-[^:]+)$")
+_ABORT_REASON: Final = re.compile(r"(the-process-had-ended-by-itself-with-signal-\w+):[^:]+$")
 _VAGUE: Final = ("", kinds.MISSING, kinds.NO_ORDER)
 """Causes that a smaller test may tell more exactly."""
 _FORMER_WORDS: Final = {"inconclusive: ": "vacuous: ", "run is incomplete": "run is not whole"}
@@ -59,7 +60,8 @@ class Failure(msgspec.Struct, frozen=True):
     def is_shown_by(self, other: "Failure") -> bool:
         """Whether a run that fails in the other way fails in this one."""
         is_same_kind = (self.checker, self.kind) == (other.checker, other.kind)
-        return is_same_kind and self.cause in (other.cause, *_VAGUE)
+        causes = other.cause, without_abort_reason(other.cause), *_VAGUE
+        return is_same_kind and self.cause in causes
 
 
 class Named(msgspec.Struct, frozen=True):
@@ -156,7 +158,14 @@ def kinds_of(results: Mapping[str, Any]) -> tuple[str, ...]:
 
 def is_among(failure: str, names: Iterable[str]) -> bool:
     """Whether one of the names is the name of the failure, or a prefix of it."""
-    return any(f"{failure}:".startswith(f"{name}:") for name in names)
+    forms = f"{failure}:", f"{without_abort_reason(failure)}:"
+    return any(form.startswith(f"{name}:") for name in names for form in forms)
+
+
+def without_abort_reason(name: str) -> str:
+    """Return the name that covers all aborts by one signal, which earlier releases gave to each."""
+    label = name.removeprefix(broader_name(name))
+    return _ABORT_REASON.sub(r"\1", broader_name(name)) + label
 
 
 def without_line_number(text: str) -> str:
@@ -195,6 +204,7 @@ def _failure(checker: str, finding: Finding, *, is_former: bool = False) -> Fail
         if source.startswith("assert "):
             words = _assertion_words(source)
         parts = [words, without_line_number(place), _function_name(data.get("function", ""))]
+        parts.append(in_plain_words(data.get("abort_reason", "").removeprefix("what():")))
     return Failure(checker, "", ":".join(filter(None, parts)))
 
 

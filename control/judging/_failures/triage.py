@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.judging._failures.known_bugs import accepted
-from labrys.control.judging._failures.names import Named, named_failures
+from labrys.control.judging._failures.names import without_abort_reason, Named, named_failures
 from labrys.control.judging._failures.suspects import is_harmless, is_otherwise_valid
 
 
@@ -59,7 +59,12 @@ class Triage(NamedTuple):
 
 def triage(run: Judgement, known: Collection[str] = (), set_aside: Collection[str] = ()) -> Triage:
     """Sort a run. A name in `set_aside` may be a prefix, and one in `known` has to be whole."""
-    narrow = {each.name: each.narrow_name for each in run.failures if each.narrow_name in known}
+    narrow = {
+        each.name: name
+        for each in run.failures
+        for name in (*map(without_abort_reason, (each.name, each.narrow_name)), each.narrow_name)
+        if name in known and (name == each.narrow_name or each.name not in known)
+    }
     names = accepted([each.name for each in run.failures], {*known, *narrow})
     accepted_as = {name: name for name in names} | narrow
     accepted_as |= {

@@ -23,6 +23,8 @@ def facts(
         found = [_fact(one, timeline, drawn, logs) for one in told if isinstance(one, dict)]
     else:
         found = [_of(row, drawn) for row in timeline.rows(finding.ops)]
+    if isinstance(ended_ns := finding.data.get("ended_ns"), int):
+        found.append(Fact("exited", ended_ns // 1000, node=str(finding.data.get("node"))))
     return sorted(found, key=lambda fact: (fact.at is None, fact.at))
 
 

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from itertools import islice
+from itertools import chain, islice
 from typing import Any, Final
 
 from labrys.control.store.run_directory import RunDirectory
@@ -50,10 +50,13 @@ class _Followed(Sequence[str]):
         return self._lines[place]
 
     def __iter__(self) -> Iterator[str]:
+        return chain.from_iterable(self._batches())
+
+    def _batches(self) -> Iterator[list[str]]:
         lines, done = iter(self._lines), 0
         number = self._passes + 1
         while some := [*islice(lines, _LINES_AT_ONCE)]:
-            yield from some
+            yield some
             done += len(some)
             self._say(f"check: the log of {self._node}, pass {number}: {done / len(self):.0%}")
         self._passes = number
