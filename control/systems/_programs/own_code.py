@@ -8,7 +8,7 @@ import sys
 import sysconfig
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import cache
+from functools import lru_cache
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
 from typing import Final
@@ -18,17 +18,15 @@ from labrys.control.systems._programs.imports import parsed
 _INSTALLED: Final = tuple(sysconfig.get_path(each) for each in ("stdlib", "purelib", "platlib"))
 
 
-@cache
 def reads_attribute(system: type, name: str) -> bool:
     """Whether the files of a system read this attribute of any object, other than to call it."""
     for module in _modules_of(system):
         with suppress(OSError):
-            if _reads(parsed(Path(module.__file__ or "").read_bytes()), name):
+            if _reads(Path(module.__file__ or "").read_bytes(), name):
                 return True
     return False
 
 
-@cache
 def names_used_by(fault: type, system: type) -> frozenset[str]:
     """Return the names in the methods of a fault, and in the user's code that they may call."""
     holders: list[object] = [system]
@@ -45,7 +43,9 @@ def names_used_by(fault: type, system: type) -> frozenset[str]:
     return frozenset(names)
 
 
-def _reads(tree: ast.Module, name: str) -> bool:
+@lru_cache(maxsize=1024)
+def _reads(source: bytes, name: str) -> bool:
+    tree = parsed(source)
     called = {node.func for node in ast.walk(tree) if isinstance(node, ast.Call)}
     for node in ast.walk(tree):
         match node:
