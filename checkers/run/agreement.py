@@ -70,14 +70,16 @@ class Agreement:
             )
         applied = max(by_index)
         rest = [node for node, state in states.items() if state is None or state[0] != applied]
-        if rest or len(told) == 1:
+        if rest:
             return CheckResult(
                 Verdict.UNKNOWN,
-                f"not comparable at the end: {', '.join(rest) or 'one node alone'}",
+                f"not comparable at the end: {', '.join(rest)}",
                 hint="see the logs of these nodes: they did not answer, or lag behind",
                 data=data,
-                cause=Cause.INCOMPLETE if rest else Cause.NOTHING_TO_COMPARE,
+                cause=Cause.INCOMPLETE,
             )
+        if len(told) == 1:
+            return CheckResult(Verdict.VALID, "a single node has no peer to differ from", data=data)
         return CheckResult(
             Verdict.VALID, f"{len(told)} nodes have identical state at index {applied}", data=data
         )

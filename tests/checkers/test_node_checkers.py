@@ -57,10 +57,15 @@ def test_divergence_is_told_even_if_others_are_behind() -> None:
     assert ended(n1=(9, "aa"), n2=(8, "bb"), n3=(8, "cc")).verdict is Verdict.INVALID
 
 
-def test_no_state_and_one_alone_are_unknown() -> None:
+def test_a_single_node_agrees_with_itself_if_it_answers() -> None:
+    assert ended(n1=(9, "aa")).verdict is Verdict.VALID
+    assert ended(n1=None).verdict is Verdict.UNKNOWN
+    assert ended(n1=(9, "aa"), n2=None).verdict is Verdict.UNKNOWN
+
+
+def test_no_state_is_unknown() -> None:
     assert ended().verdict is Verdict.UNKNOWN
     assert ended(n1=None, n2=None).verdict is Verdict.UNKNOWN
-    assert ended(n1=(9, "aa")).verdict is Verdict.UNKNOWN
     strange = Agreement().check(EMPTY, Evidence(end_states={"n1": {"role": "leader"}}))
     assert strange.verdict is Verdict.UNKNOWN
 
