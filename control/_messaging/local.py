@@ -142,6 +142,7 @@ class LocalEnvironment:
             target = Path(self.home(node), path)
             target.parent.mkdir(parents=True, exist_ok=True)
             target.write_bytes(content)
+            target.chmod(0o755)  # as in every environment, since it may be a program
 
     def collect_logs(self, node: str, into: Path) -> None:
         """End the log with the numbers of the node's messages, and copy it if it is elsewhere."""
