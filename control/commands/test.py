@@ -110,11 +110,13 @@ def test(
 
     spec = resolve(fields)
     if "workload" not in fields and spec.workload != Spec().workload:
-        from labrys.control.systems.registry import find_workload
+        from labrys.control.systems.registry import find_system, find_workload
         from labrys.workloads._promises.workload import PromiseWorkload
 
         if not isinstance(find_workload(spec.workload, spec.system), PromiseWorkload):
             what = f"{short_name(spec.system)} does not support {Spec().workload}"
+            if find_system(spec.system).allows_stale_reads:
+                what = f"{short_name(spec.system)} sets allows_stale_reads"
             click.echo(f"--workload {spec.workload}, because {what}", err=as_json)
     if count > 1:
         from labrys.control.commands._repeated import run_seeds_and_print

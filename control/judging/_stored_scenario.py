@@ -29,8 +29,10 @@ _CHECKERS_OF_FD9EE7B2: Final = {Exercise.name, Responses.name, Transfers.name}
 
 def stored_scenario(spec: Spec, results: Results) -> Scenario:
     """Return the scenario by which to check a stored run with these results again."""
-    if results.verdict is None or results.release not in _RELEASES_BEFORE_0_3:
+    if results.verdict is None or results.release not in (*_RELEASES_BEFORE_0_3, "0.3.0"):
         return Scenario(spec)
+    if results.release not in _RELEASES_BEFORE_0_3:
+        return _Before04(spec)
     if _is_of_fd9ee7b2(results):
         return _OfFd9ee7b2(spec)
     return _BeforeFd9ee7b2(spec, results)
@@ -46,7 +48,15 @@ def _is_of_fd9ee7b2(results: Results) -> bool:
     )
 
 
-class _OfFd9ee7b2(Scenario):
+class _Before04(Scenario):
+    """Only a hunt heeded `allows_stale_reads`, and it wrote the level into the spec."""
+
+    @cached_property
+    def tolerates_stale_reads(self) -> bool:
+        return False
+
+
+class _OfFd9ee7b2(_Before04):
     """Only a declaration could excuse a follower that never served."""
 
     @cached_property
@@ -54,7 +64,7 @@ class _OfFd9ee7b2(Scenario):
         return super().declared._replace(errors_identify_followers=False)
 
 
-class _BeforeFd9ee7b2(Scenario):
+class _BeforeFd9ee7b2(_Before04):
     """Errors and refusals made no claim about the data, and a bank only had to keep its total."""
 
     def __init__(self, spec: Spec, results: Results) -> None:

@@ -145,9 +145,10 @@ def judge_test(
     It is judged as a run is, but without the checkers that ask for enough load and faults. `main`
     judges its history, if it used a client.
     """
+    scenario = _scenario_of(spec)
     return _judge_whole(
-        _scenario_of(spec),
-        main if history.operations else None,
+        scenario,
+        _checker_of_script(scenario, main, history, budget) if history.operations else None,
         history,
         Evidence(
             faults,
@@ -166,6 +167,24 @@ def judge_test(
         recorded=recorded,
         losses=losses,
     )
+
+
+def _checker_of_script(
+    scenario: "Scenario", main: DataChecker, history: History, budget: Limits
+) -> DataChecker:
+    """Return `main`, or a stricter checker if only `allows_stale_reads` has chosen it.
+
+    Eventual consistency cannot judge a cas or a repeated value, which a script may send. A history
+    that is linearizable keeps the weaker promise too.
+    """
+    if not scenario.tolerates_stale_reads or type(main) is not type(main_checker(scenario)):
+        return main
+    workload = scenario.workload
+    strict = checker_for("cas-register" if workload.model == "register" else workload.model)
+    if any(each.f in ("cas", "delete") for each in history.operations):
+        return strict
+    is_valid = run_checker(strict, history, Evidence(limits=budget)).verdict is Verdict.VALID
+    return strict if is_valid else main
 
 
 def _judge_whole(

@@ -13,6 +13,7 @@ from labrys.control.systems._clients.promises import clients_of
 from labrys.control.systems._hosting.system import faults_of_host, with_hosting
 from labrys.control.systems._programs.run_code import stand_ins
 from labrys.control.systems._roles.stack import classes_of, stacked
+from labrys.control.systems._stale_reads import asks_too_much
 from labrys.control.systems.file_names import is_file, short_name, split
 from labrys.control.systems.own_fault import Fault
 from labrys.control.systems.process_system import ProcessSystem
@@ -168,13 +169,15 @@ def faults_in_file_of(system: str) -> Mapping[str, type[Fault]]:
 def default_workload(system: str) -> str:
     """Return the workload of the system's marked client, or else the first that it supports.
 
-    Returns `register` if there is none.
+    One that needs fresh reads comes last if the system allows stale ones. Returns `register` if
+    there is none.
     """
     found, workloads = find_system(system), workloads_for(system)
     clients = clients_of(next(iter(classes_of(found).values()), found))
     marked = {name: w.marked for name, w in workloads.items() if isinstance(w, PromiseWorkload)}
     used = [name for name in marked if any(issubclass(each, marked[name]) for each in clients)]
     supported = [name for name, each in workloads.items() if each.needs <= {*found.offers}]
+    supported.sort(key=lambda name: asks_too_much(found, workloads[name]))
     fitting = [*used, *(name for name in supported if name not in marked), *marked]
     return next(iter(fitting), next(iter(WORKLOADS)))
 

@@ -14,26 +14,23 @@ from labrys.control.nemesis.nemesis import ALL, packages_for, possible
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.systems._roles.stack import Stack
+from labrys.control.systems._stale_reads import asks_too_much, is_eventual
 from labrys.control.systems.file_names import is_file
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.set import Level
 from labrys.workloads.workload import Workload
 
 
 def levels(system: type[ProcessSystem], workload: Workload[Any]) -> tuple[str | None]:
     """Return the level at which a hunt checks the reads of a workload; None is its default."""
-    is_eventual = system.allows_stale_reads and _can_be_eventual(workload)
-    return (Level.EVENTUAL.value if is_eventual else None,)
+    return (Level.EVENTUAL.value if is_eventual(system, workload) else None,)
 
 
 def promised(
     system: type[ProcessSystem], workloads: Sequence[Workload[Any]], say: Callable[[str], None]
 ) -> Sequence[Workload[Any]]:
     """Return the workloads that ask no more of reads than the system promises; all if none does."""
-    if not system.allows_stale_reads:
-        return workloads
-    kept = [each for each in workloads if not _needs_fresh_reads(system, each)] or workloads
+    kept = [each for each in workloads if not asks_too_much(system, each)] or workloads
     if others := ", ".join(each.name for each in workloads if each not in kept):
         say(f"left out {others}: {system.__name__} has allows_stale_reads")
     return kept
@@ -103,17 +100,3 @@ def _spared_lines(system: type[ProcessSystem]) -> Iterator[str]:
             source = f"{system.classes[name].__name__}.survives_faults"
             source = source if role.faults is None else "Role(faults=...)"
             yield f"{name} gets {f'only {kinds}' if kinds else 'no faults'}, because of {source}"
-
-
-def _can_be_eventual(workload: Workload[Any]) -> bool:
-    is_built_in = WORKLOADS.get(workload.name) is workload
-    return is_built_in and isinstance(getattr(workload.options(), "level", None), Level)
-
-
-def _needs_fresh_reads(system: type[ProcessSystem], workload: Workload[Any]) -> bool:
-    """A user's workloads and Maelstrom's workloads state their own promises."""
-    if WORKLOADS.get(workload.name) is not workload or "request" in workload.needs:
-        return False
-    if "txn" in workload.needs and "level" in workload.options.__struct_fields__:
-        return system.transaction_level(system.option_defaults) is None
-    return bool(workload.reads or "get" in workload.needs) and not _can_be_eventual(workload)

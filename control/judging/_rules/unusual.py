@@ -1,18 +1,25 @@
-"""Names the option that turns an unusual operation off, if no other operation found a violation."""
+"""Names the setting for a violation that may be intended: an unusual operation or a stale read."""
 
 import msgspec
 
+from labrys.checkers.kinds import STALE
 from labrys.checkers.op import Op
-from labrys.checkers.verdict import Verdict
+from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging._rules.facts import Facts, Results
+from labrys.control.systems._programs.run_code import stand_ins
+from labrys.control.systems.file_names import is_file
+from labrys.control.systems.registry import find_system
 from labrys.workloads._exposure.unusual import TEXTS
 from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.register import REGISTER, Values
+from labrys.workloads.registry import WORKLOADS
 
 
 def hint_at_unusual_operations(results: Results, facts: Facts) -> Results:
-    """Add the hint to each invalid result whose findings are all on keys with such operations."""
+    """Add a hint for stale reads, or else if all findings are on keys with unusual operations."""
     spec = facts.spec
+    if facts.main is not None and (advice := _stale_advice(results[facts.main], facts)):
+        return results | {facts.main: _with_advice(results[facts.main], advice)}
     if facts.is_scripted or spec.workload not in (REGISTER.name, READ_WRITE.name):
         return results
     invalid = {name: each for name, each in results.items() if each.verdict is Verdict.INVALID}
@@ -33,9 +40,29 @@ def hint_at_unusual_operations(results: Results, facts: Facts) -> Results:
                 "these keys got a 0, a delete or a cas on a missing key; if the system need not "
                 "support that, add --option unusual=false"
             )
-        hint = "; ".join(filter(None, (result.hint, advice)))
-        hinted[name] = msgspec.structs.replace(result, hint=hint)
+        hinted[name] = _with_advice(result, advice)
     return results | hinted
+
+
+def _stale_advice(result: CheckResult, facts: Facts) -> str | None:
+    """Name `allows_stale_reads` if a user's system gave a built-in workload a stale read."""
+    spec = facts.spec
+    is_users = is_file(spec.system) or spec.system in stand_ins
+    is_stale = result.verdict is Verdict.INVALID and STALE in (f.kind for f in result.findings)
+    if not (is_users and is_stale and spec.workload in WORKLOADS):
+        return None
+    if find_system(spec.system).allows_stale_reads:
+        return (
+            "the system sets allows_stale_reads, but this test requires fresh reads; only "
+            "read-write, set and counter tolerate stale ones, at level=eventual"
+        )
+    if facts.evidence.faults:
+        return None
+    return "if reads may be stale by design, set allows_stale_reads = True in the system class"
+
+
+def _with_advice(result: CheckResult, advice: str) -> CheckResult:
+    return msgspec.structs.replace(result, hint="; ".join(filter(None, (result.hint, advice))))
 
 
 def _writes_text(op: Op) -> bool:

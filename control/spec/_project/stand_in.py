@@ -34,6 +34,7 @@ _SETTINGS: Final[Mapping[str, Callable[[Any], bool]]] = {
     "progress_within_s": _is_seconds,
     "keeps_data_s": lambda value: value == math.inf or _is_seconds(value),
     "followers_refuse": lambda value: isinstance(value, bool),
+    "allows_stale_reads": lambda value: isinstance(value, bool),
 }
 """The attributes of a system that bear on a verdict, each with the test of a valid value."""
 _JUDGING: Final = frozenset({"checkers", "_checkers_with", "events", "_has_events", *_SETTINGS})

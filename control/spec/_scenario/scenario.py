@@ -21,6 +21,7 @@ from labrys.control.node_names import by_role, role_of
 from labrys.control.spec._scenario import set_up
 from labrys.control.spec._scenario.timing import Timing, timing_of
 from labrys.control.systems._roles.stack import classes_of
+from labrys.control.systems._stale_reads import is_eventual
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.registry import find_system, find_workload
 from labrys.workloads._exposure.exposing import Exposing
@@ -28,8 +29,9 @@ from labrys.workloads._exposure.unusual import Unusual
 from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.bank import BankOptions
 from labrys.workloads.read_write import READ_WRITE
-from labrys.workloads.register import REGISTER
+from labrys.workloads.register import REGISTER, Values
 from labrys.workloads.registry import WORKLOADS
+from labrys.workloads.set import Level
 from labrys.workloads.workload import Workload, parse_options
 
 if TYPE_CHECKING:
@@ -81,7 +83,21 @@ class Scenario:
                     "methods a `key` parameter, or test a fresh service"
                 )
             given = {"unique_from": secrets.randbelow(10**9), **given}
+        if self.tolerates_stale_reads:
+            given = {**given, "level": Level.EVENTUAL}
         return parse_options(self.workload, given, concurrency=spec.concurrency)
+
+    @cached_property
+    def tolerates_stale_reads(self) -> bool:
+        """Whether `allows_stale_reads` sets the level of the workload.
+
+        It does not if the test chooses a level, or asks for what only fresh reads can check.
+        """
+        spec, given = self.spec, self.spec.workload_options
+        if "level" in given or not is_eventual(self.system, self.workload):
+            return False
+        has_deletes = any(each.f == "delete" for each in spec.operations or ())
+        return not has_deletes and given.get("values") not in (Values.SMALL, Values.LARGE)
 
     @property
     def _finds_old_data(self) -> bool:
