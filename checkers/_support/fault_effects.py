@@ -5,6 +5,9 @@ from typing import Final, NamedTuple
 
 from labrys.checkers.fault import FaultEvent
 
+ENDED_BY: Final = "ended_by"
+"""In the evidence from a node: the kind of fault that has ended this one there before its undo."""
+
 
 class Effects(NamedTuple):
     """What a kind of fault is meant to do to its targets. The evidence says whether it did."""

@@ -19,11 +19,21 @@ class DownNodes:
         self._locks: dict[str, threading.RLock] = {}
         self.supervisor: Supervising | None = None
         """The supervisor of the deployment, if the faults belong to one."""
+        self.on_keep: Callable[[str, str], None] = lambda node, kind: None
+        """Is called when a fault is about to end the process of a node."""
 
     def keep(self, node: str, kind: str) -> None:
         """Let nobody else start `node` from now on; a start that has begun ends first."""
         with self._lock(node):
             self._kinds.setdefault(node, set()).add(kind)
+        self.on_keep(node, kind)
+
+    def hand_over(self, kind: str, name: str) -> None:
+        """Keep the nodes of this kind down under another name, so that its undo spares them."""
+        for node in tuple(self._kinds):
+            with self._lock(node):
+                if kind in self._kinds[node]:
+                    self._kinds[node] = self._kinds[node] - {kind} | {name}
 
     def release(self, kind: str) -> None:
         """Note that faults of this kind keep no node down any more."""

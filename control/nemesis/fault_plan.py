@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import count
 from typing import Any, Final
 
 import msgspec
@@ -27,6 +28,8 @@ SECONDS_MAX: Final = 1e6
 _MOMENT_S: Final = 1e-6
 DRAWS: Final = 60
 """This many drawn plans contain every form that a plan of one kind can have."""
+_LANE: Final = "lane"
+"""In the ops that begin and end a fault: tells it from others of its kind that overlap it."""
 _OF_DISKS: Final = ("expire_s", "names", "lie", "writeback_ms")
 """The options of `power` that set up the disks for the whole run."""
 _OPTIONAL: Final = frozenset(
@@ -61,7 +64,6 @@ class PlannedFault(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_o
 
 def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
     """Raise UsageError for invalid times, naming the fault by its place in the list."""
-    last: dict[str, tuple[int, PlannedFault]] = {}
     for number, fault in enumerate(faults, start=1):
         where = f"fault_plan: fault {number} ({fault.kind})"
         if not 0 <= fault.at_s <= SECONDS_MAX:
@@ -86,15 +88,6 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
             msgspec.convert(events.options_in(_of_event(fault)), events.EventOptions).check(None)
         except (UsageError, msgspec.ValidationError) as error:
             raise UsageError(f"{where}: plan: {error}") from error
-    for number, fault in sorted(enumerate(faults, start=1), key=lambda entry: entry[1].at_s):
-        if events.is_in_first_start(fault.plan):
-            continue
-        if fault.kind in last and fault.at_s < last[fault.kind][1].until_s:
-            raise UsageError(
-                f"fault_plan: fault {number} ({fault.kind}) begins before fault "
-                f"{last[fault.kind][0]} of the same kind ends, at {last[fault.kind][1].until_s:g} s"
-            )
-        last[fault.kind] = (number, fault)
 
 
 def _of_event(fault: PlannedFault) -> dict[str, Any]:
@@ -152,17 +145,33 @@ def faults_of(
         ends = (
             later.time
             for later in invocations[place + 1 :]
-            if kind in (starts.get(later.f), stops.get(later.f))
+            if kind in (starts.get(later.f), stops.get(later.f)) and _lane_of(later) == _lane_of(op)
         )
         hold_ns = next(ends, end_ns) - op.time
         at_s, hold_s = round((op.time - main_ns) / 1e9, 9), round(max(hold_ns, 1000) / 1e9, 9)
-        fault = PlannedFault(at_s=at_s, hold_s=hold_s, kind=kind, plan=dict(op.value or {}))
+        plan = {name: value for name, value in (op.value or {}).items() if name != _LANE}
+        fault = PlannedFault(at_s=at_s, hold_s=hold_s, kind=kind, plan=plan)
         found.append(
             msgspec.structs.replace(fault, at_s=0)
             if events.is_in_first_start(fault.plan)
             else fault
         )
     return found
+
+
+def _lane_of(op: Op) -> int:
+    return op.value.get(_LANE, 0) if isinstance(op.value, dict) else 0
+
+
+def _lanes(faults: Sequence[PlannedFault]) -> dict[int, int]:
+    """Return, by position in the list, the first lane of its kind that is free for each fault."""
+    lanes = {}
+    busy_until_s: dict[tuple[str, int], float] = {}
+    for turn, fault in sorted(enumerate(faults), key=lambda entry: entry[1].at_s):
+        if not events.is_in_first_start(fault.plan):
+            lane = next(n for n in count() if busy_until_s.get((fault.kind, n), 0) <= fault.at_s)
+            lanes[turn], busy_until_s[fault.kind, lane] = lane, fault.until_s
+    return lanes
 
 
 def _at_their_places(
@@ -227,7 +236,7 @@ def play(faults: Sequence[PlannedFault], plans: Sequence[FaultPackage], seed: st
 
     Raises UsageError for a plan that does not match its kind, or names unknown nodes.
     """
-    steps = []
+    steps, lanes = [], _lanes(faults)
     for turn, (fault, package) in enumerate(zip(faults, plans, strict=True)):
         if fault.plan is None:
             plan = package.plan(turn, f"{seed}/{fault.kind}")
@@ -236,9 +245,10 @@ def play(faults: Sequence[PlannedFault], plans: Sequence[FaultPackage], seed: st
             _check_plan(turn + 1, fault.kind, plan, package)
         if events.is_in_first_start(fault.plan):
             continue
+        lane = {_LANE: lanes[turn]} if lanes[turn] else {}
         steps += [
-            (fault.at_s, 1, template(package.start_f, plan)),
-            (fault.until_s, 0, template(package.stop_f)),
+            (fault.at_s, 1, template(package.start_f, plan | lane)),
+            (fault.until_s, 0, template(package.stop_f, lane or None)),
         ]
     # At the same time ends come first, then starts in the order of the list.
     steps.sort(key=lambda step: step[:2])

@@ -1,6 +1,6 @@
 """Faults of a user's own, from the file of the system; see `labrys.control.systems.own_fault`."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from typing import Any, ClassVar
 
 import msgspec
@@ -46,7 +46,7 @@ class OwnFault(AimedFault):
         super().__init__(env, system, options)
         self._is_read_only = isinstance(options, _OwnOptions) and options.read_only
         self._fault = self._caller(system)
-        self._applied: Collection[str] = ()
+        self._applied: set[str] = set()
         self._targets: tuple[str, ...] = ()
         self._stopped: set[str] = set()
         self._paused: set[str] = set()
@@ -89,10 +89,10 @@ class OwnFault(AimedFault):
             if errors := each(planned.targets, self._fault.undo)[1]:
                 return Outcome(errors=errors)
             self._can_undo = True
-        self._targets = planned.targets
+        self._targets = tuple(dict.fromkeys([*self._targets, *planned.targets]))
         done, errors = each(planned.targets, inject)
         # A command in the background is meant to be interrupted, and then it fails.
-        self._applied = planned.targets if planned.plan.get(BACKGROUND) else done.keys()
+        self._applied.update(planned.targets if planned.plan.get(BACKGROUND) else done)
         return Outcome(done=dict.fromkeys(done, "applied"), errors=errors)
 
     def _note_change(self, node: str, was: State) -> None:
@@ -106,7 +106,8 @@ class OwnFault(AimedFault):
 
     def undo(self) -> Outcome:
         """Call `evidence` for each target, then `undo` for each node."""
-        hit = [node for node in self._targets if node in self._applied or not self._is_read_only]
+        targets = [node for node in self._targets if node not in self._left_alone]
+        hit = [node for node in targets if node in self._applied or not self._is_read_only]
         seen, blind = each(hit, self._evidence)
 
         def revert(node: str) -> None:
@@ -121,10 +122,11 @@ class OwnFault(AimedFault):
                 self.start(node)
                 self._stopped.discard(node)
 
-        done, errors = each(self.env.nodes, revert)
+        done, errors = each(self._undone_nodes, revert)
         observed = {node: fact for node, fact in seen.items() if fact is not None}
-        bit = bool(observed) if self._targets else None
-        self._targets = ()
+        bit = bool(observed) if targets else None
+        self._targets = tuple(node for node in self._targets if node not in targets)
+        self._applied.difference_update(targets)
         return Outcome(dict.fromkeys(done, "undone"), observed, bit, blind | errors)
 
     def undo_for_good(self) -> Outcome:

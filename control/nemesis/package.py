@@ -1,8 +1,8 @@
 """A fault package: everything that belongs to one kind of fault.
 
 Each package plans its faults (pure, from the random stream), settles a plan when it is due (which
-node is the leader now?), applies it, and undoes it. An undo goes to all nodes, is idempotent and
-needs no plan: it must work even after a previous run was killed.
+node is the leader now?), applies it, and undoes it. An undo goes to all nodes that other faults
+leave to it, is idempotent and needs no plan: it must work even after a previous run was killed.
 
 Evidence that a fault took effect is read back from the nodes by the step that can see it: right
 after a kill, but only at the end of a partition, when packets had time to be dropped.
@@ -10,7 +10,8 @@ after a kill, but only at the end of a partition, when packets had time to be dr
 
 import random
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any, ClassVar, Final, TypeVar
 
 import msgspec
@@ -104,8 +105,8 @@ class FaultPackage(ABC):
     undo_order: ClassVar[int]
     """Lower is undone first: the network, then processes."""
     bars_undo: ClassVar[bool] = False
-    """Whether no other fault can be undone on an affected node. Then this one is undone before any
-    other."""
+    """Whether no other fault can be applied or undone on an affected node. Then this one is
+    interrupted there for such a step."""
     strike_order: ClassVar[int] = 3
     """Lower is applied first in a round: changes that need a working cluster come before damage to
     it."""
@@ -138,6 +139,13 @@ class FaultPackage(ABC):
     """The smallest cluster that this fault works on."""
     _within_s: ClassVar[float] = 60.0
     """How long applying or undoing it may take before the nemesis is given up."""
+    _is_one_per_node: ClassVar[bool] = False
+    """Whether a newer fault of this kind replaces an older one on a node, until it is undone."""
+    _needs_undo: ClassVar[bool] = True
+    """Whether the undo does anything on the nodes."""
+    _others: Sequence[Planned] = ()
+    _frozen: Collection[str] = ()
+    _left_alone: Collection[str] = ()
     _leaders_error: Exception | None = None
     """What kept the system from naming its leaders, when it was last asked."""
 
@@ -272,7 +280,31 @@ class FaultPackage(ABC):
 
     @abstractmethod
     def undo(self) -> Outcome:
-        """Undo every fault of this kind on all nodes, including those of earlier runs."""
+        """Undo every fault of this kind on the `_undone_nodes`, including those of earlier runs."""
+
+    @contextmanager
+    def _beside(
+        self, others: Sequence[Planned], frozen: Collection[str] = (), spared: Collection[str] = ()
+    ) -> Iterator[None]:
+        """Let the steps in the block respect other active faults.
+
+        `others` are of this kind. No step can reach the `frozen` nodes, and an undo has to leave
+        the `spared` nodes alone.
+        """
+        self._others, self._frozen, self._left_alone = others, frozen, {*frozen, *spared}
+        try:
+            yield
+        finally:
+            self._others = self._frozen = self._left_alone = ()
+
+    @property
+    def _undone_nodes(self) -> tuple[str, ...]:
+        """The nodes that an undo goes to."""
+        return tuple(node for node in self.env.nodes if node not in self._left_alone)
+
+    def _acts_on(self, planned: Planned) -> Collection[str]:
+        """Return the nodes on which applying a fault changes something."""
+        return planned.targets
 
     def undo_for_good(self) -> Outcome:
         """Undo at the end of the test, when no other fault is active. May take longer."""

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from labrys.checkers._promises.promise import Kind
-from labrys.checkers._support.fault_effects import effects_of
-from labrys.checkers.fault import FaultStage
+from labrys.checkers._support.fault_effects import ENDED_BY, effects_of
+from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.run._logs.marks import NO_CONTACT
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.errors import was_answered
@@ -62,8 +62,15 @@ def _times_without_nodes(facts: Facts) -> Iterator[tuple[int, int]]:
         is_down = all(_shows_halt(event.observed.get(node)) for node in nodes)
         if event.stage is FaultStage.EVIDENCE and is_total and is_down:
             began_ns.setdefault(event.id, event.time)
-        elif event.stage is FaultStage.UNDONE and event.id in began_ns:
-            yield began_ns[event.id], (began_ns[event.id] + event.time) // 2
+        elif event.id in began_ns and _ends_somewhere(event):
+            from_ns = began_ns.pop(event.id)
+            yield from_ns, (from_ns + event.time) // 2
+
+
+def _ends_somewhere(event: FaultEvent) -> bool:
+    return event.stage is FaultStage.UNDONE or any(
+        isinstance(seen, dict) and ENDED_BY in seen for seen in event.observed.values()
+    )
 
 
 def _shows_halt(seen: object) -> bool:

@@ -30,6 +30,7 @@ class Silence(AimedRuleFault):
     cure_word = "nothing: the program has to connect again"
     options_type = SilenceOptions
     healed_word = "can open new connections"
+    _is_one_per_node = False
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the targets, and the seed that chooses their connections."""

@@ -93,6 +93,9 @@ class Age(FaultPackage):
     def see(self, op: Op, *, is_write: bool) -> None:
         """Learn that a client's operation has begun or ended."""
 
+    def _acts_on(self, planned: Planned) -> tuple[()]:
+        return ()
+
     def undo(self) -> Outcome:
         """Do nothing."""
         return Outcome()

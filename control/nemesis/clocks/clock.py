@@ -145,6 +145,7 @@ class Clock(EventFault):
     needs: ClassVar[frozenset[str]] = frozenset({"ptrace"})
     """PostgreSQL and others refuse to run as root."""
     options_type = ClockOptions
+    _is_one_per_node = True
     _options: ClockOptions
 
     @classmethod
@@ -200,7 +201,7 @@ class Clock(EventFault):
 
     def undo(self) -> Outcome:
         """Correct the wall clocks of all nodes; the monotonic ones run at the true rate."""
-        done, errors = each(self.env.nodes, self._put_right)
+        done, errors = each(self._undone_nodes, self._put_right)
         return Outcome(done=done, errors=errors)
 
     def set_up(self) -> None:

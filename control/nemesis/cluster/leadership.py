@@ -71,6 +71,9 @@ class Leadership(FaultPackage):
             bit=before is not None,
         )
 
+    def _acts_on(self, planned: Planned) -> tuple[()]:
+        return ()
+
     def undo(self) -> Outcome:
         """Nothing to undo: the new leader stays."""
         return Outcome()

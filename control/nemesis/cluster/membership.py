@@ -219,10 +219,10 @@ class Membership(FaultPackage):
 
     def _add_all(self, timeout_s: float) -> Outcome:
         members = self.system.members()
-        missing = [] if members is None else [n for n in self.env.nodes if n not in members]
+        missing = [] if members is None else [n for n in self._undone_nodes if n not in members]
         # Other faults start only members, so a removed node may still be dead.
         _, errors = each(missing, self.start)
-        states, state_errors = each(self.env.nodes, self.system.state)
+        states, state_errors = each(self._undone_nodes, self.system.state)
         coming = [node for node, state in states.items() if state is not State.DEAD]
         errors |= state_errors
         errors |= {

@@ -47,6 +47,7 @@ class Upgrade(AimedFault):
     options_type = UpgradeOptions
     choices = "to"
     needs_process = True
+    _is_one_per_node = True
     _within_s = 3600.0
     """Each node has its own limits."""
     system: ProcessSystem
@@ -83,7 +84,8 @@ class Upgrade(AimedFault):
         """Bring all nodes back to the version of the test, unless they are to stay."""
         if not self._options.back:
             return Outcome()
-        outcome = self._change(self.system.other_versions, None)
+        nodes = [node for node in self.system.other_versions if node not in self._left_alone]
+        outcome = self._change(nodes, None)
         return Outcome(done=outcome.done, errors=outcome.errors)
 
     def _change(self, nodes: Iterable[str], version: str | None) -> Outcome:

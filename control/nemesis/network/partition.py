@@ -1,8 +1,10 @@
 """Partitions: each node drops what arrives from the peers it holds a grudge against."""
 
 import random
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
+
+import msgspec
 
 from labrys.control.choices import check_choice
 from labrys.control.environments.base import Environment
@@ -122,6 +124,8 @@ class Partition(WaitingFault, RuleFault):
         self._groups = only(groups, words if self.knows_leaders else words - of_leader)
         self.backends: dict[str, str] = {}
         """By node: what drops the packets, such as a version of iptables. Known after `set_up`."""
+        self._drops: Mapping[str, frozenset[str]] = {}
+        """By node: the peers that it does not hear now."""
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the shape, and the event if there is one."""
@@ -171,10 +175,14 @@ class Partition(WaitingFault, RuleFault):
         return Planned(targets=grudges.cut_off(among, grudge), plan=settled)
 
     def apply(self, planned: Planned) -> Outcome:
-        """Give every node its rule; nodes without a grudge get an empty one."""
+        """Give every node its rule; nodes without a grudge get an empty one.
+
+        Partitions that overlap add up.
+        """
         grudge = grudges.from_json(planned.plan["grudge"])
-        rules = {node: net.Drop(grudge.get(node, frozenset())) for node in self.env.nodes}
-        _, errors = self._each(rules, lambda node: self._net.impair(node, rules[node]))
+        before, self._drops = _joined(self._others), _joined([*self._others, planned])
+        kept = {node for node in before if before[node] == self._drops[node]} | {*self._frozen}
+        errors = self._set_rules([node for node in self.env.nodes if node not in kept])
         done = {
             node: f"drops packets from {', '.join(sorted(drops))}"
             for node, drops in grudge.items()
@@ -182,9 +190,34 @@ class Partition(WaitingFault, RuleFault):
         }
         return Outcome(done=done, errors=errors)
 
+    def undo(self) -> Outcome:
+        """Clear the rules, except those that other partitions still need."""
+        outcome = super().undo()
+        before, self._drops = self._drops, _joined(self._others)
+        errors = self._set_rules([n for n in self._drops if self._drops[n] != before.get(n)])
+        return msgspec.structs.replace(outcome, errors=outcome.errors | errors)
+
+    def _set_rules(self, nodes: Sequence[str]) -> dict[str, str]:
+        """Make these nodes drop what they have to, and return the errors."""
+        rules = {node: net.Drop(self._drops.get(node, frozenset())) for node in nodes}
+        return self._each(rules, lambda node: self._net.impair(node, rules[node]))[1]
+
+    def _acts_on(self, planned: Planned) -> Collection[str]:
+        return _joined([planned]).keys()
+
     def set_up(self) -> None:
         """Prepare the network. Raises MachineError if it cannot drop packets."""
         self.backends = self._net.prepare(self._net_kind)
+
+
+def _joined(partitions: Iterable[Planned]) -> dict[str, frozenset[str]]:
+    """Return the peers that each node does not hear under all these partitions, if it has any."""
+    drops: dict[str, frozenset[str]] = {}
+    for planned in partitions:
+        for node, peers in grudges.from_json(planned.plan["grudge"]).items():
+            if peers:
+                drops[node] = peers.union(drops.get(node, ()))
+    return drops
 
 
 def _is_shape(word: str) -> bool:

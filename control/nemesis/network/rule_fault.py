@@ -49,7 +49,7 @@ class RuleFault(NetFault):
     def undo(self) -> Outcome:
         """Clear the rules of all nodes; the evidence is what they counted."""
         found, errors = self._each(
-            self.env.nodes, lambda node: self._net.clear(node, self._net_kind)
+            self._undone_nodes, lambda node: self._net.clear(node, self._net_kind)
         )
         observed = {node: counters for node, counters in found.items() if counters}
         return Outcome(
@@ -66,6 +66,8 @@ class RuleFault(NetFault):
 
 class AimedRuleFault(RuleFault, AimedFault):
     """Gives each of its targets a rule."""
+
+    _is_one_per_node: ClassVar[bool] = True
 
     def apply(self, planned: Planned) -> Outcome:
         """Put the rule in force on the targets."""

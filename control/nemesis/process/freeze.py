@@ -1,8 +1,8 @@
 """Freezes: a whole node stops, with all its processes, and continues later.
 
 A pause stops only the database; a freeze stops the whole machine. Packets wait in its kernel,
-timers fire late, and no other fault can start or end on it. So the other faults start before a
-freeze and end after it.
+timers fire late, and no other fault can start or end on it. So a schedule starts the other faults
+before a freeze and ends them after it. Otherwise the node is thawed for their steps.
 """
 
 from typing import Any
@@ -50,7 +50,7 @@ class Freeze(AimedFault):
 
     def undo(self) -> Outcome:
         """Thaw all nodes, in parallel."""
-        found, errors = each(self.env.nodes, self._freezer().thaw)
+        found, errors = each(self._undone_nodes, self._freezer().thaw)
         done = {
             node: "thawed" if was_frozen else "was not frozen" for node, was_frozen in found.items()
         }

@@ -59,6 +59,7 @@ class Oom(AimedFault):
     evidence = "processes killed by the kernel"
     cure_word = "removing the limit, starting the database"
     needs_process = True
+    _is_one_per_node = True
     options_type = OomOptions
     _drawn_option = "room_mib"
     capability = MemoryLimited
@@ -90,7 +91,7 @@ class Oom(AimedFault):
             self.start(node)
             return facts
 
-        found, errors = each(self.env.nodes, revert)
+        found, errors = each(self._undone_nodes, revert)
         observed = {node: facts for node, facts in found.items() if facts}
         return Outcome(
             done={node: "memory not limited" for node in found},

@@ -44,7 +44,8 @@ class Pause(EventFault, ProcessFault):
     hurt_state = State.STOPPED
     hurt_word = "paused"
     options_type = _PauseOptions
-    _release_thread: Callable[[], None] | None = None
+    _stalled: tuple[tuple[str, Callable[[], None]], ...] = ()
+    """The node of each stalled thread, and what releases the thread."""
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """See `EventFault`."""
@@ -56,14 +57,16 @@ class Pause(EventFault, ProcessFault):
         seen, watch = self._sighting, self._waiting
         if seen is None or watch is None or not planned.plan.get("thread"):
             return super().apply(planned)
-        self._release_thread = watch.detain()
+        self._stalled += ((seen.node, watch.detain()),)
         return Outcome(done={seen.node: "has one thread stalled"}, bit=True)
 
     def undo(self) -> Outcome:
         """Let the stalled thread and all processes continue."""
-        release, self._release_thread = self._release_thread, None
-        if release is not None:
-            release()
+        stalled = self._stalled
+        self._stalled = tuple(each for each in stalled if each[0] in self._left_alone)
+        for node, release in stalled:
+            if node not in self._left_alone:
+                release()
         return super().undo()
 
     def hurt(self, node: str) -> None:

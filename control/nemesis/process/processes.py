@@ -70,7 +70,7 @@ class ProcessFault(AimedFault):
                 after = self._left(node)
             return f"is {after}, was {before}" if before is not after else f"is {after}"
 
-        done, errors = each(self.env.nodes, revert)
+        done, errors = each(self._undone_nodes, revert)
         return Outcome(done=done, errors=errors)
 
     def _settled(self, node: str, before: State) -> State:

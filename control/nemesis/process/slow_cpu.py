@@ -48,6 +48,7 @@ class SlowCpu(AimedFault):
     evidence = "how often the database had to wait for CPU"
     cure_word = "removing the quota, stopping the helper"
     needs_process = True
+    _is_one_per_node = True
     options_type = SlowCpuOptions
     _drawn_option = "share"
 
@@ -76,7 +77,7 @@ class SlowCpu(AimedFault):
 
     def undo(self) -> Outcome:
         """Remove the limits of all nodes; the outcome has how often they were throttled."""
-        found, errors = each(self.env.nodes, self._let_go)
+        found, errors = each(self._undone_nodes, self._let_go)
         observed = {node: facts for node, facts in found.items() if facts}
         return Outcome(
             done={node: "CPU not limited" for node in found},

@@ -50,6 +50,7 @@ class RestartStorm(AimedFault):
     cure_word = "starting the database"
     options_type = StormOptions
     _drawn_option = "up_ms"
+    _is_one_per_node = True
 
     def __init__(self, env: Environment, system: System, options: StormOptions) -> None:
         super().__init__(env, system, options)
@@ -71,7 +72,7 @@ class RestartStorm(AimedFault):
 
     def undo(self) -> Outcome:
         """Stop the storm and start dead databases; the outcome has the number of kills."""
-        storms = dict(self._storms)
+        storms = {node: one for node, one in self._storms.items() if node not in self._left_alone}
         for storm in storms.values():
             storm.stop()
 
@@ -80,8 +81,9 @@ class RestartStorm(AimedFault):
                 raise ClusterError(f"{node}: still being killed after {ENDS_WITHIN_S:g} s")
             return f"is {self.system.state(node)}" if self.start(node) else KEPT_DOWN
 
-        done, errors = each(self.env.nodes, end)
-        self._storms = {node: storm for node, storm in storms.items() if not storm.has_ended(0)}
+        done, errors = each(self._undone_nodes, end)
+        for node in [node for node, storm in storms.items() if storm.has_ended(0)]:
+            del self._storms[node]
         observed = {node: storm.facts() for node, storm in storms.items()}
         return Outcome(
             done=done,

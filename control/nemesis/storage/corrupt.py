@@ -348,7 +348,7 @@ class Corrupt(Corruption):
                 return "starts without data" if self.start(node) else KEPT_DOWN
             return self._start(node)["started"]
 
-        begun, errors = each(self.env.nodes, begin)
+        begun, errors = each(self._undone_nodes, begin)
         done: dict[str, str] = {}
         # One after the other: each replacement is a membership change.
         for node, what in begun.items():

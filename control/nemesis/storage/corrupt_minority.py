@@ -99,7 +99,7 @@ class CorruptMinority(Corruption):
             state = poll_state(self.system, node, State.DEAD, _START_S, _POLL_S)
             return "refuses to start" if state is State.DEAD else f"is {state}"
 
-        done, errors = each(sorted(self.system.damaged), start)
+        done, errors = each(sorted(self.system.damaged - {*self._left_alone}), start)
         return Outcome(done=done, errors=errors)
 
     def begin(self) -> None:

@@ -80,6 +80,7 @@ class Disk(EventFault):
     cure_word = "ending the disk fault and restarting databases that exited"
     options_type = DiskOptions
     choices = "modes"
+    _is_one_per_node = True
     needs: ClassVar[frozenset[str]] = frozenset({layer.NEED})
     system_capability = KeepsData
     system: DataSystem
@@ -129,7 +130,7 @@ class Disk(EventFault):
 
     def undo(self) -> Outcome:
         """Repair all disks and start databases that stopped; counts failed and slow operations."""
-        found, errors = each(self.env.nodes, self._repair)
+        found, errors = each(self._undone_nodes, self._repair)
         observed = {node: facts for node, (_, facts) in found.items() if facts}
         return Outcome(
             done={node: state for node, (state, _) in found.items()},

@@ -44,7 +44,7 @@ class Injector:
                 self._invoke(kind, package.stop_f, None, {})
                 if background is not None and background.result and background.result.bit:
                     self.effective.add(kind)
-                if kind in self.late and self._nemesis._active[kind]:
+                if kind in self.late and self._nemesis._active.of(kind):
                     self.in_force[kind] = True  # perhaps it needs a node that is away
 
     def background(self, kind: str) -> Background | None:

@@ -263,10 +263,6 @@ def test_faults_of_a_run_are_found_in_its_history_and_played_again() -> None:
         ([{"at_s": -1, "hold_s": 1, "kind": "kill"}], "fault 1 (kill): at_s -1: must be 0 or more"),
         ([{"at_s": 1, "hold_s": 0, "kind": "kill"}], "fault 1 (kill): hold_s 0: must be more than"),
         ([{"at_s": 60, "hold_s": 1, "kind": "kill"}], "at_s 60 is not before the end of the test"),
-        (
-            [{"at_s": 5, "hold_s": 1, "kind": "kill"}, {"at_s": 4, "hold_s": 2, "kind": "kill"}],
-            "fault 1 (kill) begins before fault 2 of the same kind ends, at 6 s",
-        ),
         ([{"at_s": 1, "hold_s": 1, "kind": "kil"}], "unknown fault 'kil'; did you mean 'kill'?"),
         (
             [{"at_s": 1, "hold_s": 1, "kind": "kill", "options": {"targets": [["n9"]]}}],

@@ -232,7 +232,7 @@ def test_freeze_strikes_last_and_is_over_before_the_others_are_undone() -> None:
         assert schedule_of(freeze, Timetable(4.0), rounds, "seed").hold_ns == hold_ns
 
 
-def test_freeze_that_is_late_ends_when_another_fault_is_undone(tmp_path: Path) -> None:
+def test_freeze_lasts_when_another_fault_is_undone(tmp_path: Path) -> None:
     env, system = FakeEnvironment(), FakeSystem()
     path = tmp_path / "faults.jsonl"
     ledger = Ledger(path, lambda: 0)
@@ -248,11 +248,12 @@ def test_freeze_that_is_late_ends_when_another_fault_is_undone(tmp_path: Path) -
     play("freeze", "n3")
     assert env.frozen == {"n3"}
     play("start")
-    assert env.frozen == set()
+    assert env.frozen == {"n3"}
     assert play("thaw").error is None
+    assert env.frozen == set()
     ledger.close()
     undone = [event.kind for event in read_ledger(path) if event.stage == "undone"]
-    assert undone == ["freeze", "freeze", "kill"]
+    assert undone == ["freeze", "kill", "freeze"]
 
 
 def test_gate_is_closed_when_all_are_out_and_refuses_whoever_comes_then() -> None:
