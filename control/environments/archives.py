@@ -1,11 +1,13 @@
 """Tar archives, to upload files to nodes and to fetch their logs."""
 
 import io
+import shutil
 import stat
 import tarfile
 import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path, PurePosixPath
+from typing import IO
 
 from labrys.control.errors import ClusterError
 
@@ -29,22 +31,29 @@ def unpack_logs(source: str, content: bytes, into: Path) -> None:
 
     Raises ClusterError, naming the `source`, for a damaged archive.
     """
+    _unpack_file(source, io.BytesIO(content), into)
+
+
+def _unpack_file(source: str, file: IO[bytes], into: Path) -> None:
+    """Do `unpack_logs` for an archive that may be too large for the memory."""
+    file.seek(0)
     try:
-        with tarfile.open(fileobj=io.BytesIO(content)) as archive:
+        with tarfile.open(fileobj=file) as archive:
             for path, data, mode in _files(archive):
                 target = into.joinpath(*path.parts)
                 target.parent.mkdir(parents=True, exist_ok=True)
-                target.write_bytes(data)
+                with target.open("wb") as copy:
+                    shutil.copyfileobj(data, copy)
                 target.chmod(mode & 0o777 | stat.S_IRUSR | stat.S_IWUSR)
     except tarfile.TarError as error:  # it is truncated
         raise ClusterError(f"{source}: the archive of its logs is damaged: {error}") from error
 
 
-def _files(archive: tarfile.TarFile) -> Iterator[tuple[PurePosixPath, bytes, int]]:
+def _files(archive: tarfile.TarFile) -> Iterator[tuple[PurePosixPath, IO[bytes], int]]:
     """Yield the regular files below the archive's folder, with paths that stay inside `into`."""
     for member in archive:
         path = PurePosixPath(*PurePosixPath(member.name).parts[1:])
         if member.isfile() and path.parts and ".." not in path.parts:
             content = archive.extractfile(member)
             assert content is not None, f"{member.name} is a file"
-            yield path, content.read(), member.mode
+            yield path, content, member.mode

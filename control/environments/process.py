@@ -24,7 +24,11 @@ in another session, where no signal for the database arrives. NAME.pid.life has 
     3 88392.01            its number among the starts, and the machine's uptime then
     139 88394.14          from that shell: the exit code, and the uptime at the end
 
-Files NAME.pid.during.WHAT say what goes on, for the record of an end.
+Files NAME.pid.during.WHAT say what goes on, for the record of an end. While NAME.pid.stopping
+exists, a graceful stop is about to record the end itself.
+
+If a process follows the node's `log_files`, it is given time to read them after each kill and
+before each start, because a power failure or the next process may erase their lines.
 
 While SIGSTOP holds a process, there is a file NAME.pid.held beside the pid file. So a program that
 stops and continues a process many times a second, to slow it down, knows when to leave it stopped.
@@ -41,6 +45,7 @@ NAME.pid.kin until they are gone, and only then does the process count as gone.
 
 import re
 import shlex
+import time
 from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from pathlib import PurePosixPath
@@ -61,6 +66,9 @@ _LOOK_FOR_KIN: Final = {"KILL": "find_kin", "STOP": "find_kin", "CONT": "list_ki
 """The signals that also go to descendants outside the group. A process passes others on itself."""
 _DEADLY: Final = frozenset({"KILL", "TERM", "QUIT", "INT", "ABRT"})
 _POLL_S: Final = 0.01
+_FOLLOWER: Final = "labrys-logs"
+"""The name of the process that follows `log_files`, and of its control folder."""
+_CAUGHT_UP_WITHIN_S: Final = 5.0
 _SCRIPT_MARGIN_S: Final = 10.0
 """Additional time for a script beyond its own wait."""
 
@@ -115,7 +123,9 @@ case {program} in
 esac
 mkdir -p {shlex.quote(str(PurePosixPath(log).parent))} || exit 1
 log={shlex.quote(log)}
+rm -f "$file.stopping"
 note_end
+catch_up
 end_line
 echo {shlex.quote(STARTED)} >>"$log"
 rm -f "$file" "$file.held" "$file.ended" || exit 1
@@ -171,6 +181,7 @@ if [ "$state" = dead ]; then exit 0; fi
 read -r now _ </proc/uptime
 until=$((${{now%.*}}${{now#*.}} + {round(grace_s * 100)}))
 list_kin
+: >"$file.stopping"
 kill -s TERM "$pid"
 # Children can only be found while their parent lives, so keep the last list from before its end.
 while [ "$state" != dead ] && [ "${{now%.*}}${{now#*.}}" -lt $until ]; do
@@ -180,7 +191,7 @@ while [ "$state" != dead ] && [ "${{now%.*}}${{now#*.}}" -lt $until ]; do
     list_kin
     probe
 done
-if [ "$state" != dead ]; then echo {KILLED}; exit 0; fi
+if [ "$state" != dead ]; then : >"$file.ended"; echo {KILLED}; exit 0; fi
 if [ "$left" ]; then echo "$left" >"$file.kin"; fi
 for one in "-$pid" $left; do kill -s KILL -- "$one" 2>/dev/null; done
 await_end
@@ -199,7 +210,7 @@ echo "$code"
 def note_end(env: Environment, node: str, name: str, log: str) -> None:
     """Write into `log` that the process `name` ended by itself, if it did, once."""
     script = f"{_probe(env, node, name)}\nlog={shlex.quote(log)}\nprobe\n"
-    script += '[ "$state" != dead ] || note_end\n'
+    script += '[ "$state" != dead ] || [ -e "$file.stopping" ] || note_end\n'
     check(node, f"checking the exit status of {name}", env.run(node, script))
 
 
@@ -263,6 +274,7 @@ while [ "$state" != dead ] && [ $polls -gt 0 ]; do
     polls=$((polls - 1))
     probe_all
 done
+[ "$state" != dead ] || catch_up
 echo "$state ${{pid:-}}"
 """
     said = env.run(node, script, timeout_s=_limit(timeout_s))
@@ -288,7 +300,10 @@ def _limit(wait_s: float) -> float:
 def _probe(env: Environment, node: str, name: str) -> str:
     """The shell function `probe`: sets `state` and `pid` for the process `name`."""
     assert re.fullmatch(r"[A-Za-z0-9._-]+", name), f"not a process name: {name!r}"
-    return f"file={shlex.quote(pid_file(env, node, name))}\n{_PROBE}"
+    return f"""file={shlex.quote(pid_file(env, node, name))}
+asked_ms={time.time_ns() // 10**6}
+read -r asked _ </proc/uptime
+{_PROBE}"""
 
 
 # proc(5): after the command in brackets (which may contain spaces and brackets, hence the longest
@@ -311,13 +326,30 @@ note_end() {{
     if [ ! -s "$file" ] || [ -e "$file.ended" ]; then return 0; fi
     await_end
     how=${{life:+: life=$life}}
-    if [ "$ended" ]; then age "$ended"; how="$how code=$code age_ms=$age_ms"; fi
+    if [ "$ended" ]; then
+        age "$ended"
+        how="$how code=$code age_ms=$age_ms"
+        began=$asked
+        age "$ended"
+        how="$how at_ms=$((asked_ms + age_ms))"
+    fi
     for what in "$file".during.*; do
         if [ -e "$what" ]; then how="$how during=${{what##*.}}"; fi
     done
+    (set -C; : >"$file.ended") 2>/dev/null || return 0  # another script has been quicker
     end_line
     echo {shlex.quote(ENDED)}"$how" >>"$log"
-    : >"$file.ended"
+}}
+catch_up() {{
+    control=${{file%/*}}/{_FOLLOWER}
+    [ -e "$file.life" ] && {{ read -r follower _; }} 2>/dev/null <"$control.pid" || return 0
+    await_end
+    (: >"$control/$$") 2>/dev/null
+    polls={round(_CAUGHT_UP_WITHIN_S / _POLL_S)}
+    while [ -e "$control/$$" ] && [ -e "/proc/$follower/cwd" ] && [ $polls -gt 0 ]; do
+        sleep {_POLL_S}
+        polls=$((polls - 1))
+    done
 }}
 """
     + """\

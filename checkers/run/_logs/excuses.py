@@ -116,6 +116,14 @@ class Excuses:
                 return "its disk had returned errors"
         return None
 
+    def are_pending(self) -> bool:
+        """Whether a fault is active whose evidence, once it is undone, may excuse a crash."""
+        undone = {event.id for event in self._events if event.stage is FaultStage.UNDONE}
+        return any(
+            event.kind in ("disk", "corrupt", "oom") and event.id not in undone
+            for event in self._events
+        )
+
     def had_bad_disk(self) -> bool:
         """Whether the node's disk ever returned errors, or its files were ever damaged."""
         return any(

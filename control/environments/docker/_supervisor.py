@@ -40,8 +40,12 @@ class ContainerSupervisor(Supervisor):
         self._env = env
         self._programs = programs
         self._start = start
+        self.before_start: dict[str, Callable[[], None]] = {}
+        """By node: what is called before labrys starts its container again."""
 
     def start(self, node: str, launch: Launch) -> None:
+        if node in self.before_start and node in self._programs and self.state(node) is State.DEAD:
+            self.before_start[node]()
         self._start(node, launch)
 
     def signal(self, node: str, signal: Signals) -> None:

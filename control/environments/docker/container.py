@@ -1,5 +1,6 @@
 """A database that is a container: faults reach it through the Docker engine."""
 
+import shutil
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -10,8 +11,9 @@ from docker.errors import APIError, DockerException
 from docker.models.containers import Container
 
 from labrys.checkers.run._logs.marks import GRACE_S
-from labrys.checkers.run.logs import ENDED, STARTED
-from labrys.control.environments.docker._containers.lives import EVENTS, Lives, marked_log, time_ns
+from labrys.checkers.run.logs import ENDED
+from labrys.control.environments.docker._containers.lives import EVENTS, Lives, time_ns
+from labrys.control.environments.docker._containers.output import Output
 from labrys.control.environments.process import KILL_TIMEOUT_S, State
 from labrys.control.errors import ClusterError
 
@@ -37,6 +39,7 @@ class Program:
         self.container = container
         self._lives: Lives | None = None
         self._events: Any = None
+        self._output: Output | None = None
         self._finished = ""
         """When it had last ended before it was watched; the engine may have forgotten that."""
 
@@ -52,7 +55,14 @@ class Program:
             self._events = container.client.events(since_s, filters=filters, decode=True)
         self._lives.follow(self._events)
 
+    def _follow(self, into: Path) -> None:
+        """Copy the output of a watched container to a folder while it is written."""
+        self._output = self._output_to(into / "log")
+        self._output.follow()
+
     def _unwatch(self) -> None:
+        if self._output is not None:
+            self._output.end()
         if self._lives is not None and self._events is not None:
             self._events.close()
             self._lives.join()
@@ -116,26 +126,25 @@ class Program:
     def save_log(self, into: Path) -> None:
         """Write its whole output to the folder `into`, with marks as `process` makes them."""
         is_dead = self.state() is State.DEAD
-        if self._lives is not None:
-            self._save_lives(self._lives, into)
-            return
-        ended_itself = self._ended_itself or (is_dead and not self._was_killed)
-        marks = [ENDED] if ended_itself else []
-        into.mkdir(parents=True, exist_ok=True)
-        (into / "log").write_text("\n".join([STARTED, *self.log().splitlines(), *marks, ""]))
-
-    def _save_lives(self, lives: Lives, into: Path) -> None:
-        finished = self.container.attrs["State"]["FinishedAt"]
-        endings = lives.endings(0 if finished == self._finished else time_ns(finished) or 0)
-        stamped = b""
-        with self._asked("reading the log of"):
-            stamped = self.container.logs(since=self._since_s, timestamps=True)
-        is_dead = endings is not None and lives.current() == (len(endings), None)
-        lines = marked_log(stamped.decode(errors="replace"), endings or (), is_dead=is_dead)
-        into.mkdir(parents=True, exist_ok=True)
-        (into / "log").write_text("\n".join([*lines, ""]))
-        if endings is None:
+        lives, is_known = self._lives, True
+        if lives is not None:
+            finished = self.container.attrs["State"]["FinishedAt"]
+            until_ns = 0 if finished == self._finished else time_ns(finished) or 0
+            is_known = lives.endings(until_ns) is not None
+        output = self._output or self._output_to(into / "log")
+        output.end()
+        output.catch_up()
+        if not into.is_dir() or not into.samefile(output.file.parent):
+            into.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(output.file, into / "log")
+        if lives is None and (self._ended_itself or (is_dead and not self._was_killed)):
+            output.mark(ENDED)
+        if not is_known:
             raise ClusterError(f"{self._node}: Docker did not report the container's exit status")
+
+    def _output_to(self, file: Path) -> Output:
+        lives = self._lives or Lives(None, lambda: None)
+        return Output(self.container, lives, self._since_s, file, self._asked)
 
     @contextmanager
     def _asked(self, what: str) -> Iterator[None]:

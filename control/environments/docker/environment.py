@@ -16,6 +16,7 @@ import os
 import re
 import socket
 import struct
+import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
@@ -32,7 +33,7 @@ from docker.models.networks import Network
 from docker.types import IPAMConfig, IPAMPool, Mount
 
 from labrys.checkers.text import counted
-from labrys.control.environments.archives import pack, unpack_logs
+from labrys.control.environments.archives import _unpack_file, pack
 from labrys.control.environments.base import Output, check, on_nodes, output
 from labrys.control.environments.docker import engine
 from labrys.control.environments.docker._containers.images import images_of, mounted_in
@@ -468,14 +469,14 @@ def _is_paused(container: Container) -> bool:
 
 def collect(container: Container, into: Path) -> None:
     """Copy the log files of a container, running or not, to `into`; no files are no error."""
-    try:
-        chunks, _ = container.get_archive(_LOGS)
-        content = b"".join(chunks)
-    except NotFound:
-        return
-    except (DockerException, requests.RequestException) as error:
-        raise ClusterError(f"{container.name}: cannot copy its logs: {error}") from error
-    unpack_logs(str(container.name), content, into)
+    with tempfile.TemporaryFile() as archive:
+        try:
+            archive.writelines(container.get_archive(_LOGS, chunk_size=1 << 18)[0])
+        except NotFound:
+            return
+        except (DockerException, requests.RequestException) as error:
+            raise ClusterError(f"{container.name}: cannot copy its logs: {error}") from error
+        _unpack_file(str(container.name), archive, into)
 
 
 def _name() -> str:

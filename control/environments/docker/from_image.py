@@ -19,6 +19,7 @@ from docker.types import DriverConfig, Mount
 from labrys.control.environments.archives import pack
 from labrys.control.environments.base import check
 from labrys.control.environments.docker import engine, graft
+from labrys.control.environments.docker._containers.output import KEEPS_ALL
 from labrys.control.environments.docker._supervisor import (
     LOG_VOLUME,
     ContainerSupervisor,
@@ -32,6 +33,7 @@ from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import Launch, Origin
 from labrys.control.errors import MachineError, UsageError
 
+_OF_LOGGING: Final = ("--log-driver", "--log-opt")
 _GATE: Final = "/labrys-gate"
 _GRAFT: Final = "/var/lib/labrys/graft.py"
 
@@ -73,6 +75,7 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         if node not in self._programs:
             self._programs[node] = Program(node, self._made(node, options, command))
             self._programs[node]._watch()
+            self._programs[node]._follow(self._run_dir / "nodes" / node)
         was_dead = self.state(node) is State.DEAD
         if was_dead:
             put_assertions_aside(self, node)
@@ -97,6 +100,7 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         self.start_first(node, options, launch.argv, launch.data_dir)
 
     def _made(self, node: str, options: Sequence[str], command: Sequence[str]) -> Container:
+        options = _with_whole_log(options)
         container = self._created(node, [*options, *command])
         if "fuse" not in self._needs:
             return container
@@ -152,6 +156,18 @@ def ports(image: str) -> list[int]:
         return []
     found = _docker("image", "inspect", "-f", "{{json .Config.ExposedPorts}}", image).stdout
     return sorted(int(port.partition("/")[0]) for port in json.loads(found.strip() or "null") or ())
+
+
+def _with_whole_log(options: Sequence[str]) -> list[str]:
+    """Replace the options about logging, with which the engine could drop lines."""
+    kept, words = [], iter(options)
+    for word in words:
+        if word in _OF_LOGGING:
+            next(words, None)
+        elif word.partition("=")[0] not in _OF_LOGGING:
+            kept.append(word)
+    own = (f"--log-opt={name}={value}" for name, value in KEEPS_ALL.items())
+    return [*kept, "--log-driver=json-file", *own]
 
 
 def _docker(*words: str) -> "subprocess.CompletedProcess[str]":

@@ -19,7 +19,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import IO, Any, Final
 
 import msgspec
 import paramiko
@@ -75,9 +75,17 @@ class Connection:
         """Start a command. Raises OSError or EOFError when the connection is lost."""
         return ChannelLink(self._channel(command))
 
-    def execute(self, command: str, given: bytes = b"", *, timeout_s: float = 60.0) -> Ended:
+    def execute(
+        self,
+        command: str,
+        given: bytes = b"",
+        *,
+        timeout_s: float = 60.0,
+        _into: IO[bytes] | None = None,
+    ) -> Ended:
         """Run a command to its end, with `given` as its input.
 
+        If its output goes `_into` a file, the time limit applies to each part of that output.
         Raises OSError or EOFError when the connection is lost or after `timeout_s`.
         """
         channel = self._channel(command)
@@ -96,7 +104,11 @@ class Connection:
             channel.settimeout(timeout_s)
             feeder.start()
             while chunk := channel.recv(_CHUNK):
-                out += chunk
+                if _into is None:
+                    out += chunk
+                else:
+                    _into.write(chunk)
+                    deadline = time.monotonic() + timeout_s
                 if time.monotonic() > deadline:
                     raise TimeoutError(f"no result after {timeout_s:g} s")
             while chunk := channel.recv_stderr(_CHUNK):

@@ -18,16 +18,17 @@ import platform
 import re
 import shlex
 import socket
+import tempfile
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from secrets import token_hex
-from typing import Any, Final
+from typing import IO, Any, Final
 
 from labrys.checkers.text import counted
 from labrys.control.environments import ownership, process, scripts, wheels
-from labrys.control.environments.archives import pack, unpack_logs
+from labrys.control.environments.archives import _unpack_file, pack
 from labrys.control.environments.base import Output, check, on_nodes, output
 from labrys.control.environments.shell import BOOT, Shell
 from labrys.control.environments.ssh import config as ssh_config
@@ -235,13 +236,14 @@ class SshEnvironment:
             return
         parent, folder = _LOGS.rsplit("/", 1)
         command = f"if [ -d {_LOGS} ]; then tar -C {parent} -cf - {folder}; fi"
-        done = self._execute(node, command, "fetching its logs")
-        if done.code > 1:  # 1: a file grew while it was read
-            raise ClusterError(
-                f"{node}: cannot copy its logs (exit {done.code}): {done.err.strip()[-500:]}"
-            )
-        if done.out:
-            unpack_logs(node, done.out, into)
+        with tempfile.TemporaryFile() as archive:
+            done = self._execute(node, command, "fetching its logs", into=archive)
+            if done.code > 1:  # 1: a file grew while it was read
+                raise ClusterError(
+                    f"{node}: cannot copy its logs (exit {done.code}): {done.err.strip()[-500:]}"
+                )
+            if archive.tell():
+                _unpack_file(node, archive, into)
 
     def destroy(self) -> None:
         """Clean and release every host that this run holds. Idempotent.
@@ -524,7 +526,9 @@ class SshEnvironment:
     def _run_checked(self, node: str, script: str, what: str, *, timeout_s: float = 20.0) -> str:
         return check(node, what, self.run(node, script, timeout_s=timeout_s))
 
-    def _execute(self, node: str, command: str, what: str, given: bytes = b"") -> Ended:
+    def _execute(
+        self, node: str, command: str, what: str, given: bytes = b"", into: IO[bytes] | None = None
+    ) -> Ended:
         """Run a command that copies files, beside the node's shell."""
         if node not in self._held:
             raise ClusterError(
@@ -532,7 +536,9 @@ class SshEnvironment:
             )
         try:
             connection = self._connected(node)
-            return connection.execute(_as_root(command), given, timeout_s=_COPY_TIMEOUT_S)
+            return connection.execute(
+                _as_root(command), given, timeout_s=_COPY_TIMEOUT_S, _into=into
+            )
         except (MachineError, OSError, EOFError) as error:
             raise ClusterError(f"{node}: {what} failed: {error or type(error).__name__}") from error
 

@@ -26,6 +26,7 @@ from labrys.control.run._deployment.paused import Paused
 from labrys.control.run._deployment.probing import HarmedError, accepted_by_system
 from labrys.control.run._deployment.recovery import Recovery
 from labrys.control.run._deployment.supervision import Supervision
+from labrys.control.run._diagnostics.crash_watch import CrashWatch
 from labrys.control.run._diagnostics.data import DataCopies
 from labrys.control.run._diagnostics.leaders import LeaderWatch
 from labrys.control.run._diagnostics.log_files import LogFiles
@@ -81,6 +82,7 @@ class Deployment:
         self._connect(give_up, remark)
         self._own_errors = ErrorWatch()
         self._log_files = LogFiles(scenario.backend, stage.system, self._tell)
+        self.crashes = CrashWatch(stage, directory, self._tell)
         self._capture = PacketCapture(scenario.backend, stage.system, self._tell)
         self._is_harmed_by_text = False
         self._has_booted = False
@@ -148,7 +150,7 @@ class Deployment:
         self.has_nodes = True
         system.install_all()
         learn_files(sorted(files_read_by(system)))
-        self._log_files.begin()
+        self._log_files.begin(self._directory.path)
         if scenario.spec.capture_packets:
             self._capture.begin()
         if not set_up.can_be_shared(scenario):
@@ -197,7 +199,11 @@ class Deployment:
             where = f"{place_of(scenario.system)}: client()"
             assert_has(first, sorted(needs), scenario.spec.workload, where)
         send_first_requests(scenario, lambda node: system.client(node, access))
-        return not needs or self._probe(access)
+        if needs and not self._probe(access):
+            return False
+        if self.stage.is_real and not scenario.spec.no_invariants:
+            self.crashes.begin()
+        return True
 
     def pause(self, paused: Paused | None) -> None:
         """Leave the deployment to other runs. Raises InternalError like the tear-down."""
@@ -273,6 +279,7 @@ class Deployment:
         """
         env, leave_running = self.stage.env, leave_running and self.has_nodes
         self.leaders.end()
+        self.crashes.end()
         self.supervisor.end()
         # The system stops before the faults are removed, because its data may be on a faulty disk.
         if leave_running:
@@ -287,13 +294,15 @@ class Deployment:
                     backend, self.system, is_left_running=leave_running, began_at=self._began_at
                 )
         with step("copy the log files"):
-            self._log_files.store(self._directory.path)
+            self._log_files.end()
         with step("heal at tear-down"):
             self.nemesis.teardown()
         with step("stop the packet capture"):
             self._capture.end()
         with step("collect logs"):
             on_nodes(env.nodes, self._collect_logs)
+        with step("store the log files"):
+            self._log_files.store(self._directory.path)
         with step("store the packet capture"):
             self._capture.store(self._directory.path)
         if not leave_running:

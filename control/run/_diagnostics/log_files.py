@@ -1,26 +1,57 @@
-"""Stores the files that a system names in `log_files`, without what they had before the run."""
+"""Follows the files that a system names in `log_files`, and stores what the run adds to them.
 
-import glob
+The same `Follower` reads them everywhere. It runs on the node if labrys has installed the program,
+after each turn of a simulated program, and on a mirror of the files if they are in a container.
+"""
+
+import json
+import os
+import shlex
+import shutil
+import tarfile
+import threading
 import time
-from collections import Counter
-from collections.abc import Callable, Iterable
-from fnmatch import fnmatchcase
+from collections.abc import Callable, Collection, Sequence
+from contextlib import ExitStack, suppress
 from pathlib import Path, PurePosixPath
-from typing import Final
+from typing import Final, Protocol
 
+from labrys.checkers.run._logs.excerpt import excerpt
+from labrys.checkers.run._logs.marks import GAP, LEFT_OUT, STARTED
+from labrys.checkers.run.logs import LogPatterns
+from labrys.control._secrets import compressed
+from labrys.control.environments import process
 from labrys.control.environments._backends.table import Backend
+from labrys.control.environments.base import on_nodes
 from labrys.control.environments.supervisor import Origin, supervisor_of
 from labrys.control.errors import ClusterError
 from labrys.control.run._diagnostics import node_logs
-from labrys.control.run._diagnostics.node_logs import Ends
-from labrys.control.run._diagnostics.on_node import run_module
-from labrys.control.store._files.log_files import folder_of
+from labrys.control.run._diagnostics.node_logs import Follower, Marks
+from labrys.control.run._diagnostics.on_node import source_of
+from labrys.control.store._files.log_files import FOLDER, folder_of
+from labrys.control.store.log_lines import LogLines
 from labrys.control.systems._roles.stack import parts_of
 from labrys.control.systems.process_system import ProcessSystem
+from labrys.control.temporary import temporary_folder
 
 _KEPT_BYTES: Final = 16 << 20
-"""Of a longer file, only the end is stored."""
+"""Of the lines before this many bytes at the end, only those that matter are stored."""
+_MARKS: Final = Marks(STARTED, GAP, LEFT_OUT)
 _WITHIN_S: Final = 60.0
+_POLL_S: Final = 0.01
+_MIRROR_EVERY_S: Final = 0.25
+_MIRROR_REST: Final = 3
+"""The mirror rests this many times as long as it took to copy the files."""
+
+
+class _Following(Protocol):
+    """The following of one node's files."""
+
+    def end(self) -> Collection[str]:
+        """Copy the last lines, and return the names of the files that were found.
+
+        Raises ClusterError and OSError if lines may be missing.
+        """
 
 
 class LogFiles:
@@ -30,115 +61,275 @@ class LogFiles:
         self._backend = backend
         self._system = system
         self._say = say
-        self._patterns = [
-            (node, pattern)
-            for part in parts_of(system)
-            for node in part.nodes
-            for pattern in part.log_files
-        ]
-        self._has_begun = False
-        self._earlier: dict[str, list[Ends]] = {}
-        """By node: the files as they were before the run."""
+        self._parts = {
+            node: part for part in parts_of(system) for node in part.nodes if part.log_files
+        }
+        self._followings: dict[str, _Following] = {}
+        self._gaps: dict[str, str] = {}
+        """By node: why its files were not followed to their end."""
 
-    def begin(self) -> None:
-        """Note how long the files are that exist already. Raises ClusterError."""
-        for node, pattern in self._patterns:
-            path = PurePosixPath(pattern)
-            if path.is_absolute() and not self._is_new(node, path.parent):
-                self._earlier.setdefault(node, []).extend(self._read(node, path, 0).values())
-        self._has_begun = True
+    def begin(self, run_dir: Path) -> None:
+        """Begin to follow the files, without what they have already. Raises ClusterError."""
+        for node, part in self._parts.items():
+            if self._backend.is_simulated:
+                if self._backend.runs_programs:
+                    self._followings[node] = _Simulated(part, node)
+            elif supervisor_of(part.env, part.process_name).origin is Origin.INSTALLED:
+                self._followings[node] = _OnNode(part, node)
+            else:
+                into = folder_of(run_dir, node)
+                self._followings[node] = _Mirrored(self._backend, self._system, part, node, into)
+
+    def end(self) -> None:
+        """Copy the last lines. Call it after the nodes have stopped, while their disks exist."""
+        if self._backend.is_simulated:
+            for node in self._followings:
+                self._end(node)
+        else:
+            on_nodes(self._followings, self._end)
+        self._followings = {}
 
     def store(self, run_dir: Path) -> None:
-        """Write what the run has added to the files. Raises ClusterError and OSError."""
-        if not self._has_begun:
+        """Shorten the copies, after the logs have been collected. Raises OSError."""
+        for node in self._parts:
+            folder = folder_of(run_dir, node)
+            for file in sorted(folder.glob("*")):
+                if file.stat().st_size > _KEPT_BYTES:
+                    self._shorten(node, file)
+            if node in self._gaps:
+                folder.mkdir(parents=True, exist_ok=True)
+                (folder / "missing").write_text(f"{GAP}{self._gaps[node]}\n")
+
+    def _end(self, node: str) -> None:
+        try:
+            found = self._followings[node].end()
+        except (ClusterError, OSError) as error:
+            self._gaps[node] = " ".join(str(error).removeprefix(f"{node}: ").split())
             return
-        added: dict[str, dict[str, bytes]] = {}
-        for node, pattern in self._patterns:
-            found = self._read(node, PurePosixPath(pattern), _KEPT_BYTES)
-            if not found:
+        for pattern in self._parts[node].log_files:
+            if not any(node_logs.is_match(name, os.path.basename(pattern)) for name in found):
                 self._say(f"log_files: {node} has no file {pattern}")
-            for path, ends in found.items():
-                new_bytes = ends.size - earlier_size(ends, self._earlier.get(node, ()))
-                if new_bytes > _KEPT_BYTES:
-                    self._say(
-                        f"log_files: only the last {_KEPT_BYTES >> 20} MiB of {path} on {node} are "
-                        "stored and checked"
-                    )
-                if new_bytes:
-                    added.setdefault(node, {})[path] = ends.tail[-new_bytes:]
-        for node, files in added.items():
-            (folder := folder_of(run_dir, node)).mkdir(parents=True, exist_ok=True)
-            names = Counter(PurePosixPath(path).name for path in files)
-            for path, content in files.items():
-                name = PurePosixPath(path).name
-                unique = name if names[name] == 1 else path.strip("/").replace("/", "-")
-                (folder / unique).write_bytes(content)
 
-    @property
-    def _has_containers(self) -> bool:
-        origin = supervisor_of(self._system.env, self._system.process_name).origin
-        return origin is not Origin.INSTALLED
+    def _shorten(self, node: str, file: Path) -> None:
+        with file.open("rb") as content:
+            content.seek(-_KEPT_BYTES, os.SEEK_END)
+            last_lines = sum(1 for _ in content)
+        readers = [each._of_node(node)._reader for each in log_checkers(self._system)]
+        shorter = file.with_name(f".{file.name}")
+        with shorter.open("w", encoding="utf-8") as out:
+            out.writelines(f"{line}\n" for line in excerpt(LogLines([file]), readers, last_lines))
+        shorter.replace(file)
+        self._say(
+            f"log_files: all of {file.name} on {node} is checked, but only its last "
+            f"{_KEPT_BYTES >> 20} MiB and the lines around crashes are stored"
+        )
 
-    def _is_new(self, node: str, folder: PurePosixPath) -> bool:
-        """Whether a folder belongs to a container of this run, which may have started already."""
-        if not self._has_containers or self._backend.is_attached:
-            return False
-        if not self._backend.uses_given_containers or self._backend.is_simulated:
-            return True
-        from labrys.control.environments.docker._containers.inside import is_bind_mounted
 
-        return not is_bind_mounted(self._system.env, node, folder)
+def log_checkers(system: ProcessSystem) -> Sequence[LogPatterns]:
+    """Return the checkers that search the logs of a system for crashes."""
+    return [each for each in system.checkers() if isinstance(each, LogPatterns)] or [LogPatterns()]
 
-    def _read(self, node: str, pattern: PurePosixPath, tail_bytes: int) -> dict[str, Ends]:
-        env = self._system.env
-        if not self._has_containers:
-            words = tail_bytes, PurePosixPath(glob.escape(env.home(node)), pattern)
-            what = "reading its log files"
-            said = run_module(env, node, node_logs, *words, what=what, timeout_s=_WITHIN_S)
-            return node_logs.unpacked(said)
-        read = self._in_simulated_container if self._backend.is_simulated else self._in_container
-        found = read(node, pattern, tail_bytes)
-        return {str(pattern.with_name(name)): ends for name, ends in found.items()}
 
-    def _in_simulated_container(
-        self, node: str, pattern: PurePosixPath, tail_bytes: int
-    ) -> dict[str, Ends]:
-        from labrys.control.sim._containers.container import ContainerMachine
+class _OnNode:
+    """A process on the node, which writes the copies among that node's logs."""
+
+    def __init__(self, part: ProcessSystem, node: str) -> None:
+        self._env = env = part.env
+        self._node = node
+        self._control = f"{env.home(node)}/{process._FOLLOWER}"
+        life_file = f"{process.pid_file(env, node, part.process_name)}.life"
+        words = f"{env.log_dir(node)}/{FOLDER}", life_file, self._control, json.dumps(_MARKS)
+        argv = [env.python(node), "-I", "-S", "-c", source_of(node_logs, compressed), *words]
+        process.start(env, node, node_logs.NAME, [*argv, *part.log_files], f"{self._control}.log")
+        self._await(node_logs.READY)
+
+    def end(self) -> Collection[str]:
+        try:
+            names: list[str] = json.loads(self._await(node_logs.ENDED, asks=node_logs.LAST))
+        finally:
+            process.kill(self._env, self._node, node_logs.NAME)
+        return names
+
+    def _await(self, name: str, asks: str = "") -> str:
+        """Return the contents of a file of the process, once it exists. Raises ClusterError."""
+        script = f"""control={shlex.quote(self._control)}
+{f': >"$control/{asks}"' if asks else ""}
+read -r pid _ <"$control.pid"
+polls={round(_WITHIN_S / _POLL_S)}
+while [ ! -e "$control/{name}" ] && [ $polls -gt 0 ] && [ -e "/proc/$pid/cwd" ]; do
+    polls=$((polls - 1))
+    sleep {_POLL_S}
+done
+cat "$control/{name}" || {{ tail -n 1 "$control.log"; exit 1; }}
+"""
+        done = self._env.run(self._node, script, timeout_s=3 * _WITHIN_S)
+        if done.code:
+            why = done.out.strip() or "it was killed, or did not respond"
+            raise ClusterError(f"{self._node}: the process that follows log_files failed: {why}")
+        return done.out
+
+
+class _Simulated:
+    """Looks whenever the program has had a turn, which takes no simulated time."""
+
+    def __init__(self, part: ProcessSystem, node: str) -> None:
         from labrys.control.sim.base_environment import simulated
+        from labrys.control.sim.own.machine import OwnMachine
 
-        machine = simulated(self._system.env).machines[node]
-        assert isinstance(machine, ContainerMachine), "the node is a container"
-        if (folder := machine.written_folder(pattern.parent)) is None:
-            return {}
-        if first := machine.source_of(folder):
-            earlier = node_logs.matching(f"{glob.escape(str(first))}/{pattern.name}", 0)
-            self._earlier.setdefault(node, []).extend(earlier.values())
-        found = node_logs.matching(f"{glob.escape(str(folder))}/{pattern.name}", tail_bytes)
-        return {Path(path).name: ends for path, ends in found.items()}
+        machine = simulated(part.env).machines[node]
+        assert isinstance(machine, OwnMachine), "it runs a program"
+        self._machine = machine
+        self._patterns = [*map(PurePosixPath, part.log_files)]
+        self._real: list[str] = []
+        self._life: tuple[int, bool] | None = None
+        self._given: set[Path] = set()
+        # No file stays open, because a snapshot shares its descriptors with other runs.
+        self._follower = Follower(
+            self._real_patterns, str(machine.logs / FOLDER), self._now, _MARKS, keeps_open=False
+        )
+        if not machine._lives:  # `install` may have written to them.
+            folders = ((each, machine.written_folder(each.parent)) for each in self._patterns)
+            self._follower.skip(f"{at}/{it.name}" for it, at in folders if at and it.is_absolute())
+        machine.on_turn = self._follower.look
 
-    def _in_container(self, node: str, pattern: PurePosixPath, tail_bytes: int) -> dict[str, Ends]:
+    def end(self) -> Collection[str]:
+        self._follower.look(is_last=True)
+        return self._follower.matched
+
+    def _now(self) -> tuple[int, bool]:
+        return self._machine._lives, self._machine.process is None
+
+    def _real_patterns(self) -> list[str]:
+        """Return the patterns as labrys sees them. Links in them may change with each process."""
+        if self._life != self._now():
+            self._life, self._real = self._now(), []
+            for pattern in self._patterns:
+                if (folder := self._machine.written_folder(pattern.parent)) is not None:
+                    self._real.append(f"{folder}/{pattern.name}")
+                    given = self._machine.source_of(folder)
+                    if given is not None and (older := given / pattern.name) not in self._given:
+                        self._given.add(older)
+                        self._follower.skip([str(older)])
+        return self._real
+
+
+class _Mirrored:
+    """Copies the files of a container again and again, because its image may have no shell."""
+
+    def __init__(
+        self, backend: Backend, system: ProcessSystem, part: ProcessSystem, node: str, into: Path
+    ) -> None:
+        from labrys.control.environments.docker._containers.inside import is_bind_mounted
+        from labrys.control.environments.docker._supervisor import ContainerSupervisor
+
+        self._env, self._node = system.env, node
+        supervisor = supervisor_of(part.env, part.process_name)
+        assert isinstance(supervisor, ContainerSupervisor), "the program is a container"
+        self._supervisor = supervisor
+        self._left = ExitStack()
+        self._root = self._left.enter_context(temporary_folder("log-files"))
+        self._patterns = [*map(PurePosixPath, part.log_files)]
+        mirrored = [f"{self._root}{pattern}" for pattern in self._patterns]
+        self._follower = Follower(
+            lambda: mirrored, str(into), self._life, _MARKS, keeps_open=False, busy_looks=1
+        )
+        self._lock = threading.Lock()
+        self._ended = threading.Event()
+        self._error: OSError | None = None
+        # The other folders belong to containers of this run, which may have started already.
+        older = [
+            pattern
+            for pattern in self._patterns
+            if backend.is_attached
+            or (backend.uses_given_containers and is_bind_mounted(self._env, node, pattern.parent))
+        ]
+        if older:
+            self._mirror()
+            self._follower.skip(f"{self._root}{pattern}" for pattern in older)
+        self._supervisor.before_start[node] = self._before_start
+        self._thread = threading.Thread(target=self._run, name="log-files", daemon=True)
+        self._thread.start()
+
+    def end(self) -> Collection[str]:
+        self._ended.set()
+        self._thread.join()
+        del self._supervisor.before_start[self._node]
+        with self._left:
+            if self._error is not None:
+                raise self._error
+            try:
+                self._look(is_last=True)
+            except ClusterError:  # The container still runs, and may just have rotated a file.
+                self._look(is_last=True)
+        return self._follower.matched
+
+    def _life(self) -> tuple[int, bool]:
+        """Never say that the process has ended: news of the next one may still be on its way."""
+        return self._supervisor.life(self._node).number, False
+
+    def _run(self) -> None:
+        rest_s = _MIRROR_EVERY_S
+        while not self._ended.wait(rest_s):
+            began_s = time.monotonic()
+            self._try_to_look()
+            rest_s = max(_MIRROR_EVERY_S, _MIRROR_REST * (time.monotonic() - began_s))
+
+    def _before_start(self) -> None:
+        """Read the files to their end, because the next process may begin them anew."""
+        self._try_to_look()
+        self._try_to_look()
+
+    def _try_to_look(self) -> None:
+        try:
+            with suppress(ClusterError):  # The container is changing, and the next look catches up.
+                self._look()
+        except OSError as error:
+            self._error = error
+
+    def _look(self, *, is_last: bool = False) -> None:
+        with self._lock:
+            try:
+                self._mirror()
+            except tarfile.TarError as error:
+                raise ClusterError(
+                    f"{self._node}: its log files changed while they were copied"
+                ) from error
+            self._follower.look(is_thorough=True, is_last=is_last)
+
+    def _mirror(self) -> None:
+        for folder in {pattern.parent for pattern in self._patterns}:
+            names = [pattern.name for pattern in self._patterns if pattern.parent == folder]
+            into = Path(f"{self._root}{folder}")
+            into.mkdir(parents=True, exist_ok=True)
+            copied = self._copy_folder(folder, names, into)
+            for file in into.iterdir():
+                if file.is_file() and file.name not in copied:
+                    file.unlink()
+
+    def _copy_folder(self, folder: PurePosixPath, patterns: Sequence[str], into: Path) -> set[str]:
+        """Copy the files that match, and those that they may have been rotated to."""
         from labrys.control.environments.docker._containers.inside import NoFolderError, archive_of
 
-        found, until_s = {}, time.monotonic() + _WITHIN_S
-        try:
-            with archive_of(self._system.env, node, str(pattern.parent), _WITHIN_S) as archive:
-                for member in archive:
-                    if time.monotonic() > until_s:
-                        raise ClusterError(
-                            f"{node}: reading {pattern.parent} took over {_WITHIN_S:g} s; put the "
-                            "files of log_files into a folder of their own"
-                        )
-                    name = str(PurePosixPath(member.name))
-                    if member.isfile() and "/" not in name and fnmatchcase(name, pattern.name):
-                        file = archive.extractfile(member)
-                        assert file is not None, f"{name} is a file"
-                        found[name] = node_logs.ends_of(file, member.size, tail_bytes)
-        except NoFolderError:
-            return {}
-        return found
-
-
-def earlier_size(now: Ends, earlier: Iterable[Ends]) -> int:
-    """Return how many bytes of a file were there before the run, under this or another name."""
-    same = (each for each in earlier if each.size <= now.size and now.head.startswith(each.head))
-    return max((each.size for each in same), default=0)
+        wanted = [*patterns, *(f"{node_logs.stem_of(name)}.*" for name in self._follower.matched)]
+        copied, until_s = set(), time.monotonic() + _WITHIN_S
+        with (
+            suppress(NoFolderError),
+            archive_of(self._env, self._node, str(folder), _WITHIN_S) as archive,
+        ):
+            for member in archive:
+                name = str(PurePosixPath(member.name))
+                is_wanted = any(node_logs.is_match(name, pattern) for pattern in wanted)
+                if member.isfile() and "/" not in name and is_wanted:
+                    began_s, content = time.monotonic(), archive.extractfile(member)
+                    assert content is not None, f"{name} is a file"
+                    with (into / name).open("wb") as copy:
+                        shutil.copyfileobj(content, copy)
+                    os.utime(into / name, (member.mtime, member.mtime))
+                    copied.add(name)
+                    until_s += time.monotonic() - began_s
+                elif time.monotonic() > until_s:
+                    raise ClusterError(
+                        f"{self._node}: reading {folder} took over {_WITHIN_S:g} s; put the files "
+                        "of log_files into a folder of their own"
+                    )
+        return copied

@@ -3,8 +3,16 @@
 import shlex
 from pathlib import Path
 from types import ModuleType
+from typing import Final
 
 from labrys.control.environments.base import Environment, check
+
+_PROVIDE: Final = """\
+import sys
+sys.modules[{0!r}] = _package = type(sys)({0!r})
+_package.{1} = type(sys)({1!r})
+exec({2!r}, vars(_package.{1}))
+"""
 
 
 def run_module(
@@ -16,6 +24,9 @@ def run_module(
     return check(node, what, env.run(node, script, timeout_s=timeout_s))
 
 
-def source_of(module: ModuleType) -> str:
-    """Return its text."""
-    return Path(str(module.__file__)).read_text()
+def source_of(module: ModuleType, *imported: ModuleType) -> str:
+    """Return its text, preceded by code that provides the modules of labrys that it imports."""
+    provided = (
+        _PROVIDE.format(*each.__name__.rsplit(".", 1), source_of(each)) for each in imported
+    )
+    return "".join(provided) + Path(str(module.__file__)).read_text()

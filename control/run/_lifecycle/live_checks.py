@@ -37,6 +37,8 @@ class LiveChecks:
         self._journal = journal
         self._stop = stop
         self._crashes = EarlyCrashes(deployment, directory, recorded)
+        self._ends_at_crash = not to_the_end
+        deployment.crashes.on_crash = self._end_at_crash
         self._onlooker = (
             None
             if to_the_end or may_expire(scenario)  # Only the final check knows about expiry.
@@ -57,7 +59,7 @@ class LiveChecks:
     @property
     def violation(self) -> str | None:
         """The violation that has ended the run."""
-        return self._stop.detail(Reason.VIOLATION)
+        return self._stop.detail(Reason.VIOLATION) or self._stop.detail(Reason.CRASH)
 
     def begin(self) -> None:
         """Get ready, before the nodes start."""
@@ -83,6 +85,7 @@ class LiveChecks:
 
     def close(self) -> None:
         """Stop checking."""
+        self._ends_at_crash = False
         if self._onlooker is not None:
             self._onlooker.close()
 
@@ -97,7 +100,7 @@ class LiveChecks:
         if self.violation is not None and expiry.NAME in checkers:
             return "an expiry"
         logs = checkers.get(LogPatterns.name)
-        is_excused = self._crashes.has_found and logs and logs.verdict is not Verdict.INVALID
+        is_excused = self._has_seen_crash and logs and logs.verdict is not Verdict.INVALID
         return "a harmless exit" if is_excused else None
 
     def with_early_end(
@@ -107,14 +110,21 @@ class LiveChecks:
         if self.violation is None:
             return checkers
         main = next(iter(checkers.values()))
-        if main.verdict is Verdict.VALID and not (
-            expiry.NAME in checkers or self._crashes.has_found
-        ):
+        if main.verdict is Verdict.VALID and not (expiry.NAME in checkers or self._has_seen_crash):
             self._journal.failures.append(
                 "the live check found a violation that the final check did not; this is a bug in "
                 f"labrys: {self.violation}"
             )
         return judge.ended_early(checkers, judge.main_checker(self._scenario), was_read=was_read)
+
+    @property
+    def _has_seen_crash(self) -> bool:
+        return self._crashes.has_found or self._stop.detail(Reason.CRASH) is not None
+
+    def _end_at_crash(self, crash: str) -> None:
+        if self._ends_at_crash:
+            self._journal.log_step("stopping the run at this crash")
+            self._stop.request(Reason.CRASH, crash)
 
     def _end_at(self, violation: str) -> None:
         self._journal.log_step(f"first violation: {violation}; stopping the run")

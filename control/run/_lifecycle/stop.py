@@ -10,6 +10,8 @@ class Reason(Enum):
 
     VIOLATION = auto()
     """A live check has found a violation that no later operation can repair."""
+    CRASH = auto()
+    """A real node has crashed, and nothing excuses that."""
     BROKEN_INVARIANT = auto()
     """The simulator has seen a broken invariant, or the nodes flood their output."""
     FULL_DISK = auto()

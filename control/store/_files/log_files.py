@@ -7,12 +7,12 @@ from typing import Final
 from labrys.control.store._files import originals
 from labrys.control.store.log_lines import log_lines
 
-_FOLDER: Final = "log_files"
+FOLDER: Final = "log_files"
 
 
 def folder_of(run_dir: Path, node: str) -> Path:
     """Return the folder with the files of one node."""
-    return run_dir / "nodes" / node / _FOLDER
+    return run_dir / "nodes" / node / FOLDER
 
 
 def read_log_files(run_dir: Path) -> dict[str, dict[str, Sequence[str]]]:
@@ -22,5 +22,5 @@ def read_log_files(run_dir: Path) -> dict[str, dict[str, Sequence[str]]]:
             f"{folder.relative_to(run_dir)}/{file.name}": log_lines([file])
             for file in originals.files_in(run_dir, folder)
         }
-        for folder in sorted(run_dir.glob(f"nodes/*/{_FOLDER}"))
+        for folder in sorted(run_dir.glob(f"nodes/*/{FOLDER}"))
     }

@@ -151,7 +151,7 @@ def test_supervisor_records_how_each_database_ended(env: LocalEnvironment) -> No
     process.wait_gone(env, "n1", "db")
     supervisor.note_end("n1")
     assert supervisor.life("n1") == (3, None)
-    lines = re.sub(r" age_ms=\d+", "", Path(env.log).read_text()).splitlines()
+    lines = re.sub(r" (age|at)_ms=\d+", "", Path(env.log).read_text()).splitlines()
     assert lines == [
         *(STARTED, f"{ENDED}: life=1 code=139"),
         *(STARTED, "torn"),

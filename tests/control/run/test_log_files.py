@@ -1,10 +1,13 @@
 """A run stores what it has added to the files in `log_files`."""
 
+import os
+import signal
 from pathlib import Path
 
 import pytest
 from tests.control.run.loopback import LoopbackEnvironment
 
+from labrys.checkers.run._logs.marks import GAP, STARTED
 from labrys.control.environments._backends.table import NETNS
 from labrys.control.errors import UsageError
 from labrys.control.run._diagnostics import log_files
@@ -34,11 +37,15 @@ def stored(tmp_path):
     def after(patterns, write):
         said, system = [], type("Logging", (ProcessSystem,), {"log_files": patterns})(env)
         files = log_files.LogFiles(NETNS, system, said.append)
-        files.begin()
+        files.begin(tmp_path)
         write(Path(env.home("n1")))
-        files.store(tmp_path / "run")
-        found = read_log_files(tmp_path / "run").get("n1", {})
-        return {Path(path).name: [*lines] for path, lines in found.items()}, said
+        files.end()
+        files.store(tmp_path)
+        found = read_log_files(tmp_path).get("n1", {})
+        return {
+            Path(path).name: [line for line in lines if not line.startswith(STARTED)]
+            for path, lines in found.items()
+        }, said
 
     return after
 
@@ -49,11 +56,17 @@ def test_the_lines_of_earlier_runs_are_left_out_even_if_their_file_is_rotated(st
     (folder / "db.log.9").write_text("older crash\n")
 
     def write(home):
-        (folder / "db.log.1").write_text("old crash\nfirst\n")
+        with (folder / "db.log").open("a") as log:
+            log.write("first\n")
+        (folder / "db.log").rename(folder / "db.log.1")
         (folder / "db.log").write_text("a second and longer line\n")
 
-    expected = {"db.log.1": ["first"], "db.log": ["a second and longer line"]}
-    assert stored([f"{folder}/db.log*"], write) == (expected, [])
+    files, said = stored([f"{folder}/db.log*"], write)
+    assert (sorted(files.pop("db.log")), files, said) == (
+        ["a second and longer line", "first"],
+        {},
+        [],
+    )
 
 
 def test_files_with_the_same_name_are_both_stored(stored):
@@ -66,13 +79,22 @@ def test_files_with_the_same_name_are_both_stored(stored):
     assert sorted(files.values()) == [["a"], ["b"]]
 
 
-def test_the_user_is_told_of_a_missing_file_and_of_one_that_is_too_long(stored, monkeypatch):
+def test_a_long_file_keeps_its_end_and_its_crashes_and_a_missing_one_is_named(stored, monkeypatch):
     monkeypatch.setattr(log_files, "_KEPT_BYTES", 4)
-    long = "x" * 5000 + "\nend\n"
+    long = "fine\n" * 2000 + "AssertionError: early\n" + "fine\n" * 2000 + "end\n"
     files, said = stored(["db.log", "none.log"], lambda home: (home / "db.log").write_text(long))
-    assert files == {"db.log": ["end"]}
-    assert "only the last" in said[0]
-    assert said[1] == "log_files: n1 has no file none.log"
+    assert {"AssertionError: early", "end"} < {*files["db.log"]}
+    assert len(files["db.log"]) < 2000
+    assert said[0] == "log_files: n1 has no file none.log"
+    assert "all of db.log on n1 is checked, but only its last" in said[1]
+
+
+def test_lines_count_as_missing_if_the_process_that_follows_them_has_died(stored):
+    def write(home):
+        os.kill(int((home / "labrys-logs.pid").read_text().split()[0]), signal.SIGKILL)
+
+    files, _ = stored(["db.log"], write)
+    assert files["missing"][0].startswith(GAP)
 
 
 @pytest.mark.parametrize(

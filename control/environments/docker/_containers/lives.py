@@ -6,7 +6,7 @@ read while they happen.
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from datetime import datetime
 from signal import SIGKILL, SIGTERM
@@ -16,7 +16,7 @@ import requests
 import urllib3
 from docker.errors import DockerException
 
-from labrys.checkers.run._logs.marks import SET_UP, STARTED, STOPPING, End, is_orderly
+from labrys.checkers.run._logs.marks import SET_UP, STOPPING, End, is_orderly
 from labrys.control.environments.docker._containers.signals import signal_number
 
 EVENTS: Final = ["start", "kill", "die"]
@@ -85,7 +85,7 @@ class Lives:
         if SIGKILL in self._signals or (was_stopped and is_orderly(code, self._stop_signal)):
             return None
         during = (*self.during, *[STOPPING] * was_stopped)
-        return End(len(self._endings) + 1, code, age_ms, during)
+        return End(len(self._endings) + 1, code, age_ms, during, time.time_ns() // 10**6)
 
     def current(self) -> tuple[int, int | None]:
         """Return the number of the last life, and its age in ms unless it has ended."""
@@ -113,26 +113,6 @@ class Lives:
         thread = threading.Thread(target=work, name="container-events", daemon=True)
         thread.start()
         self._threads = [*(one for one in self._threads if one.is_alive()), thread]
-
-
-def marked_log(stamped: str, endings: Sequence[Ending], *, is_dead: bool) -> Iterator[str]:
-    """Yield the lines of a log that has the engine's times, without them and with the marks."""
-    left = [*reversed(endings)]
-
-    def marks() -> Iterator[str]:
-        if end := left.pop().end:
-            yield end.line()
-        if left or not is_dead:
-            yield STARTED
-
-    yield STARTED
-    for line in stamped.split("\n")[: -1 if stamped.endswith("\n") or not stamped else None]:
-        stamp, _, text = line.partition(" ")
-        while left and (time_ns(stamp) or 0) > left[-1].at_ns:
-            yield from marks()
-        yield text if time_ns(stamp) is not None else line
-    while left:
-        yield from marks()
 
 
 def time_ns(stamp: str) -> int | None:

@@ -12,6 +12,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final
 
+from labrys.control.environments.docker._containers.output import KEEPS_ALL
 from labrys.control.environments.docker.compose import Model, _entries, _project_name
 from labrys.control.environments.docker.discovery import _ENTRY
 
@@ -86,7 +87,7 @@ def _alone(service: Model, entry: str, image: str) -> dict[str, Any]:
             del one["build"]
             one["pull_policy"] = "never"
     one["labels"] = {**(service.get("labels") or {}), _ENTRY: entry}
-    one["logging"] = {"driver": "json-file"}
+    one["logging"] = {"driver": "json-file", "options": {**KEEPS_ALL}}
     return one
 
 

@@ -75,6 +75,7 @@ class Machine(Host, Protocol):
     has_no_power: bool
     log_budget: LogBudget
     on_flood: Callable[[str], None]
+    on_turn: Callable[[], None]
 
     def write_text(self, text: str) -> None:
         """Write a line to the log."""
@@ -330,6 +331,7 @@ class GuestProcess(ABC):
     def _listen(self) -> None:
         """Let it compute until it waits, and carry out its requests."""
         frame = self._receive()
+        self._machine.on_turn()
         self._is_waiting = bool(frame)
         if not frame:
             self._has_died()

@@ -1,10 +1,13 @@
 """Ends of containers by the events of the engine, and the jobs of a compose file."""
 
+import io
+
 import pytest
 
 from labrys.checkers.run._logs.marks import STARTED, End
 from labrys.control.environments.docker._containers import jobs
-from labrys.control.environments.docker._containers.lives import Lives, marked_log
+from labrys.control.environments.docker._containers.lives import Lives
+from labrys.control.environments.docker._containers.output import MarkedLog
 from labrys.control.environments.docker._containers.signals import signal_number
 from labrys.control.environments.docker.discovery import SERVICE
 from labrys.control.errors import ClusterError
@@ -21,8 +24,11 @@ def test_the_log_has_each_end_that_no_kill_or_stop_caused():
     for second, (action, facts) in enumerate(events):
         lives.see({"Action": action, "Actor": {"Attributes": facts}, "timeNano": second * 10**9})
     lives.join()
-    stamped = "1970-01-01T00:00:00.500000000Z one\n1970-01-01T00:00:06.000000000Z  three\n"
-    assert [*marked_log(stamped, lives.endings(7 * 10**9), is_dead=True)] == [
+    stamped = [b"1970-01-01T00:00:00.500000000Z one", b"1970-01-01T00:00:06.000000000Z  three\n"]
+    log, file, endings = MarkedLog(), io.BytesIO(), lives.endings(7 * 10**9)
+    log.write(file, stamped, endings)
+    log.catch_up(file, endings, is_dead=True)
+    assert [line.partition(" at_ms=")[0] for line in file.getvalue().decode().splitlines()] == [
         *(STARTED, "one", End(1, 139, 1000).line()),
         STARTED,
         *(STARTED, " three", End(3, 3, 2000).line()),
