@@ -67,6 +67,9 @@ class Recorded(NamedTuple):
     expired: Mapping[str | None, int] | None = {}
     """By object: the call from which on a control run has shown it to be expired. None if an
     earlier release excused old objects without a control run."""
+    doubtful: Mapping[str | None, int] | None = {}
+    """The same for the objects of which only the user knows whether they may expire. None if an
+    earlier release excused old objects on real nodes by their age alone."""
 
 
 @reads_run
@@ -143,10 +146,11 @@ def operations_of(checkers: Mapping[str, CheckResult]) -> int | None:
 def recorded_in(checkers: Mapping[str, CheckResult], *, has_ended: bool) -> Recorded:
     """Return what the results of a stored run say of its history."""
     is_earlier = has_ended and (NAME not in checkers or "writes" not in checkers[NAME].data)
-    expired = checkers[EXPIRY].data.get("expired") if EXPIRY in checkers else ()
-    return Recorded(
-        has_ended, operations_of(checkers), is_earlier, None if expired is None else dict(expired)
+    stored = checkers[EXPIRY].data if EXPIRY in checkers else {"expired": (), "doubtful": ()}
+    expired, doubtful = (
+        dict(stored[name]) if name in stored else None for name in ("expired", "doubtful")
     )
+    return Recorded(has_ended, operations_of(checkers), is_earlier, expired, doubtful)
 
 
 def was_read_again(evidence: CheckResult, key: str | None) -> bool:

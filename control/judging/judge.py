@@ -251,6 +251,7 @@ def _judge_whole(
             or scenario.system.healthy_within_s
         ),
         expired=recorded.expired if recorded else {},
+        doubtful=recorded.doubtful if recorded else {},
         promise=scenario.declared.promise,
     )
     return {name: _masked(result) for name, result in amended(results, facts).items()}

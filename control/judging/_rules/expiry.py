@@ -4,7 +4,7 @@ Models have no clock, so they expect every object to live for ever. When a run h
 checkers judge it again without the operations on expired objects. Those are the objects that a
 control run has shown to be expired, or else the ones that `Lifetimes` finds too old. What the
 checkers still find is a violation. If the system has not said how long it keeps data, the rest
-becomes a note.
+becomes a note where an experiment has shown an expiry, and a question where none could.
 """
 
 import re
@@ -26,7 +26,7 @@ from labrys.checkers.run.availability import Availability
 from labrys.checkers.run.errors import UnhandledErrors, _is_mistake, error_code, was_answered
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.text import json_text
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import ended, key_name
 from labrys.control.judging._rules.facts import Facts, Results
 from labrys.control.judging._rules.lifetimes import Lifetimes, late_calls
@@ -57,8 +57,10 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
     if facts.lifetimes is None or not failed:
         return results
     history = facts.whole_history()
-    lifetimes, expired = facts.lifetimes(history), facts.expired or {}
-    goes_by_age = facts.expired is None or not lifetimes.needs_control
+    lifetimes, doubtful = facts.lifetimes(history), facts.doubtful or {}
+    expired = {**(facts.expired or {}), **doubtful}
+    is_kept = lifetimes.aging is not None and not lifetimes.aging.has_expired
+    goes_by_age = facts.expired is None or not (lifetimes.needs_control or is_kept)
     lapse = _first_lockout(history, lifetimes)
     successors = {
         creation.key
@@ -98,8 +100,51 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
     excused = [results[name] for name in failed if amended[name].verdict is Verdict.VALID]
     is_passed = all(one.verdict is not Verdict.INVALID for one in amended.values())
     if expired or (excused and is_passed and (lapse or not lifetimes.is_stated)):
-        amended[NAME] = _note(excused, history, late, lifetimes, lapse, expired)
+        amended[NAME] = _note(excused, history, late, lifetimes, lapse, facts)
     return amended
+
+
+def add_ages(results: Results, facts: Facts) -> Results:
+    """Say how old the object of a finding was, if the times of the history hide that."""
+    invalid = [name for name, one in results.items() if one.verdict is Verdict.INVALID]
+    if facts.lifetimes is None or not invalid:
+        return results
+    history = facts.history
+    lifetimes, by_key = facts.lifetimes(history), history.operations_by_key()
+    times_ns = {op.index: op.time for op in history.ops}
+
+    def with_age(finding: Finding) -> Finding:
+        if finding.key is None or finding.key not in by_key or finding.moment not in times_ns:
+            return finding
+        life = by_key[finding.key][0].invoke.time, times_ns[finding.moment]
+        if lifetimes.is_stated or not lifetimes.overlaps_age(*life):
+            return finding
+        age = duration_text(lifetimes.between_ns(*life) / 1e9)
+        first, newline, rest = finding.message.partition("\n")
+        line = (
+            f"With skipped time, {key_name(finding.key)} was {age} old by then. If it may expire, "
+            "set keeps_data_s in the system's class."
+        )
+        return msgspec.structs.replace(finding, message=f"{first}\n{line}{newline}{rest}")
+
+    return results | {
+        name: msgspec.structs.replace(
+            results[name], findings=tuple(map(with_age, results[name].findings))
+        )
+        for name in invalid
+    }
+
+
+def assumption(results: Mapping[str, CheckResult]) -> str:
+    """Return the end of a valid run's last line, if its verdict rests on an expiry."""
+    if NAME not in results or "age_s" not in results[NAME].data:
+        return ""
+    return assumption_text(results[NAME].data["age_s"])
+
+
+def assumption_text(age_s: float) -> str:
+    """Return that end for data that changed at this age."""
+    return f"  (assuming that data may expire within {duration_text(age_s)}; see keeps_data_s)"
 
 
 def reused_ids(
@@ -219,37 +264,50 @@ def _note(
     late: Collection[int],
     lifetimes: Lifetimes,
     lapse: Operation | None,
-    expired: Mapping[str | None, int],
+    facts: Facts,
 ) -> CheckResult:
     """Say what disappeared after how long, and how to state whether it may."""
-    data: dict[str, Any] = {"expired": [*map(list, expired.items())]}
-    if lapse is not None:
+    expired, doubtful = facts.expired or {}, facts.doubtful or {}
+    data: dict[str, Any] = {
+        "expired": [*map(list, expired.items())],
+        "doubtful": [*map(list, doubtful.items())],
+    }
+    if lapse is not None and not doubtful:
         after = duration_text(lifetimes.on_clocks_ns(lapse.invoke.time) / 1e9)
         says = f"the clients' credentials were refused after {after}: {error_code(ended(lapse))}"
         return CheckResult(Verdict.VALID, says, _LAPSED_HINT, data=data)
     findings = [each for one in excused if one.verdict is Verdict.INVALID for each in one.findings]
-    doubtful = [one for one in history.operations if one.call in late]
-    shown = [one for one in doubtful if one.call == expired.get(one.key)]
-    operation = shown[0] if shown else _showing(findings, doubtful)
+    suspects = [one for one in history.operations if one.call in late]
+    shown = [one for one in suspects if one.call == (doubtful or expired).get(one.key)]
+    operation = shown[0] if shown else _showing(findings, suspects)
     first = next(one for one in history.operations if one.key == operation.key)
     age_s = lifetimes.between_ns(first.invoke.time, ended(operation).time) / 1e9
-    what = "data" if operation.key is None else key_name(operation.key)
-    why = "it also changes in a control run without faults" if shown else "it may have expired"
-    says = (
-        f"{what} was gone or changed after at most {duration_text(age_s)} ({operation.f}, op "
-        f"{ended(operation).index}); {why}, so this is not counted as a bug"
-    )
     data |= {"key": operation.key, "age_s": round(age_s)}
+    what = "data" if operation.key is None else key_name(operation.key)
+    change = (
+        f"{what} was gone or changed after at most {duration_text(age_s)} ({operation.f}, op "
+        f"{ended(operation).index})"
+    )
+    if shown and not doubtful:
+        why = "it also changes in a control run without faults"
+    elif lifetimes.aging is not None:
+        why = "new data also changed when it was left alone for that long"
+    elif facts.doubtful is None:
+        why = "it may have expired"
+    else:
+        says = f"{change}; labrys cannot tell whether that is a bug or an expiry"
+        return CheckResult(Verdict.UNKNOWN, says, _HINT, data=data, cause=Cause.AMBIGUOUS)
+    says = f"{change}; {why}, so this is not counted as a bug"
     return CheckResult(Verdict.VALID, says, _HINT, data=data)
 
 
-def _showing(findings: Sequence[Finding], doubtful: Sequence[Operation]) -> Operation:
+def _showing(findings: Sequence[Finding], suspects: Sequence[Operation]) -> Operation:
     """Return an operation by which an object had changed."""
     for finding in findings:
-        of_key = [one for one in doubtful if finding.key in (None, one.key)]
+        of_key = [one for one in suspects if finding.key in (None, one.key)]
         named = {*finding.ops, finding.moment}
         shown = [one for one in of_key if one.call in named or ended(one).index in named]
         # A finding about a loss may name only the write, and not the read that missed it.
         if candidates := of_key if finding.kind in (kinds.LOST, kinds.MISSING) else shown:
             return candidates[-1]
-    return next((one for one in doubtful if not one.is_ok), doubtful[-1])
+    return next((one for one in suspects if not one.is_ok), suspects[-1])

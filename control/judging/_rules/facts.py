@@ -39,7 +39,8 @@ class Facts(msgspec.Struct, frozen=True):
     lifetimes: Callable[[History], Lifetimes] | None = None
     """Returns the ages of the objects in the complete history; None if no data may expire."""
     expired: Mapping[str | None, int] | None = {}
-    """See `Recorded`."""
+    doubtful: Mapping[str | None, int] | None = {}
+    """For both, see `Recorded`."""
     has_recovery_limit: bool = False
     """Whether the user or a built-in system has stated how long a recovery may take."""
     promise: Promise | None = None

@@ -1,8 +1,8 @@
 """For how long the objects of a run certainly have not expired.
 
-A system can state that with `keeps_data_s`. Otherwise, in the simulator, age only makes an object a
-candidate for a control run; see `labrys.control.run._lifecycle.expiry`. Real nodes cannot have
-one, so there an object that is over a minute old is not judged after a long outage.
+A system can state that with `keeps_data_s`. Otherwise age only makes an object a candidate for a
+control experiment: `labrys.control.run._lifecycle.expiry` in the simulator, and `aging` beside it
+on real nodes. There, the candidates are the objects that are over a minute old after a long outage.
 """
 
 import math
@@ -61,16 +61,24 @@ def can_expire(scenario: Scenario, faults: Sequence[FaultEvent]) -> bool:
     if stated_s is not None:
         return stated_s < math.inf
     is_marked = scenario.declared.promise is not None and scenario.backend.is_simulated
-    return is_marked or _has_long_outage(faults) or any(one.kind == Age.kind for one in faults)
+    return is_marked or bool(long_outages(faults)) or any(one.kind == Age.kind for one in faults)
 
 
-def _has_long_outage(faults: Iterable[FaultEvent]) -> bool:
+def needs_aging(scenario: Scenario, faults: Sequence[FaultEvent]) -> bool:
+    """Whether only a wait on the real nodes of this run can tell an expiry from a loss."""
+    is_real = not scenario.backend.is_simulated
+    return is_real and _stated_s(scenario) is None and bool(long_outages(faults))
+
+
+def long_outages(faults: Iterable[FaultEvent]) -> list[tuple[int, int]]:
+    """Return when each kill that lasted long enough for data to expire began and ended."""
     began_ns: dict[int, int] = {}
+    found = []
     for event in (each for each in faults if each.kind == Kill.kind):
         length_ns = event.time - began_ns.setdefault(event.id, event.time)
         if event.stage is FaultStage.UNDONE and length_ns >= _LONG_OUTAGE_S * SECOND_NS:
-            return True
-    return False
+            found.append((began_ns[event.id], event.time))
+    return found
 
 
 class Lifetimes:
@@ -80,13 +88,16 @@ class Lifetimes:
         self._stated_s = _stated_s(scenario)
         self.is_stated = self._stated_s is not None
         self.needs_control = scenario.backend.is_simulated and not self.is_stated
-        self._has_long_outage = _has_long_outage(faults)
+        self._has_long_outage = bool(long_outages(faults))
         self._final_ns = history.phases.began_ns.get(FINAL, FOREVER)
         seen = (event.observed.get("clocks") for event in faults if event.kind == Age.kind)
         passages = [facts for facts in seen if isinstance(facts, dict) and facts.get("hops")]
         aged = [(at_ns, length_ns) for facts in passages for at_ns, length_ns in facts["hops"]]
         # A remark follows its skip, and the next operation may begin at the same time.
-        waited = [(at_ns - 1, each.skipped_ns) for at_ns, each in remarks_in(history.ops)]
+        remarks = [*remarks_in(history.ops)]
+        waited = [(at_ns - 1, each.skipped_ns) for at_ns, each in remarks]
+        self.aging = next((each.aging for _, each in remarks if each.aging), None)
+        """What a wait on real nodes has shown."""
         hops = sorted(hop for hop in (*aged, *waited) if hop[1])
         self._aged_ns: list[int] = [at_ns for at_ns, _ in aged]
         self._hops_ns: list[int] = [at_ns for at_ns, _ in hops]
@@ -116,20 +127,21 @@ class Lifetimes:
         first = self._wall_ns + self.on_clocks_ns(born_ns) - _CLOCK_ERROR_NS
         last = self._wall_ns + self.on_clocks_ns(time_ns) + _CLOCK_ERROR_NS
         is_new_minute = max(first, 0) // MINUTE_NS != last // MINUTE_NS
-        return is_new_minute or (self._is_volatile and self._overlaps_age(born_ns, time_ns))
+        return is_new_minute or (self._is_volatile and self.overlaps_age(born_ns, time_ns))
 
     def is_too_old(self, born_ns: int, time_ns: int) -> bool:
-        """Whether an object that was first used at `born_ns` is not judged without a control run.
+        """Whether an object that was first used at `born_ns` may have expired by `time_ns`.
 
-        In a simulation, that applies only to the stored runs of releases that had no control runs.
+        In a simulation, this is used only for the stored runs of releases that had no control runs.
         """
         if self._stated_s is not None:
             return self.between_ns(born_ns, time_ns) >= self._stated_s * SECOND_NS
         # The wait of the final phase is the same as in a run without an outage.
         is_old = min(time_ns, self._final_ns) - born_ns > MINUTE_NS
-        return (self._has_long_outage and is_old) or self._overlaps_age(born_ns, time_ns)
+        return (self._has_long_outage and is_old) or self.overlaps_age(born_ns, time_ns)
 
-    def _overlaps_age(self, born_ns: int, time_ns: int) -> bool:
+    def overlaps_age(self, born_ns: int, time_ns: int) -> bool:
+        """Whether the fault `age` let time pass in this period."""
         return bool(self._aged_ns) and born_ns <= self._aged_ns[-1] and time_ns > self._aged_ns[0]
 
 

@@ -1,5 +1,6 @@
 """The faults that a system should survive, which experiments may add to those of a test."""
 
+import math
 from contextlib import suppress
 from typing import Any, Final
 
@@ -40,16 +41,18 @@ def doubtful_kinds(spec: Spec) -> set[str]:
     """Return the crashes through which a system has never promised to keep its data.
 
     A cache may be meant to lose everything in a kill, and a store that does not flush may be meant
-    to lose its last writes in a power failure. A list of faults settles the question, and so does a
-    test that already stops the program.
+    to lose its last writes in a power failure. A list of faults settles both questions. A system
+    that keeps its data for ever is not a cache, and neither is one whose test already stops it.
     """
-    if _of_project() is not None or Scenario.of(spec).system.survives_faults is not None:
+    system = Scenario.of(spec).system
+    if _of_project() is not None or system.survives_faults is not None:
         return set()
     own = faults_in_file_of(spec.system)
     stops_program = any(
         effects_of_kind(kind, is_own=kind in own).ends_process for kind in spec.fault_kinds
     )
-    return ({"power"} if stops_program else {*_CRASHES}) - {*spec.fault_kinds}
+    may_be_cache = not stops_program and system.keeps_data_s != math.inf
+    return ({*_CRASHES} if may_be_cache else {"power"}) - {*spec.fault_kinds}
 
 
 def fair_options(spec: Spec, kind: str) -> dict[str, Any]:

@@ -13,15 +13,20 @@ job that never runs is never excused.
 A young object is tested too if the calendar may have reset it, as it does a quota. But if it still
 exists and breaks an assertion, no calendar explains that. So if an old object breaks an assertion,
 a third run tries a young one on the same date.
+
+No experiment can tell what a service intends, so two failures are only doubtful. One is an
+invariant that time alone breaks on an object that still exists. The other is an object that is gone
+after the fault `age`, but not in the control run: a service may sweep at its start, or at random.
 """
 
 import contextvars
+from bisect import bisect_left
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
-from labrys.checkers._promises.promise import WRITES
+from labrys.checkers._promises.promise import WRITES, Kind
 from labrys.checkers._promises.results import scalars
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent
@@ -42,7 +47,12 @@ from labrys.control.judging._rules.lifetimes import (
     Lifetimes,
     can_expire,
 )
-from labrys.control.run._deployment.absence import Presence, presence_of
+from labrys.control.run._deployment.absence import (
+    Presence,
+    like_unused,
+    presence_of,
+    still_existing,
+)
 from labrys.control.run._deployment.siblings import Sibling
 from labrys.control.run._deployment.unrecorded import again, outcomes
 from labrys.control.run._lifecycle.control_run import Control, Timed, control_run
@@ -50,7 +60,7 @@ from labrys.control.spec._scenario.scenario import Scenario
 
 _LEAD_NS: Final = SECOND_NS
 """The earlier calls are sent this much sooner, because a control run sends one call at a time."""
-_SLACK: Final = 5
+SLACK: Final = 5
 """The failing call is sent later by this part of the object's age, because a job that sweeps out
 old objects need not run at the same moments as in a run with restarts."""
 _YOUNG_TWIN_NS: Final = 3 * SECOND_NS
@@ -64,6 +74,26 @@ _POLLS_NS: Final = tuple(SECOND_NS * 6**power for power in range(7))
 _Failures = Mapping[str | None, Operation]
 
 
+class Findings(NamedTuple):
+    """By object: the first call that has shown it to be changed."""
+
+    expired: dict[str | None, int]
+    doubtful: dict[str | None, int]
+    """Empty if the run has failed anyway."""
+
+
+def failures_in(scenario: Scenario, history: History) -> dict[str | None, Operation]:
+    """Return the first failure of each object that has one."""
+    promise, spec = scenario.declared.promise, scenario.spec
+    checkers = [
+        judge.main_checker(scenario),
+        *scenario.workload.also_checked(scenario.options),
+        Assertions(promise),
+    ]
+    evidence = Evidence(limits=judge.limits(spec.check_timeout, spec.check_memory))
+    return first_failures(history, checkers, evidence, promise)
+
+
 def expired_objects(
     scenario: Scenario,
     results: Mapping[str, CheckResult],
@@ -72,22 +102,23 @@ def expired_objects(
     say: Callable[[str], None] = lambda line: None,
     give_up: Callable[[], bool] = bool,
     sibling: Sibling | None = None,
-) -> dict[str | None, int]:
-    """Return, for each object that time alone has changed, the first call that showed it."""
+) -> Findings | None:
+    """Return the objects that time alone has changed or may have changed, if there are any."""
     has_failed = any(
         each.verdict in (Verdict.INVALID, Verdict.UNKNOWN) for each in results.values()
     )
     if not (has_failed and scenario.backend.is_simulated and can_expire(scenario, faults)):
-        return {}
+        return None
     whole = history if isinstance(history, History) else History(history.ops)
     lifetimes = Lifetimes(scenario, faults, whole)
     if not lifetimes.needs_control:
-        return {}
+        return None
     experiment = _Experiment(
         scenario, whole, lifetimes, say, partial(control_run, scenario, give_up, sibling)
     )
     # In an empty context, so that a debugger or a tracer of this run does not see the control runs.
-    return contextvars.Context().run(experiment.expired)
+    found = contextvars.Context().run(experiment.findings)
+    return found if any(found) else None
 
 
 class _Experiment:
@@ -110,11 +141,12 @@ class _Experiment:
         self._evidence = Evidence(limits=judge.limits(spec.check_timeout, spec.check_memory))
         self._in_place_of: dict[int, Operation | None] = {}
         """By call: the call whose turn it takes, or None if it is left out."""
+        self._doubtful: dict[str | None, Operation] = {}
         self._predecessors = {
             creation.key: first for creation, first in reused_ids(history.operations, self._promise)
         }
 
-    def expired(self) -> dict[str | None, int]:
+    def findings(self) -> Findings:
         failures = self._failures(self._history)
         suspects = {key: one for key, one in failures.items() if self._may_have_expired(one)}
         if len(suspects) < len(failures):  # The run has failed anyway, so only its report can gain.
@@ -122,14 +154,19 @@ class _Experiment:
             oldest = sorted(suspects, key=self._born_ns)[:_SAMPLE]
             is_many = len(suspects) > 2 * _SAMPLE
             if is_many and not self._excused({key: suspects[key] for key in oldest}):
-                return {}
-        return self._excused(suspects)
+                return Findings({}, {})
+        expired = self._excused(suspects)
+        is_convicted = bool(failures.keys() - expired.keys() - self._doubtful.keys())
+        doubtful = {} if is_convicted else {key: one.call for key, one in self._doubtful.items()}
+        return Findings(expired, doubtful)
 
     def _excused(self, suspects: dict[str | None, Operation]) -> dict[str | None, int]:
+        """Return the expired suspects, and note the doubtful ones."""
+        existing: Collection[str | None] = ()
         for key, one in suspects.items():
             self._put_in_order(self._by_key[key], one)
         if suspects:
-            suspects = self._failing_alike(suspects)
+            suspects, existing = self._failing_alike(suspects)
         if others := {key: one for key, one in suspects.items() if not self._is_condition(one)}:
             failing = self._failing_without_pauses(others)
             suspects = {key: one for key, one in suspects.items() if key not in failing}
@@ -139,12 +176,16 @@ class _Experiment:
         first = min(old, key=lambda one: one.call, default=None)
         if first and self._is_broken_by_date(first):
             del suspects[first.key]
-        return {key: one.call for key, one in suspects.items()}
+        self._doubtful |= {key: one for key, one in suspects.items() if key in existing}
+        return {key: one.call for key, one in suspects.items() if key not in existing}
 
     # ---- the control runs ----
 
-    def _failing_alike(self, suspects: _Failures) -> dict[str | None, Operation]:
-        """Return the suspects that fail in the same way at the same age, without any fault."""
+    def _failing_alike(
+        self, suspects: _Failures
+    ) -> tuple[dict[str | None, Operation], set[str | None]]:
+        """Return the suspects that fail in the same way at the same age, without any fault, and
+        the keys of those among them that break an invariant although they still exist."""
         self._say(f"control run: {counted(len(suspects), 'failed object')} without any fault")
         calls = [self._timed(one, suspects) for one in self._calls(suspects)]
         calls += [poll for one in suspects.values() for poll in self._polls(one)]
@@ -157,18 +198,26 @@ class _Experiment:
                 for key, one in suspects.items()
                 if key in failures and self._is_alike(one, twins.get(one.call), history)
             }
+            aged = [one for key, one in suspects.items() if key not in alike and self._is_aged(one)]
+            self._doubtful |= {one.key: one for one in like_unused(aged, run.perform)}
             broken = [twins[one.call] for one in alike.values() if self._is_young_and_broken(one)]
             for twin in broken:
                 if not self._is_absent(twin, run):
                     del alike[twin.key]
-        return alike
+            failed = [twins[one.call] for one in alike.values()]
+            existing = {one.key for one in still_existing(failed, self._promise, run.perform)}
+        # An invariant of the whole service may fail because objects are gone, if some are.
+        if None in alike and self._is_broken_invariant(alike[None]):
+            existing |= set() if alike.keys() - existing - {None} else {None}
+        return alike, existing
 
     def _failing_without_pauses(self, suspects: _Failures) -> set[str | None]:
         """Return the suspects that also fail while they are young, or that cannot be tried."""
         self._say("control run: the same calls without the pauses between them")
         operations = self._calls(suspects)
         if not self._depends_on_all(suspects):
-            operations.sort(key=lambda one: self._by_key[one.key][0].call)
+            owners = self._bystanders(suspects)
+            operations.sort(key=lambda one: self._by_key[owners.get(one.key, one.key)][0].call)
         calls = [Timed(0, one) for one in operations]
         with self._control_run() as run:
             history, ends = run.play(calls)
@@ -241,10 +290,11 @@ class _Experiment:
             self._scenario.workload.has_no_effect,
         )
         turns = {ended(one).index: one for one in suspects.values()}
+        others = {None, *self._bystanders(suspects)}
         for one in self._history.operations:
             failure, is_write = suspects.get(one.key), not has_no_effect(one.invoke)
             if failure is None:
-                is_needed = is_write and (takes_all or one.key is None) and one.call < last
+                is_needed = is_write and (takes_all or one.key in others) and one.call < last
             else:
                 is_needed = failure.call != one.call < ended(failure).index
             has_arrived = was_answered(one) or (is_write and one.is_info)
@@ -252,6 +302,23 @@ class _Experiment:
             if is_needed and has_arrived and turn and not self._is_condition(one):
                 turns[turn.call] = one
         return [turns[index] for index in sorted(turns)]
+
+    def _bystanders(self, suspects: _Failures) -> dict[str | None, str | None]:
+        """Return the other object that was last written before each failure, with the suspect.
+
+        A service may sweep out old objects whenever it writes a new one.
+        """
+        has_no_effect, excluded = self._scenario.workload.has_no_effect, {None, *suspects}
+        writes = [
+            one
+            for one in self._history.operations
+            if one.is_ok and one.key not in excluded and not has_no_effect(one.invoke)
+        ]
+        found: dict[str | None, str | None] = {}
+        for key, failure in suspects.items():
+            if place := bisect_left(writes, ended(failure).index, key=lambda one: one.call):
+                found.setdefault(writes[place - 1].key, key)
+        return found
 
     def _depends_on_all(self, suspects: Collection[str | None]) -> bool:
         methods = self._promise.methods.values() if self._promise else ()
@@ -263,7 +330,7 @@ class _Experiment:
         if operation != suspects.get(operation.key):
             turn = self._in_place_of.get(operation.call) or operation
             return Timed(on_clocks_ns(turn.invoke.time) - _LEAD_NS, operation)
-        slack_ns = self._age_ns(operation) // _SLACK
+        slack_ns = self._age_ns(operation) // SLACK
         return Timed(on_clocks_ns(ended(operation).time) + slack_ns, operation)
 
     def _polls(self, failure: Operation) -> list[Timed]:
@@ -284,13 +351,7 @@ class _Experiment:
     # ---- their results ----
 
     def _failures(self, history: History) -> dict[str | None, Operation]:
-        scenario = self._scenario
-        checkers = [
-            judge.main_checker(scenario),
-            *scenario.workload.also_checked(scenario.options),
-            Assertions(self._promise),
-        ]
-        return first_failures(history, checkers, self._evidence, self._promise)
+        return failures_in(self._scenario, history)
 
     def _is_alike(self, failure: Operation, twin: Operation | None, control: History) -> bool:
         """Whether a call ended in the control run as it did in the run."""
@@ -332,6 +393,17 @@ class _Experiment:
     def _may_have_expired(self, failure: Operation) -> bool:
         born_ns, time_ns = self._born_ns(failure.key), ended(failure).time
         return self._age_ns(failure) > YOUNG_NS or self._lifetimes.may_be_reset(born_ns, time_ns)
+
+    def _is_aged(self, failure: Operation) -> bool:
+        """Whether an old object has lived through the fault `age`. A job must have been done."""
+        life = self._born_ns(failure.key), ended(failure).time
+        is_aged = self._age_ns(failure) > MINUTE_NS and self._lifetimes.overlaps_age(*life)
+        has_held = any(one.is_ok and one.f == failure.f for one in self._by_key[failure.key])
+        return is_aged and (has_held or not self._is_condition(failure))
+
+    def _is_broken_invariant(self, failure: Operation) -> bool:
+        is_invariant = self._promise and self._promise.methods[failure.f].kind is Kind.INVARIANT
+        return bool(is_invariant) and is_failed_assert(ended(failure))
 
     def _is_young_and_broken(self, failure: Operation) -> bool:
         return self._age_ns(failure) <= YOUNG_NS and is_failed_assert(ended(failure))

@@ -98,10 +98,11 @@ class Judging:
         if script is not None and script.has_own_operations and not scenario.declared.promise:
             return checkers, history
         say = self._journal.log_step
-        if expired := expired_objects(
+        if found := expired_objects(
             scenario, checkers, history, faults, say, self._give_up, sibling
         ):
-            checkers = judged(budget=self.limits(), recorded=Recorded(expired=expired))
+            recorded = Recorded(expired=found.expired, doubtful=found.doubtful)
+            checkers = judged(budget=self.limits(), recorded=recorded)
         return checkers, history
 
     def limits(self) -> Limits:

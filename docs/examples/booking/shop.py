@@ -1,5 +1,6 @@
 """Two replicas of app.py in front of PostgreSQL: does a lost answer book twice?"""
 
+import math
 from pathlib import Path
 
 from pg8000.native import Connection
@@ -11,6 +12,7 @@ class Shop(ProcessSystem):
     db = Role("postgres")
     app = Role(count=2, port=8000, health_path="/health")  # the last role serves the clients
 
+    keeps_data_s = math.inf
     option_defaults = {"idempotent": False}
 
     @db.once_healthy

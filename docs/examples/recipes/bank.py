@@ -1,5 +1,6 @@
 """Two processes move money between accounts in one SQLite file."""
 
+import math
 import sqlite3
 
 from labrys.system import ProcessSystem, creates, invariant, operation, other_key
@@ -7,6 +8,7 @@ from labrys.system import ProcessSystem, creates, invariant, operation, other_ke
 
 class Bank(ProcessSystem):
     processes = 2
+    keeps_data_s = math.inf
     option_defaults = {"style": "careless"}
 
     def data_dir(self, node):

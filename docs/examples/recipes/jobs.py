@@ -1,5 +1,6 @@
 """Every job that the queue has accepted is done in the end."""
 
+import math
 from pathlib import Path
 
 from labrys.system import JsonClient, ProcessSystem, Role, creates, eventually
@@ -12,6 +13,7 @@ def run(self, node, *words):
 class Jobs(ProcessSystem):
     queue = Role(command=lambda self, node: run(self, node, "queue"), port=8000, serves=True)
     worker = Role(command=lambda self, node: run(self, node, "worker", *self.settings()))
+    keeps_data_s = math.inf
     option_defaults = {"style": "careless"}
 
     def settings(self):

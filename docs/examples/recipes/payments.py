@@ -1,5 +1,7 @@
 """Each order is charged exactly once."""
 
+import math
+
 from jobs import run
 
 from labrys.system import JsonClient, ProcessSystem, Role, creates, invariant
@@ -8,6 +10,7 @@ from labrys.system import JsonClient, ProcessSystem, Role, creates, invariant
 class Shop(ProcessSystem):
     provider = Role(command=lambda *it: run(*it, "provider"), port=8000, faults=["answers"])
     app = Role(port=8000)
+    keeps_data_s = math.inf
     option_defaults = {"style": "careless"}
 
     def command(self, node):

@@ -92,15 +92,18 @@ def test_a_timeout_on_a_slow_connection_also_happens_with_a_pause_of_the_depende
 
 
 @pytest.mark.integration(needs="native")
-@pytest.mark.parametrize(("survived", "code"), [(None, 0), (["reset", "kill"], 1)])
+@pytest.mark.parametrize(
+    ("survived", "lifetime", "code"),
+    [(None, "None", 0), (["reset", "kill"], "None", 1), (None, "math.inf", 1)],
+)
 def test_a_regression_test_with_a_reset_does_not_ask_a_cache_to_survive_a_kill(
-    survived, code, tmp_path, monkeypatch
+    survived, lifetime, code, tmp_path, monkeypatch
 ):
     monkeypatch.chdir(tmp_path)
     service = TICKETS.with_name("tickets_service.py")
     forgetful = service.read_text().replace('Path("sold")', 'Path("sold"); SOLD.write_text("")')
     Path(service.name).write_text(forgetful)
-    source = TICKETS.read_text().replace("<= 1", ">= 1")
+    source = TICKETS.read_text().replace("<= 1", ">= 1").replace("math.inf", lifetime)
     Path("system.py").write_text(f"{source}\nTickets.survives_faults = {survived}\n")
     fault = {"at_s": 1, "hold_s": 0.1, "kind": "reset", "options": {"targets": [["front"]]}}
     calls = [{"at_s": 0.1, "worker": 0, "f": "buy", "key": "k0"}]

@@ -1,7 +1,9 @@
-"""Only a control run excuses a change: objects of the same age, with the same calls, no fault."""
+"""Only an experiment excuses a change: objects of the same age, with the same calls, no fault."""
 
 import json
 import re
+import subprocess
+import sys
 
 import pytest
 from tests.control.run.final_phase.ticket_runs import (
@@ -10,6 +12,7 @@ from tests.control.run.final_phase.ticket_runs import (
     checked_again,
     kill,
     run_tickets,
+    tickets_with,
 )
 from tests.whole_runs import labrys
 
@@ -17,6 +20,10 @@ pytestmark = pytest.mark.integration(needs="simulator")
 
 AGE = {"faults": {"age": {"hours": [1.1]}}, "fault_rounds": 1, "time_limit": 200}
 DRAWN_OUTAGE = {"faults": {"kill": {"hold_s": 130}}, "fault_rounds": 2, "time_limit": 400}
+FOR_EVER = 'keeps_data_s = float("inf")'
+SHORT_OUTAGES = """from labrys.control.judging._rules import lifetimes as _limits
+    _limits._LONG_OUTAGE_S, _limits.MINUTE_NS = 4, 3 * 10**9"""
+"""Lets a kill of four seconds stand for one of two minutes."""
 
 
 def outcome(results):
@@ -76,15 +83,99 @@ def test_the_calendar_may_reset_a_quota_but_not_break_an_invariant(
 
 
 @pytest.mark.parametrize(
-    ("setting", "expected"), [("fades_after", ("valid", True)), ("wipes_every", ("invalid", False))]
+    ("workload", "setting", "members", "expected"),
+    [
+        ("totals", "fades_after", "pass", ("unknown", True)),
+        ("audits", "fades_after", "pass", ("unknown", True)),
+        ("totals", "fades_after", FOR_EVER, ("invalid", False)),
+        ("totals", "fades_after", "keeps_data_s = 15", ("valid", False)),
+        ("totals", "wipes_every", "pass", ("invalid", False)),
+        ("lookups", "lifetime", "pass", ("valid", True)),
+    ],
 )
-def test_an_old_object_may_break_an_invariant_by_its_age_but_not_by_the_date(
-    tmp_path, setting, expected
+def test_age_does_not_excuse_an_invariant_of_an_object_that_still_exists(
+    tmp_path, workload, setting, members, expected
 ):
-    calls = [(0, "open_ticket"), (0.1, "punch"), *((s, "adds_up") for s in range(1, 23))]
-    operations = [{"at_s": s, "worker": 0, "f": f, "key": "k", "value": {}} for s, f in calls]
-    results = run_tickets(tmp_path, "totals", {setting: 20}, operations=operations, time_limit=23)
+    check = {"totals": "adds_up", "audits": "all_add_up", "lookups": "is_open"}[workload]
+    calls = [(0, "open_ticket"), (0.1, "punch"), *((s, check) for s in range(1, 23))]
+    operations = [
+        {"at_s": s, "worker": 0, "f": f, "key": None if f == "all_add_up" else "k", "value": {}}
+        for s, f in calls
+    ]
+    fields = {"operations": operations, "time_limit": 23}
+    results = run_tickets(tmp_path, workload, {setting: 20}, members, **fields)
     assert outcome(results) == expected
+    assert checked_again(tmp_path) == expected[0]
+
+
+@pytest.mark.parametrize(
+    ("sweeps", "members", "expected"),
+    [
+        ("on-write", "pass", ("valid", True)),
+        ("at-start", "pass", ("unknown", True)),
+        ("at-start", FOR_EVER, ("invalid", False)),
+    ],
+)
+def test_a_sweep_that_needs_a_write_or_a_start_is_not_convicted(
+    tmp_path, sweeps, members, expected
+):
+    age = {"at_s": 1, "hold_s": 0.1, "kind": "age", "plan": {"hours": 1.1}}
+    fields = {"fault_plan": [age, kill(36)], "time_limit": 38, "rate": 5}
+    if sweeps == "on-write":
+        fields = AGE | {"faults": {"age": {"hours": [2.1]}}}
+    results = run_tickets(tmp_path, "totals", {"sweeps": sweeps}, members, **fields)
+    assert outcome(results) == expected
+    output = (tmp_path / "output").read_text()
+    assert ("set keeps_data_s" in output) == (members == "pass")
+    assert ("assuming that data may expire" in output.splitlines()[-1]) == (expected[0] == "valid")
+
+
+@pytest.mark.parametrize(
+    ("settings", "verdict"), [({"lifetime": 100}, "valid"), ({"forgets": True}, "invalid")]
+)
+def test_the_fixture_gets_control_runs_for_a_built_in_workload_too(tmp_path, settings, verdict):
+    script = f"""if True:
+        import labrys
+        options = {{"settings": {json.dumps(settings)!r}}}
+        fields = {{"system": {str(tickets_with(tmp_path))!r}, "workload": "read-write"}}
+        try:
+            with labrys.cluster(env="sim", seed=1, system_options=options, **fields) as nodes:
+                nodes.client().put("k0", 1)
+                nodes.kill("n1")
+                nodes.sleep(125)
+                nodes.heal()
+                nodes.client().get("k0")
+        finally:
+            print(nodes.judged.verdict)
+    """
+    done = subprocess.run(
+        [sys.executable, "-c", script], cwd=tmp_path, capture_output=True, text=True
+    )
+    assert done.stdout.split()[-1:] == [verdict], done.stderr
+
+
+@pytest.mark.integration(needs="netns")
+@pytest.mark.parametrize(
+    ("workload", "settings", "expected"),
+    [
+        (BUILT_IN, {"lifetime": 4}, ("valid", True)),
+        (BUILT_IN, {"forgets": True}, ("invalid", False)),
+        pytest.param("totals", {"lifetime": 4}, ("valid", True), marks=pytest.mark.nightly),
+        pytest.param("totals", {"forgets": True}, ("invalid", False), marks=pytest.mark.nightly),
+    ],
+)
+def test_real_nodes_show_whether_new_data_expires_too(tmp_path, workload, settings, expected):
+    steps = [(0, "write", 1), (5.5, "read", None)]
+    if workload != BUILT_IN:
+        steps = [(0, "open_ticket", {}), (5.5, "adds_up", {})]
+    operations = [{"at_s": s, "worker": 0, "f": f, "key": "k", "value": v} for s, f, v in steps]
+    fields = {"env": "netns", "operations": operations, "time_limit": 6, "regression": True}
+    results = run_tickets(
+        tmp_path, workload, settings, SHORT_OUTAGES, fault_plan=[kill(0.5, 4.5)], **fields
+    )
+    assert outcome(results) == expected
+    assert "to see whether new data expires too" in (tmp_path / "output").read_text()
+    assert checked_again(tmp_path) == expected[0]
 
 
 def test_young_objects_may_not_break_an_invariant_of_the_whole_service(tmp_path):
@@ -130,6 +221,7 @@ def test_the_shrunk_test_of_a_loss_passes_once_only_the_expiry_is_left(tmp_path)
 def test_a_stored_run_that_was_excused_without_a_control_run_keeps_its_verdict(tmp_path):
     results = run_tickets(tmp_path, "totals", {"lifetime": 100}, **AGE)
     del results["checkers"]["expiry"]["data"]["expired"]
+    del results["checkers"]["expiry"]["data"]["doubtful"]
     (tmp_path / "runs/latest/results.json").write_text(json.dumps(results))
     assert checked_again(tmp_path) == "valid"
     del results["checkers"]["expiry"]

@@ -97,3 +97,11 @@ def test_stuck_jobs_are_each_asked_only_a_few_times(tmp_path):
     assert results["verdict"] == "invalid"
     assert objects > 150
     assert tries < 3 * objects + 400
+
+
+@pytest.mark.parametrize(("again_s", "verdict"), [(600, "valid"), (1e9, "invalid")])
+def test_a_condition_that_stops_holding_gets_time_to_hold_again(tmp_path, again_s, verdict):
+    settings = {"mails_again_after": 100, "mailed_again_after": again_s}
+    members = 'keeps_data_s = float("inf")'
+    results = run_tickets(tmp_path, "mails", settings, members)
+    assert results["verdict"] == verdict

@@ -38,8 +38,16 @@ def test_it_does_not_end_a_fault_early(tmp_path):
     assert outcomes == {False}
 
 
-def test_a_crash_loop_gets_only_a_few_restarts(tmp_path):
+def test_a_crash_loop_is_restarted_ever_less_often(tmp_path):
     members = f"{HARMLESS}; healthy_within_s = 1"
     results = run_tickets(tmp_path, "totals", {"exits_after": 1}, members, time_limit=100, rate=1)
     assert results["checkers"]["liveness"]["findings"][0]["kind"] == "not-recovered"
-    assert 6 <= exits(results) <= 12
+    assert 6 <= exits(results) <= 18
+
+
+@pytest.mark.parametrize(("lease_s", "verdict"), [(90, "valid"), (135, "valid"), (1e9, "invalid")])
+def test_a_program_may_exit_until_its_lease_ends(tmp_path, lease_s, verdict):
+    fields = {"faults": ["kill"], "fault_rounds": 1, "time_limit": 400, "rate": 2}
+    results = run_tickets(tmp_path, "totals", {"lease": lease_s}, HARMLESS, **fields)
+    assert results["verdict"] == verdict
+    assert ("waits" in results["checkers"]) == (verdict == "valid")

@@ -14,6 +14,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 DEFAULTS = {
     "lifetime": math.inf,  # A ticket is gone after this time.
+    "sweeps": "never",  # "on-write" or "at-start": tickets that are an hour old are removed then.
     "fades_after": math.inf,  # After this time, a ticket still answers, but only with its total.
     "resets_every": math.inf,  # The calendar resets the count of each ticket, and its total.
     "wipes_every": math.inf,  # BUG: the calendar resets the count, but not the total.
@@ -24,6 +25,9 @@ DEFAULTS = {
     "read_only_for": 0,  # The same for writes.
     "mails_after": 0,  # The job of a ticket is done after this time.
     "mails_until": math.inf,  # BUG: later tickets are never mailed.
+    "mails_again_after": math.inf,  # BUG: the mail counts as unsent from this age on...
+    "mailed_again_after": math.inf,  # ...or only until this one, which is no bug.
+    "lease": 0,  # After a restart, it exits with code 7 until the last write is this old.
     "exits_after": math.inf,  # It exits with code 7 after this many requests.
 }
 settings = DEFAULTS | json.loads(sys.argv[1])
@@ -32,6 +36,12 @@ time.sleep(0 if is_restart else settings["starts_after"])
 journal, lock = os.open("journal", os.O_WRONLY | os.O_APPEND | os.O_CREAT), threading.Lock()
 with open("journal") as lines:
     tickets = {} if settings["forgets"] else dict(map(json.loads, lines))
+
+
+def sweep(when):
+    if settings["sweeps"] == when:
+        for key in [key for key in tickets if tickets[key]["at"] < time.time() - 3600]:
+            del tickets[key]
 
 
 def save(key, ticket):
@@ -50,9 +60,9 @@ def current(key):
     if now > ticket["opened_at"] + settings["fades_after"]:
         ticket = ticket | {"count": 0}
     has_worker = ticket["opened_at"] < started_at + settings["mails_until"]
-    return ticket | {
-        "is_mailed": has_worker and now >= ticket["opened_at"] + settings["mails_after"]
-    }
+    age = now - ticket["opened_at"]
+    is_undone = settings["mails_again_after"] <= age < settings["mailed_again_after"]
+    return ticket | {"is_mailed": has_worker and age >= settings["mails_after"] and not is_undone}
 
 
 def answer(method, key, body):
@@ -63,6 +73,7 @@ def answer(method, key, body):
     if not key:
         return 200, [*filter(None, map(current, tickets))]
     if method == "PUT":
+        sweep("on-write")
         save(key, {"opened_at": now, "at": now, "count": 0, "total": 0, "value": body})
     if (ticket := current(key)) is None:
         return 404, None
@@ -100,7 +111,10 @@ def wake_at_each(period):
 
 period = min(settings["resets_every"], settings["wipes_every"])
 threading.Thread(target=wake_at_each, args=[period], daemon=True).start()
-if is_restart and settings["exits_after"] == 1:
+sweep("at-start")
+written_at = max((ticket["at"] for ticket in tickets.values()), default=-math.inf)
+is_leased = settings["lease"] and time.time() < written_at + settings["lease"]
+if is_restart and (settings["exits_after"] == 1 or is_leased):
     os._exit(7)
 ThreadingHTTPServer.request_queue_size = 128
 ThreadingHTTPServer(("", 8000), Handler).serve_forever()

@@ -137,8 +137,8 @@ def in_thread(job, *args):
     threading.Thread(target=job, args=args, daemon=True).start()
 
 
-def times_its_jobs(ticks=lambda: 50, pause_s=0):
-    """A job takes 50 ticks of 0.1 s, and has 8 s."""
+def times_its_jobs(ticks=lambda: 50, pause_s=0, timeout_s=8):
+    """A job takes 50 ticks of 0.1 s, and has a timeout."""
 
     def job(done):
         for _ in range(ticks()):
@@ -150,7 +150,7 @@ def times_its_jobs(ticks=lambda: 50, pause_s=0):
             if pause_s:
                 time.sleep(pause_s)
             in_thread(job, done := threading.Event())
-            assert done.wait(8)
+            assert done.wait(timeout_s)
 
     in_thread(supervise)
 
@@ -165,6 +165,14 @@ def times_rare_jobs():
 
 def rare_jobs_are_slow():
     times_its_jobs(lambda: 90, pause_s=100)
+
+
+def times_long_jobs():
+    times_its_jobs(lambda: 700, pause_s=600, timeout_s=100)
+
+
+def long_jobs_are_slow():
+    times_its_jobs(lambda: 1100, pause_s=600, timeout_s=100)
 
 
 def long_polls():

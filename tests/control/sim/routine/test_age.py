@@ -75,6 +75,8 @@ def test_a_correct_service_passes(tmp_path, habit, members, has_note):
         ("jobs-get-slow", 0.07, {"logs"}),
         ("times-rare-jobs", 0.07, set()),
         ("rare-jobs-are-slow", 0.07, {"logs"}),
+        ("times-long-jobs", 0.4, set()),
+        ("long-jobs-are-slow", 0.4, {"logs"}),
         ("long-polls", 0.2, set()),
         ("checks-its-beats", 3, set()),
     ],
