@@ -86,3 +86,16 @@ def test_what_a_question_with_a_value_is_answered_counts(
     for answer, verdict in ((right, VALID), (wrong, INVALID)):
         for told in ({"value": answer}, answer):
             assert judge_text(done((first, {}), (then, told)), model).verdict is verdict, told
+
+
+@pytest.mark.parametrize("asked", [PUT, GET])
+def test_an_operation_that_lacks_its_key_is_refused(asked: dict[str, Any]) -> None:
+    keyless = {name: value for name, value in asked.items() if name != "key"}
+    with pytest.raises(HistoryError, match=r"2.* has no key, but other operations have one"):
+        judge_text(done((PUT, {}), (keyless, "1"), (GET, "1")), "kv")
+
+
+def test_reads_and_writes_without_a_key_are_an_object_of_their_own() -> None:
+    put, get = {"op": "put", "value": "2"}, {"op": "get"}
+    for value, verdict in (("2", VALID), ("1", INVALID)):
+        assert judge_text(done((PUT, {}), (put, {}), (get, value)), "kv").verdict is verdict

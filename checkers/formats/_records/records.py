@@ -46,6 +46,7 @@ _OTHER_KEYS: Final = "keys that are not strings"
 _EMPTY: Final = (None, "", 0)
 """What Go has in a field that nothing was put in."""
 _WRITES: Final = frozenset({"write", "put", "set", "append", "enqueue", "push", "add"})
+_OF_ONE_KEY: Final = frozenset({"get", "put", "write", "cas"})
 _OUTCOMES_MAX: Final = 10_000
 
 
@@ -196,6 +197,7 @@ class Records:
 
     def finished(self, events: Events) -> Events:
         """Return the events with what was concluded from all records. Raises `LineError`."""
+        self._assert_no_key_is_left_out()
         for f, record in self._without_value.items():
             if f not in self._with_value:
                 raise on_line(guess.about_value(record, f), record[2])
@@ -240,6 +242,24 @@ class Records:
         if f in READS and type(value) is str and self.layout.outcomes:
             return None if self.layout.meaning(f, word_of(value)) == "absent" else value
         return value
+
+    def _assert_no_key_is_left_out(self) -> None:
+        """Refuse a whole operation without a key among others that have one.
+
+        If such operations both read and write, they describe an object of their own. Go leaves out
+        the key 0, for example.
+        """
+        keyed, keyless = set[str | None](), dict[str | None, int]()
+        for fields, plan, line in self.all:
+            if plan.is_whole and plan.get(fields, "key") is None:
+                keyless.setdefault(plan.f, line)
+            elif plan.is_whole:
+                keyed.add(plan.f)
+        if not keyed or not (READS.isdisjoint(keyless) or UPDATES.isdisjoint(keyless)):
+            return
+        for f, line in keyless.items():
+            if f in keyed or f in _OF_ONE_KEY:
+                raise LineError(f"this {f} has no key, but other operations have one", line)
 
     def _tells_outcome(self, record: Record, f: str, path: str, asked: Any) -> bool:
         """Whether a field such as `result` has the outcome in it, and no value."""
