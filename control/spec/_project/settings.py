@@ -39,7 +39,7 @@ def _in_yaml() -> dict[str, Any]:
     if not YAML.is_file():
         return {}
     file = YamlFile(YAML, "defaults")
-    fields = file.content
+    fields = {} if file.content is None else file.content  # It may have only comments.
     if not isinstance(fields, dict):
         raise UsageError(
             f"{YAML}: expected spec fields such as 'nodes: 3', not {fields!r}{file.hint()}"

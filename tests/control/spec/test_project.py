@@ -54,6 +54,11 @@ def test_defaults_are_used_said_and_overridden(
     assert "--nodes 5 --faults none" in out[1], "the command has to override the defaults, too"
 
 
+def test_a_file_with_only_comments_sets_nothing(folder: Path) -> None:
+    (folder / "labrys.yaml").write_text("# known_bugs:\n#   - raft:reads\n")
+    assert rerun_command(Spec(nodes=5, seed=1)) == "labrys test --seed 1"
+
+
 def test_without_defaults_a_command_names_what_differs(folder: Path) -> None:
     (folder / "pyproject.toml").write_text("[project]\nname = 'mine'\n")
     assert rerun_command(Spec(nodes=5, seed=1)) == "labrys test --seed 1"
