@@ -22,6 +22,7 @@ from typing import Final, NamedTuple
 from labrys.control._terminal.status import status
 from labrys.control.errors import MachineError
 from labrys.control.forking import _kill_tree
+from labrys.control.systems._programs import cached_folder
 from labrys.control.systems._programs.cached_folder import fill_once, folder_name
 
 _BARE: Final = ("apt", "base-files", "bash", "coreutils", "dpkg", "perl-base", "tar", "util-linux")
@@ -39,6 +40,8 @@ _SAID_AT_MOST: Final = 600  # characters of a failed program's output in a messa
 
 def cache() -> Path:
     """Return the cache folder."""
+    if cached_folder.of_host is not None:
+        return Path(cached_folder.of_host())
     base = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
     return Path(base, "labrys", "packages")
 
@@ -162,6 +165,11 @@ def _kept(
 ) -> Path:
     """Return the folder that `get` has filled. `made_for`: all else that decides its content."""
     folder = cache().absolute() / kind / folder_name(names, made_for)
+    if cached_folder.of_host is not None and not (folder / cached_folder.COMPLETE_MARK).exists():
+        raise MachineError(
+            f"{', '.join(names)}: a simulated client cannot download packages; ask for them at "
+            "the top of the system file or in its install method too"
+        )
 
     def fill(lock: int) -> None:
         with (

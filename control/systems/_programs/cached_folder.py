@@ -18,6 +18,9 @@ COMPLETE_MARK: Final = ".labrys-whole"
 _NAME_CHARS_MAX: Final = 60
 _LOCKED_WITHIN_S: Final = 1800.0
 _POLL_S: Final = 0.1
+of_host: Callable[[], str] | None = None
+"""Only in the simulated program of the clients, which has another home: asks labrys for the folder
+in which it keeps packages."""
 
 
 def folder_name(request: Sequence[str], made_for: str) -> str:

@@ -82,6 +82,7 @@ def _run_program(argv: list[str]) -> None:
             runpy.run_module(module, run_name="__main__", alter_sys=True)
         case ["-c", code, *rest]:
             sys.argv = ["-c", *rest]
+            sys.path.insert(0, "")
             exec(code, {"__name__": "__main__"})
         case [file, *_]:
             sys.argv = argv
