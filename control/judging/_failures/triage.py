@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.judging._failures.known_bugs import accepted
-from labrys.control.judging._failures.names import without_abort_reason, Named, named_failures
+from labrys.control.judging._failures.names import Named, named_failures, without_abort_reason
 from labrys.control.judging._failures.suspects import is_harmless, is_otherwise_valid
 
 
