@@ -12,7 +12,7 @@ process survived are counted and shown. In a log without marks nobody can tell, 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from datetime import datetime
-from signal import SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGINT, SIGKILL, SIGSEGV, SIGTERM, SIGTRAP
+from signal import SIGBUS, SIGFPE, SIGINT, SIGKILL, SIGSEGV, SIGTERM
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -22,7 +22,7 @@ from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.run._logs.excuses import Excuses
-from labrys.checkers.run._logs.last_words import reason_of_abort
+from labrys.checkers.run._logs.last_words import ABORTS, reason_of_abort
 from labrys.checkers.run._logs.lives import ASSERTION, MEMORY_ERROR, Life, LogReader, Survived
 from labrys.checkers.run._logs.marks import ENDED as ENDED
 from labrys.checkers.run._logs.marks import (
@@ -48,7 +48,6 @@ _ALWAYS_BUGS: Final = (SIGSEGV, SIGBUS, SIGFPE)
 _OF_UNCAUGHT_ERRORS: Final = (1, 2, 101)
 """With these codes Python and Java, Go, and Rust end after a stack trace."""
 _STOPS: Final = (SIGKILL, SIGTERM, SIGINT)
-_ABORTS: Final = (SIGABRT, SIGILL, SIGTRAP)
 _IN_SET_UP: Final = "the cluster had not yet become healthy"
 _AFTER_UNKNOWN_CALLS: Final = "crashed_after_unknown_calls"
 _LINE_CHARS_MAX: Final = 300
@@ -198,7 +197,7 @@ class LogPatterns:
         if SET_UP in end.during:
             return _IN_SET_UP
         # Many correct programs exit with 1 or with a stack trace, but none aborts or panics.
-        if STOPPING in end.during and end.signal not in _ABORTS and not life.reports:
+        if STOPPING in end.during and end.signal not in ABORTS and not life.reports:
             return f"a graceful stop ended it with {end.how}"
         if TIME_SKIP in end.during and not (life.reports or life.fatal):
             return "skipped time may have looked like a stall to its watchdog"
@@ -477,7 +476,7 @@ def _finding_of_end(node: str, life: Life, end: End) -> Finding:
     lines = [entry.text.strip()[:_LINE_CHARS_MAX] for entry in life.last_lines]
     message = f"Crash of {node}: {text} (log line {life.end_line})."
     data = {"node": node, "line": life.end_line, "text": text}
-    if end.signal in _ABORTS and (reason := reason_of_abort(lines)):
+    if reason := reason_of_abort(lines, end.signal):
         message += f' Its last words: "{reason}".'
         data["abort_reason"] = reason
     elif lines and end.how:

@@ -112,7 +112,8 @@ def start(
     launch = f'{become} </dev/null >>"$log" 2>&1 &'
     if records_exit:
         launch = f"""{_NEXT_LIFE}
-setsid /bin/sh -c {shlex.quote(_AWAIT)} "$log" {become} </dev/null >>"$file.life" 2>/dev/null &"""
+setsid /bin/sh -c {shlex.quote(_AWAIT)} "$log" "$file" {become} \\
+    </dev/null >>"$file.life" 2>/dev/null &"""
     script = f"""{_probe(env, node, name)}
 probe
 if [ "$state" != dead ]; then echo already; exit 0; fi
@@ -124,6 +125,7 @@ esac
 mkdir -p {shlex.quote(str(PurePosixPath(log).parent))} || exit 1
 log={shlex.quote(log)}
 rm -f "$file.stopping"
+await_end
 note_end
 catch_up
 end_line
@@ -212,6 +214,11 @@ def note_end(env: Environment, node: str, name: str, log: str) -> None:
     script = f"{_probe(env, node, name)}\nlog={shlex.quote(log)}\nprobe\n"
     script += '[ "$state" != dead ] || [ -e "$file.stopping" ] || note_end\n'
     check(node, f"checking the exit status of {name}", env.run(node, script))
+
+
+def _await_last_lines(env: Environment, node: str, name: str) -> str:
+    """Return a script that waits until the output of a process that has ended is in its log."""
+    return f'{_probe(env, node, name)}\nprobe\n[ "$state" != dead ] || await_end\n'
 
 
 def _note_during(env: Environment, node: str, name: str, what: str, *, goes_on: bool) -> None:
@@ -417,11 +424,26 @@ read -r now _ </proc/uptime
 rm -f "$file.life"
 echo "$((${life:-0} + 1)) $now" >"$file.life" || exit 1"""
 
+# The output goes through a pipe, as in a container: with `echo >/dev/stderr`, a program would
+# truncate a file. `cat` is started again if the disk is full, because the program would otherwise
+# get SIGPIPE. The exit code is written after the last lines, unless a child keeps the pipe open.
 # The subshell keeps what a shell says about a signal, such as "Killed", out of the log.
 _AWAIT: Final = """\
-(exec "$@" >>"$0" 2>&1)
+pipe=$1.$$
+shift
+mkfifo "$pipe" || exit
+exec 3<>"$pipe" 4<"$pipe" 5>"$pipe" 3>&-
+rm "$pipe"
+until cat; do :; done <&4 >>"$0" 4<&- 5>&- &
+(exec "$@" >&5 2>&1 4<&- 5>&-)
 code=$?
+exec 4<&- 5>&-
 read -r now _ </proc/uptime
+polls=20
+while [ -e /proc/$!/cwd ] && [ $polls -gt 0 ]; do
+    polls=$((polls - 1))
+    sleep 0.005
+done
 echo "$code $now"
 """
 

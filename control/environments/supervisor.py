@@ -201,7 +201,8 @@ class _ShellSupervisor(Supervisor):
 
     def _read_log(self, node: str, command: str) -> str:
         log = shlex.quote(self._log(node))
-        script = f"[ ! -e {log} ] || <{log} {command}"
+        script = process._await_last_lines(self._env, node, self._name)
+        script += f"[ ! -e {log} ] || <{log} {command}"
         return check(node, "reading the log", self._env.run(node, script))
 
     def _log(self, node: str) -> str:

@@ -5,7 +5,7 @@ from tests.checkers.test_crashes import SERVED
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.checkers.run._logs.marks import STARTED, UNKNOWN_CALL
+from labrys.checkers.run._logs.marks import GAP, LEFT_OUT, STARTED, UNKNOWN_CALL, End
 from labrys.checkers.run.logs import LogPatterns
 
 PATH = "nodes/n1/log_files/db.log"
@@ -18,8 +18,8 @@ def judged(lines, checker=None, output=(), faults=()):
     return (checker or LogPatterns()).check(SERVED, evidence)
 
 
-def disk_errors(node):
-    observed = {node: {"failed": 1}}
+def disk_errors(node, **facts):
+    observed = {node: {"failed": 1, **facts}}
     return [FaultEvent(1, FaultStage.UNDONE, 0, "disk", (node,), observed=observed, bit=True)]
 
 
@@ -50,6 +50,31 @@ def test_the_patterns_of_the_system_apply(line, checker, verdict):
 )
 def test_only_its_own_bad_disk_excuses_a_node(line, node, verdict):
     assert judged([line], faults=disk_errors(node)).verdict == verdict
+
+
+@pytest.mark.parametrize(("life", "verdict"), [(1, "invalid"), (2, "valid"), (3, "invalid")])
+def test_a_bad_disk_excuses_only_the_process_that_met_it(life, verdict):
+    faults = disk_errors("n1", lives=[2, 2])
+    lines = [f"{STARTED}: life=1", f"{STARTED}: life={life}", FAILED]
+    assert judged(lines, output=[STARTED, STARTED], faults=faults).verdict == verdict
+
+
+@pytest.mark.parametrize(("life", "verdict"), [(1, "valid"), (2, "invalid")])
+def test_a_process_may_announce_its_own_exit_in_a_file(life, verdict):
+    checker = LogPatterns(harmless_exit_logs=["good night"])
+    lines = [f"{STARTED}: life={life}", "good night"]
+    assert judged(lines, checker, output=[End(1, 3).line(), STARTED]).verdict == verdict
+
+
+@pytest.mark.parametrize("is_in_output", [True, False])
+@pytest.mark.parametrize(
+    ("lines", "verdict"),
+    [([f"{GAP}why"], "unknown"), ([f"{GAP}why", FAILED], "invalid"), ([f"{LEFT_OUT}why"], "valid")],
+)
+def test_a_log_with_a_gap_is_never_valid(lines, verdict, is_in_output):
+    result = judged([], output=lines) if is_in_output else judged(lines)
+    assert result.verdict == verdict
+    assert "why" in result.summary
 
 
 def test_a_line_that_is_also_in_the_output_counts_once():

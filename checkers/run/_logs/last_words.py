@@ -2,8 +2,10 @@
 
 import re
 from collections.abc import Sequence
+from signal import Signals
 from typing import Final
 
+ABORTS: Final = (Signals.SIGABRT, Signals.SIGILL, Signals.SIGTRAP)
 SEARCHED_LINES: Final = 500
 """How many of the last lines of a log `last_words` should get."""
 _OF_STACK: Final = re.compile(
@@ -26,13 +28,16 @@ _COMPLAINT: Final = re.compile(
 )
 
 
-def reason_of_abort(last_lines: Sequence[str]) -> str | None:
+def reason_of_abort(last_lines: Sequence[str], signal: Signals | None) -> str | None:
     """Return the line that says why a process aborted, if one of its last lines does.
 
     Other threads may have logged anything just before, so an ordinary line is not a reason.
     """
     reasons = [line for line in last_lines if _OF_RUNTIME.search(line)]
-    reasons = reasons or [line for line in last_lines[-1:] if _COMPLAINT.search(line)]
+    if signal in ABORTS:
+        reasons = reasons or [line for line in last_lines[-1:] if _COMPLAINT.search(line)]
+    elif signal is not Signals.SIGSEGV:  # `abort` ends process 1 of a container with it.
+        return None
     return " ".join(reasons[-1].split()) if reasons else None
 
 
