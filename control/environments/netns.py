@@ -146,6 +146,7 @@ class NetnsEnvironment:
             target = Path(self.home(node), path)
             target.parent.mkdir(parents=True, exist_ok=True)
             target.write_bytes(content)
+            target.chmod(0o755)  # as in every environment, since it may be a program
 
     def freeze(self, node: str) -> int:
         """Stop every process in the namespace of `node`; return their number.
