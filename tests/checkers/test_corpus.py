@@ -1,10 +1,9 @@
-"""The shared corpus of histories with known verdicts."""
+"""The histories with known verdicts."""
 
-import json
 from typing import Any
 
 import pytest
-from tests.checkers.corpus import EXPECTED, FOLDER
+from tests.checkers.corpus import OWN, entries, path_of
 from tests.checkers.transaction_histories import only
 from tests.checkers.transaction_oracle import holds
 
@@ -12,8 +11,7 @@ from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence
 from labrys.checkers.formats.read import detect, read_any
 
-pytestmark = pytest.mark.integration(needs="corpus")
-
+_ALL = entries()
 _MODELS = {
     "register": "register",
     "cas-register": "cas-register",
@@ -34,28 +32,38 @@ _VACUOUS = {
 """Labelled good, but nothing ever succeeded in them: that is no evidence, so `unknown`."""
 
 
-def _entries() -> list[tuple[str, dict[str, Any]]]:
-    if not EXPECTED.exists():
-        return []
-    entries: dict[str, dict[str, Any]] = json.loads(EXPECTED.read_text())
+def _case(path: str, other: Any, *marks: Any) -> Any:
+    needs = [] if path in OWN else [pytest.mark.integration(needs="corpus")]
+    return pytest.param(path, other, marks=[*needs, *marks])
+
+
+def _entries() -> list[Any]:
     return [
-        (path, entry)
-        for path, entry in sorted(entries.items())
+        _case(path, entry)
+        for path, entry in sorted(_ALL.items())
         if entry["model"] in _MODELS and entry.get("linearizable") is not None
     ]
 
 
+def test_each_of_our_own_histories_has_a_verdict_and_a_test() -> None:
+    tested = {case.values[0] for case in (*_entries(), *_transactional())}
+    files = {f"synthetic/{file.name}" for file in path_of(min(OWN)).parent.glob("*.jsonl")}
+    assert files == OWN.keys() <= tested
+    assert len(files) == 87
+
+
 @pytest.mark.smoke  # so that `make test` reports a missing corpus
+@pytest.mark.integration(needs="corpus")
 def test_the_corpus_is_there_and_not_empty() -> None:
-    assert len(_entries()) >= 100
+    assert len(_ALL.keys() - OWN.keys()) >= 90
 
 
 @pytest.mark.parametrize(
     ("path", "entry"), _entries(), ids=lambda value: value if isinstance(value, str) else ""
 )
 def test_history_of_the_corpus_gets_its_verdict(path: str, entry: dict[str, Any]) -> None:
-    assert detect(FOLDER / path) == entry["format"]
-    history = read_any(FOLDER / path, keyed=entry["model"] == "kv")
+    assert detect(path_of(path)) == entry["format"]
+    history = read_any(path_of(path), keyed=entry["model"] == "kv")
     initial = 0 if entry["model"] == "kv" else entry["init"]
     is_register = "register" in entry["model"]
     checker = checker_for(
@@ -85,12 +93,9 @@ _LONG = {
 
 
 def _transactional() -> list[Any]:
-    if not EXPECTED.exists():
-        return []
-    entries = json.loads(EXPECTED.read_text())
     return [
-        pytest.param(path, level, marks=pytest.mark.nightly if (path, level) in _LONG else ())
-        for path, entry in sorted(entries.items())
+        _case(path, level, *[pytest.mark.nightly] * ((path, level) in _LONG))
+        for path, entry in sorted(_ALL.items())
         if entry["model"] in _TRANSACTIONS
         for level in entry["elle"]
     ]
@@ -98,8 +103,8 @@ def _transactional() -> list[Any]:
 
 @pytest.mark.parametrize(("path", "level"), _transactional())
 def test_transactions_of_the_corpus_get_their_verdict(path: str, level: str) -> None:
-    entry = json.loads(EXPECTED.read_text())[path]
-    history = read_any(FOLDER / path)
+    entry = _ALL[path]
+    history = read_any(path_of(path))
 
     result = checker_for(entry["model"], level=level).check(history, Evidence())
 
