@@ -137,13 +137,10 @@ def add_ages(results: Results, facts: Facts) -> Results:
 
 def assumption(results: Mapping[str, CheckResult]) -> str:
     """Return the end of a valid run's last line, if its verdict rests on an expiry."""
-    if NAME not in results or "age_s" not in results[NAME].data:
+    if NAME not in results:
         return ""
-    return assumption_text(results[NAME].data["age_s"])
-
-
-def assumption_text(age_s: float) -> str:
-    """Return that end for data that changed at this age."""
+    if (age_s := results[NAME].data.get("age_s")) is None:
+        return "  (assuming that the clients' credentials may expire)"
     return f"  (assuming that data may expire within {duration_text(age_s)}; see keeps_data_s)"
 
 

@@ -227,3 +227,18 @@ def test_a_stored_run_that_was_excused_without_a_control_run_keeps_its_verdict(t
     del results["checkers"]["expiry"]
     (tmp_path / "runs/latest/results.json").write_text(json.dumps(results))
     assert checked_again(tmp_path) == "invalid"
+
+
+@pytest.mark.parametrize(
+    ("setting", "code", "ending"),
+    [("lifetime", 0, "see keeps_data_s)"), ("fades_after", 3, "UNKNOWN  exit 3")],
+)
+def test_a_hunt_names_its_assumption_or_asks(tmp_path, setting, code, ending):
+    options = ("--system-option", f"settings='{json.dumps({setting: 100})}'")
+    options += ("--system-option", "client=Totals", "--workload", "totals")
+    faults = ("--faults", "age:0.1", "--fault-rounds", "1", "--seeds", "1", "--seed", "1")
+    runs = ("--runs-dir", str(tmp_path / "runs"))
+    done = labrys("hunt", "--system", str(tickets_with(tmp_path)), *options, *faults, *runs)
+    assert done.returncode == code, done.stdout + done.stderr
+    assert done.stdout.splitlines()[-1].endswith(ending)
+    assert "set keeps_data_s" in done.stdout
