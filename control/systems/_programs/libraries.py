@@ -39,8 +39,8 @@ def provide_libraries(env: Environment, node: str, uploaded: Mapping[str, bytes]
             (folder / str(number)).write_bytes(content)
         here = _libraries_of([*map(str, folder.iterdir())])
     own = {PurePosixPath(path).name for path in programs}
-    here = {name: path for name, path in here.items() if name not in own}
-    _complete(env, node, [str(PurePosixPath(env.home(node), path)) for path in programs], here)
+    if here := {name: path for name, path in here.items() if name not in own}:
+        _complete(env, node, [str(PurePosixPath(env.home(node), path)) for path in programs], here)
 
 
 def provide_program(env: Environment, node: str, argv: Sequence[str]) -> None:
