@@ -57,6 +57,8 @@ class Plain:
         self.durable: dict[File, bytes] = {}
         self.resizes: list[tuple[File, int, int]] = []
         """The old and new sizes that are in the journal, like the names."""
+        self.has_new_names = False
+        """Whether the directory has changed. Only then does its flush commit the journal."""
 
     def do(self, step: tuple[Any, ...]) -> None:
         volume, root = self.volume, self.volume.root
@@ -65,9 +67,12 @@ class Plain:
         if word == "create" and file is None:
             made = self.now[name] = volume.create(root, name, 0o644, 0, 0)
             self.durable[made] = b""
+            self.has_new_names = True
         elif word == "sync names":
             volume.sync_directory(root)
-            self.durable_names = dict(self.now)
+            if not self.has_new_names:
+                return
+            self.durable_names, self.has_new_names = dict(self.now), False
             for each, old, new in self.resizes:
                 kept = self.durable[each]
                 self.durable[each] = kept.ljust(new, b"\0") if new > old else kept[:new]
@@ -87,9 +92,11 @@ class Plain:
         elif word == "rename":
             volume.rename(root, name, root, more[0])
             self.now[more[0]] = self.now.pop(name)
+            self.has_new_names |= name != more[0]
         elif word == "unlink":
             volume.unlink(root, name)
             del self.now[name]
+            self.has_new_names = True
         elif word == "sync":
             file.sync()
             self.durable[file] = bytes(file.content)
