@@ -204,6 +204,17 @@ def may_have_credential(text: str) -> bool:
     return any(value[:_HEAD_CHARS] in text for value in [*_labels])
 
 
+def may_change(log: str) -> bool:
+    """Whether masking could change a long part of a log. Most have URLs, but no credential."""
+    from labrys.checkers.run._logs.skim import possibly_in  # see `masked_json`
+
+    words = possibly_in(log, {*_SIGNS, *(value[:_HEAD_CHARS] for value in [*_labels])})
+    lower = log.lower()
+    return any(
+        URL_PASSWORD.search(log) if word == "://" else word.lower() in lower for word in words
+    )
+
+
 def masked(text: str) -> str:
     """Return a text without its credentials."""
     return Masker().text(text)

@@ -146,7 +146,7 @@ def _unpack(file: Path) -> bool:
 
 
 def _has_credential(file: Path) -> bool:
-    return any(masking.masked(piece) != piece for piece in _pieces(file))
+    return any(masking.may_change(one) and masking.masked(one) != one for one in _pieces(file))
 
 
 def _masked_in_place(file: Path) -> dict[str, str]:
@@ -155,6 +155,8 @@ def _masked_in_place(file: Path) -> dict[str, str]:
     known: dict[str, str] = {}
 
     def masked(piece: str) -> str:
+        if not masking.may_change(piece):
+            return piece
         known.update(masking.labels_in(piece))
         return masker.lines(piece)
 
