@@ -44,6 +44,9 @@ _RELEASES_MAX: Final = 16
 _EVENTS_MAX: Final = 200_000
 """Skipping ends here, or at its limit of steps. They bound the CPU time for programs that catch up
 on every missed tick, or whose timeouts keep the steps short."""
+_JOB_TICKS_MAX: Final = 12_000
+"""After this many exact steps for jobs, the fault ends. A wait of labrys's own has to go on, and
+delays the ticks of further jobs."""
 _POLL_S: Final = 0.02
 _DRAIN_MAX_NS: Final = 5 * SECOND_NS
 _UNDER_LOAD_NS: Final = 100 * MS_NS
@@ -77,7 +80,7 @@ class Passage:
         self._steps_max = steps_max
         self._running = self._running_nodes()
         self._began_ns = self._world.now_ns
-        self._skipped_ns = self._steps = self._events = self._visits = 0
+        self._skipped_ns = self._steps = self._events = self._visits = self._job_ticks = 0
         self._hops: list[tuple[int, int]] = []
         self._machines = env._all_machines()
         self._pace = Pace(self._machines)
@@ -90,7 +93,8 @@ class Passage:
 
     @property
     def _can_go_on(self) -> bool:
-        return self._events < _EVENTS_MAX and self._steps < self._steps_max
+        has_steps = self._steps < self._steps_max and self._job_ticks < _JOB_TICKS_MAX
+        return self._events < _EVENTS_MAX and has_steps
 
     def run(self, length_ns: int) -> dict[str, Any]:
         """Let this much time pass, and return the evidence."""
@@ -232,8 +236,9 @@ class Passage:
         is_busy = any(each._is_busy() for each in self._machines)
         step_ns = min(max(0 if is_busy else due_ns, allowed_ns, 0), until_ns - self._now_ns)
         tick_ns = self._pace.next_tick_ns() if is_careful else math.inf
-        if self._events < _EVENTS_MAX:
-            tick_ns = min(tick_ns, self._pace.next_job_tick_ns())
+        if self._job_ticks < _JOB_TICKS_MAX and (job_ns := self._pace.next_job_tick_ns()) < step_ns:
+            tick_ns = min(tick_ns, job_ns)
+            self._job_ticks += 1
         if (tick_ns := max(tick_ns, due_ns)) < step_ns:
             step_ns = int(tick_ns)  # Such steps are bounded, and must not end the skipping sooner.
         else:
