@@ -1,5 +1,6 @@
 """The choices of one seed, and the fields of the test that they give."""
 
+import inspect
 import math
 import random
 from collections.abc import Iterable, Mapping, Sequence
@@ -79,7 +80,9 @@ class Draw:
         """Return a number of clients near `wanted` that the user's options allow."""
         if "concurrency" in self.subject.asked_for:
             return self.spec.concurrency
-        per_key = self.spec.workload_options.get("threads_per_key")
+        scenario, name = self.subject.scenario, "threads_per_key"
+        is_open = name in _open_options(scenario.workload.options) - {*self.spec.workload_options}
+        per_key = None if is_open else getattr(scenario.options, name, None)
         return math.ceil(wanted / per_key) * per_key if isinstance(per_key, int) else wanted
 
     def racing_threads(self) -> Fields:
@@ -111,7 +114,7 @@ class Draw:
         spec, scenario = self.spec, self.subject.scenario
         system, accepted = scenario.system, scenario.workload.options
         # The defaults of a promise are the user's, or those that keep its check decidable.
-        known = () if isinstance(scenario.workload, PromiseWorkload) else accepted.__struct_fields__
+        known = () if isinstance(scenario.workload, PromiseWorkload) else _open_options(accepted)
         options = {name: among for name, among in of_workloads.items() if name in known}
         aimed = (
             {name: n for name, n in aim.workload_options.items() if name in known} if aim else {}
@@ -140,3 +143,9 @@ class Draw:
     def _chosen(self, among: Choices) -> Fields:
         chosen = {name: self.rng(name).choice(values) for name, values in among.items()}
         return {name: value for name, value in chosen.items() if value is not None}
+
+
+def _open_options(options: type[msgspec.Struct]) -> set[str]:
+    """Return the options of a workload that no class of the user has given a default."""
+    own = (each for each in options.__mro__ if not each.__module__.startswith("labrys."))
+    return {*options.__struct_fields__}.difference(*map(inspect.get_annotations, own))

@@ -47,6 +47,16 @@ class Lists:
 
 LISTS = Workload.of(Lists, {stated})
 """
+OWN_DEFAULTS = """
+from msgspec.structs import replace
+from labrys.workloads import register
+
+class Options(register.RegisterOptions, frozen=True):
+    ops_per_key: int = 10
+    threads_per_key: int = 5
+
+SMALL = replace(register.REGISTER, name="small", options=Options)
+"""
 NUMBERS = [*range(30), *range(300, 330)]
 
 
@@ -188,3 +198,12 @@ def test_no_object_grows_if_a_size_is_stated(stated, options, grows, tmp_path):
     system = system_with(tmp_path, "only_nodes = 1" + MARKED.format(stated=stated))
     given = {"env": "sim", "system": system, "workload": "lists", "workload_options": options}
     assert bool(vary(resolve(given), 1, given).workload_options.get("grow_to")) is grows
+
+
+def test_the_defaults_of_a_users_workload_are_not_varied(tmp_path):
+    system = system_with(tmp_path, "pass" + OWN_DEFAULTS)
+    given = {"env": "sim", "system": system, "workload": "small"}
+    for seed in range(1, 4):
+        drawn = vary(resolve(given), seed, given)
+        assert drawn.workload_options.keys().isdisjoint({"ops_per_key", "threads_per_key"})
+        assert drawn.concurrency % 5 == 0
