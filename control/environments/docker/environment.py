@@ -47,9 +47,9 @@ _LOGS: Final = "/var/log/labrys"
 _SUBNETS: Final = tuple(f"10.214.{number}" for number in range(256))
 _GATEWAY: Final = 254
 UNREACHED: Final = (
-    "the Docker engine responds, but its containers cannot be reached from here (typical of Docker "
-    "Desktop and rootless Docker). Run labrys itself in a container, with the Docker socket "
-    "mounted: docker run -v /var/run/docker.sock:/var/run/docker.sock"
+    "the Docker engine responds, but its containers cannot be reached from here. Podman is not "
+    "supported. With Docker Desktop or rootless Docker, run labrys itself in a container, with the "
+    "Docker socket mounted: docker run -v /var/run/docker.sock:/var/run/docker.sock"
 )
 _CONTROLLER: Final = 253
 """Only needed if labrys runs in a container itself."""
