@@ -216,6 +216,19 @@ def note_end(env: Environment, node: str, name: str, log: str) -> None:
     check(node, f"checking the exit status of {name}", env.run(node, script))
 
 
+def _let_follower_catch_up(
+    env: Environment, node: str, name: str, life: int, *, is_starting: bool
+) -> None:
+    """Do for a container that has ended what `kill` and `start` do for a process."""
+    script = f"""{_probe(env, node, name)}
+note() {{ printf "$1" >"$file.new" && mv "$file.new" "$file.life"; }}
+note '{life} 0\\n0 0\\n'
+catch_up
+{f"note '{life + 1} 0'" if is_starting else ""}
+"""
+    check(node, "reading its log files", env.run(node, script))
+
+
 def _await_last_lines(env: Environment, node: str, name: str) -> str:
     """Return a script that waits until the output of a process that has ended is in its log."""
     return f'{_probe(env, node, name)}\nprobe\n[ "$state" != dead ] || await_end\n'

@@ -8,8 +8,7 @@ line along.
 import re
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from itertools import islice, starmap
-from operator import itemgetter
+from itertools import islice
 from typing import Final, NamedTuple
 
 from labrys.checkers.run._logs import frames as _frames
@@ -81,7 +80,7 @@ class Dull(NamedTuple):
             map(str.rstrip, reversed(self.texts)),
             strict=False,
         )
-        return [*starmap(Entry, islice(filter(itemgetter(1), numbered), count))][::-1]
+        return [*islice((Entry(line, text) for line, text in numbered if text), count)][::-1]
 
 
 def entries(lines: Iterable[str]) -> Iterator[Entry]:

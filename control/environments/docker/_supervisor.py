@@ -5,8 +5,8 @@ That gives it a place for assertions whatever its image and its user are.
 """
 
 from collections.abc import Callable, Mapping
-from signal import SIGCONT, SIGSTOP, SIGTERM, Signals
-from typing import Final
+from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM, Signals
+from typing import Final, Protocol
 
 from labrys.checkers.run.properties import VARIABLE
 from labrys.control.environments.base import Environment, check
@@ -25,6 +25,13 @@ LOG_VOLUME: Final = {"type": "tmpfs", "device": "tmpfs", "o": "mode=1777"}
 """The options of that volume."""
 
 
+class LogReader(Protocol):
+    """Follows the log files of a container."""
+
+    def catch_up(self, *, is_starting: bool) -> None:
+        """Read them to their end. The container has been killed, or is about to be started."""
+
+
 class ContainerSupervisor(Supervisor):
     """See `Supervisor`."""
 
@@ -40,18 +47,21 @@ class ContainerSupervisor(Supervisor):
         self._env = env
         self._programs = programs
         self._start = start
-        self.before_start: dict[str, Callable[[], None]] = {}
-        """By node: what is called before labrys starts its container again."""
+        self.log_readers: dict[str, list[LogReader]] = {}
+        """By node: what has to read its log files before they are erased."""
 
     def start(self, node: str, launch: Launch) -> None:
-        if node in self.before_start and node in self._programs and self.state(node) is State.DEAD:
-            self.before_start[node]()
+        if (readers := self.log_readers.get(node)) and self.state(node) is State.DEAD:
+            for reader in readers:
+                reader.catch_up(is_starting=True)
         self._start(node, launch)
 
     def signal(self, node: str, signal: Signals) -> None:
         if signal is SIGTERM and node in self._programs:
             self._programs[node].stop()
         {SIGSTOP: self._env.pause, SIGCONT: self._env.resume}.get(signal, self._env.kill)(node)
+        for reader in self.log_readers.get(node, ()) if signal in (SIGKILL, SIGTERM) else ():
+            reader.catch_up(is_starting=False)
 
     def _stop(self, node: str) -> int | None:
         was_dead = self.state(node) is State.DEAD

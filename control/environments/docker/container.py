@@ -133,7 +133,10 @@ class Program:
             is_known = lives.endings(until_ns) is not None
         output = self._output or self._output_to(into / "log")
         output.end()
-        output.catch_up()
+        try:
+            output.catch_up()
+        except ClusterError:  # The container still runs, and may have been writing a line.
+            output.catch_up()
         if not into.is_dir() or not into.samefile(output.file.parent):
             into.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(output.file, into / "log")

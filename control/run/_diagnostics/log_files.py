@@ -14,12 +14,13 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path, PurePosixPath
-from typing import Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol, cast
 
 from labrys.checkers.run._logs.excerpt import excerpt
 from labrys.checkers.run._logs.marks import GAP, LEFT_OUT, STARTED
 from labrys.checkers.run.logs import LogPatterns
 from labrys.control._secrets import compressed
+from labrys.control.disks.layer import NEED
 from labrys.control.environments import process
 from labrys.control.environments._backends.table import Backend
 from labrys.control.environments.base import on_nodes
@@ -31,8 +32,12 @@ from labrys.control.run._diagnostics.on_node import source_of
 from labrys.control.store._files.log_files import FOLDER, folder_of
 from labrys.control.store.log_lines import LogLines
 from labrys.control.systems._roles.stack import parts_of
+from labrys.control.systems.base import KeepsData
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.temporary import temporary_folder
+
+if TYPE_CHECKING:
+    from labrys.control.environments.docker._supervisor import ContainerSupervisor
 
 _KEPT_BYTES: Final = 16 << 20
 """Of the lines before this many bytes at the end, only those that matter are stored."""
@@ -64,21 +69,23 @@ class LogFiles:
         self._parts = {
             node: part for part in parts_of(system) for node in part.nodes if part.log_files
         }
-        self._followings: dict[str, _Following] = {}
+        self._followings: dict[str, list[_Following]] = {}
         self._gaps: dict[str, str] = {}
         """By node: why its files were not followed to their end."""
 
     def begin(self, run_dir: Path) -> None:
         """Begin to follow the files, without what they have already. Raises ClusterError."""
         for node, part in self._parts.items():
+            followings = self._followings[node] = []
             if self._backend.is_simulated:
-                if self._backend.runs_programs:
-                    self._followings[node] = _Simulated(part, node)
+                followings += [_Simulated(part, node)] if self._backend.runs_programs else []
             elif supervisor_of(part.env, part.process_name).origin is Origin.INSTALLED:
-                self._followings[node] = _OnNode(part, node)
+                followings.append(_OnNode(part, node, part.log_files))
             else:
                 into = folder_of(run_dir, node)
-                self._followings[node] = _Mirrored(self._backend, self._system, part, node, into)
+                followings.append(_Mirrored(self._backend, self._system, part, node, into))
+                if patterns := _on_faulty_disk(part, node):
+                    followings.append(_BesideContainer(part, node, patterns))
 
     def end(self) -> None:
         """Copy the last lines. Call it after the nodes have stopped, while their disks exist."""
@@ -101,12 +108,13 @@ class LogFiles:
                 (folder / "missing").write_text(f"{GAP}{self._gaps[node]}\n")
 
     def _end(self, node: str) -> None:
-        try:
-            found = self._followings[node].end()
-        except (ClusterError, OSError) as error:
-            self._gaps[node] = " ".join(str(error).removeprefix(f"{node}: ").split())
-            return
-        for pattern in self._parts[node].log_files:
+        found: list[str] = []
+        for following in self._followings[node]:
+            try:
+                found += following.end()
+            except (ClusterError, OSError) as error:
+                self._gaps[node] = " ".join(str(error).removeprefix(f"{node}: ").split())
+        for pattern in () if node in self._gaps else self._parts[node].log_files:
             if not any(node_logs.is_match(name, os.path.basename(pattern)) for name in found):
                 self._say(f"log_files: {node} has no file {pattern}")
 
@@ -133,14 +141,14 @@ def log_checkers(system: ProcessSystem) -> Sequence[LogPatterns]:
 class _OnNode:
     """A process on the node, which writes the copies among that node's logs."""
 
-    def __init__(self, part: ProcessSystem, node: str) -> None:
+    def __init__(self, part: ProcessSystem, node: str, patterns: Sequence[str]) -> None:
         self._env = env = part.env
         self._node = node
         self._control = f"{env.home(node)}/{process._FOLLOWER}"
         life_file = f"{process.pid_file(env, node, part.process_name)}.life"
         words = f"{env.log_dir(node)}/{FOLDER}", life_file, self._control, json.dumps(_MARKS)
         argv = [env.python(node), "-I", "-S", "-c", source_of(node_logs, compressed), *words]
-        process.start(env, node, node_logs.NAME, [*argv, *part.log_files], f"{self._control}.log")
+        process.start(env, node, node_logs.NAME, [*argv, *patterns], f"{self._control}.log")
         self._await(node_logs.READY)
 
     def end(self) -> Collection[str]:
@@ -167,6 +175,38 @@ cat "$control/{name}" || {{ tail -n 1 "$control.log"; exit 1; }}
             why = done.out.strip() or "it was killed, or did not respond"
             raise ClusterError(f"{self._node}: the process that follows log_files failed: {why}")
         return done.out
+
+
+class _BesideContainer(_OnNode):
+    """The same for files on a faulty disk, which the node can read but the engine cannot."""
+
+    def __init__(self, part: ProcessSystem, node: str, patterns: Sequence[str]) -> None:
+        super().__init__(part, node, patterns)
+        self._name = part.process_name
+        self._supervisor = _of_container(part)
+        self._supervisor.log_readers.setdefault(node, []).append(self)
+
+    def catch_up(self, *, is_starting: bool) -> None:
+        life = self._supervisor.life(self._node).number
+        process._let_follower_catch_up(
+            self._env, self._node, self._name, life, is_starting=is_starting
+        )
+
+    def end(self) -> Collection[str]:
+        self._supervisor.log_readers[self._node].remove(self)
+        return super().end()
+
+
+def _on_faulty_disk(part: ProcessSystem, node: str) -> list[str]:
+    """Return the patterns of a container that lie on its faulty disk, if it has one."""
+    if NEED not in getattr(part.env, "_needs", ()) or not isinstance(part, KeepsData):
+        return []
+    data = part.data_dir(node)
+    return [each for each in part.log_files if PurePosixPath(each).is_relative_to(data)]
+
+
+def _of_container(part: ProcessSystem) -> "ContainerSupervisor":
+    return cast("ContainerSupervisor", supervisor_of(part.env, part.process_name))
 
 
 class _Simulated:
@@ -220,12 +260,9 @@ class _Mirrored:
         self, backend: Backend, system: ProcessSystem, part: ProcessSystem, node: str, into: Path
     ) -> None:
         from labrys.control.environments.docker._containers.inside import is_bind_mounted
-        from labrys.control.environments.docker._supervisor import ContainerSupervisor
 
         self._env, self._node = system.env, node
-        supervisor = supervisor_of(part.env, part.process_name)
-        assert isinstance(supervisor, ContainerSupervisor), "the program is a container"
-        self._supervisor = supervisor
+        self._supervisor = _of_container(part)
         self._left = ExitStack()
         self._root = self._left.enter_context(temporary_folder("log-files"))
         self._patterns = [*map(PurePosixPath, part.log_files)]
@@ -246,14 +283,14 @@ class _Mirrored:
         if older:
             self._mirror()
             self._follower.skip(f"{self._root}{pattern}" for pattern in older)
-        self._supervisor.before_start[node] = self._before_start
+        self._supervisor.log_readers.setdefault(node, []).append(self)
         self._thread = threading.Thread(target=self._run, name="log-files", daemon=True)
         self._thread.start()
 
     def end(self) -> Collection[str]:
         self._ended.set()
         self._thread.join()
-        del self._supervisor.before_start[self._node]
+        self._supervisor.log_readers[self._node].remove(self)
         with self._left:
             if self._error is not None:
                 raise self._error
@@ -274,10 +311,10 @@ class _Mirrored:
             self._try_to_look()
             rest_s = max(_MIRROR_EVERY_S, _MIRROR_REST * (time.monotonic() - began_s))
 
-    def _before_start(self) -> None:
-        """Read the files to their end, because the next process may begin them anew."""
-        self._try_to_look()
-        self._try_to_look()
+    def catch_up(self, *, is_starting: bool) -> None:
+        if is_starting:
+            self._try_to_look()
+            self._try_to_look()  # This shows that the files were at rest, should they be replaced.
 
     def _try_to_look(self) -> None:
         try:

@@ -33,6 +33,8 @@ READY, LAST, ENDED = "ready", "last", "ended"
 """Files in the control folder. Any other file there asks for a thorough look, which removes it."""
 _LOOK_EVERY_S = 0.01
 _HEAD_BYTES, _LAST_BYTES, _PIECE_BYTES = 4096, 256, 1 << 18
+_ROTATED = re.compile(r"([._-]\d[\d._T-]*|\.old)?(\.(gz|bz2|xz|zip|zst))?$")
+"""What a rotation appends to a name."""
 _RETIRED_MAX = 200
 _REST_LOOKS = 20
 """How long a compressed file must stay the same before it is unpacked."""
@@ -404,8 +406,10 @@ def matching(patterns: Iterable[str]) -> set[str]:
 
 
 def is_match(name: str, pattern: str) -> bool:
-    """Whether the name of a file matches a pattern, as in a shell."""
-    return fnmatch.fnmatchcase(name, pattern) and (pattern[:1] == "." or name[:1] != ".")
+    """Whether the name of a file matches a pattern as in a shell, or did before a rotation."""
+    if name[:1] == "." != pattern[:1]:
+        return False
+    return any(fnmatch.fnmatchcase(each, pattern) for each in (name, _ROTATED.sub("", name)))
 
 
 def stem_of(path: str) -> str:

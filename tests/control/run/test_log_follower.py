@@ -71,6 +71,14 @@ def test_a_rotation_hides_and_repeats_no_line(tmp_path, rotate, pattern, keeps_o
     assert sorted(rig.own_lines()) == sorted(written)
 
 
+def test_a_file_that_is_rotated_before_the_first_look_is_found(tmp_path):
+    rig = Rig(tmp_path, "db.log")
+    rig.add("one")
+    rig.rename()
+    (tmp_path / "db.log.lock").write_text("another file\n")
+    assert rig.own_lines() == ["one"]
+
+
 def test_a_removed_file_is_read_to_its_end(tmp_path):
     rig = Rig(tmp_path)
     rig.add("one")

@@ -25,8 +25,10 @@ _TAIL_LINES: Final = 100
 _TAIL_LINES_MAX: Final = 20_000
 _TIMEOUT_S: Final = 60.0
 _CHUNK_BYTES: Final = 1 << 16
-_HEADER: Final = struct.Struct(">4xI")
+_HEADER: Final = struct.Struct(">B3xI")
 """The engine sends each line, or each part of a long one, after its stream and its length."""
+_ENGINE_ERROR: Final = 3
+"""The stream of the engine's own errors, for example about a line that it has only half written."""
 _ROTATED: Final = "Docker's log rotation dropped them before labrys could read them"
 
 
@@ -175,7 +177,7 @@ class Output:
                 while chunk := response.raw.read(_CHUNK_BYTES):
                     lines, rest = split(rest + chunk)
                     yield lines
-            except urllib3.exceptions.HTTPError as error:
+            except (urllib3.exceptions.HTTPError, EOFError) as error:
                 raise ClusterError(f"{self._container.name}: its log broke off: {error}") from error
             yield [rest] if rest and split is _split_lines else []
 
@@ -183,9 +185,11 @@ class Output:
 def _split_frames(data: bytes) -> tuple[list[bytes], bytes]:
     lines, at = [], 0
     while (begin := at + _HEADER.size) <= len(data):
-        end = begin + _HEADER.unpack_from(data, at)[0]
-        if end > len(data):
+        stream, size = _HEADER.unpack_from(data, at)
+        if (end := begin + size) > len(data):
             break
+        if stream == _ENGINE_ERROR:
+            raise EOFError(data[begin:end].decode(errors="replace").strip())
         lines.append(data[begin:end])
         at = end
     return lines, data[at:]

@@ -21,14 +21,14 @@ class Diary(ProcessSystem):
     def log_files(self):
         if self.options["to"] != "file":
             return []
-        return ["/tmp/diary.log" if self.image else "data/diary.log"]
+        return ["/data/diary.log" if self.image else "data/diary.log"]
 
     def install(self, node):
         if not self.image:
             self.upload(node, {"service.py": SOURCE.encode()})
 
     def docker_options(self, node):
-        return ["--log-opt", "max-size=10k"]
+        return ["--log-opt", "max-size=10k", "--workdir", "/"]
 
     def data_dir(self, node):
         return "/data" if self.image else f"{self.home(node)}/data"

@@ -2,7 +2,7 @@
 
     diary_service.py FILE|- HABIT LINE
 
-Its first process logs LINE at the fifth write, and then behaves as HABIT says.
+It logs LINE at the first write, and then behaves as HABIT says.
 """
 
 import json
@@ -14,13 +14,12 @@ import time
 
 path, habit, line = sys.argv[1:]
 os.makedirs("data", exist_ok=True)
-lock, is_first = threading.Lock(), not os.path.exists("data/values")
+lock = threading.Lock()
 store = open("data/values", "a+")  # noqa: SIM115
 store.seek(0)
 values = dict(json.loads(each) for each in store if each.endswith("\n"))
 log = sys.stdout if path == "-" else open(path, "w" if habit == "afresh" else "a")  # noqa: SIM115
 print("starting", os.getpid(), time.time(), file=log, flush=True)
-writes = 0
 
 
 def chatter(megabytes):
@@ -54,15 +53,14 @@ def misbehave():
 
 class Handler(socketserver.StreamRequestHandler):
     def handle(self):
-        global writes
         for request in self.rfile:
             key, *value = json.loads(request)
             with lock:
                 if value:
                     print(json.dumps([key, *value]), file=store, flush=True)
                     os.fsync(store.fileno())
-                    values[key], writes = value[0], writes + 1
-                    if is_first and writes == 5:
+                    is_first, values[key] = not values, value[0]
+                    if is_first:
                         misbehave()
                 self.wfile.write(json.dumps(values.get(key)).encode() + b"\n")
 

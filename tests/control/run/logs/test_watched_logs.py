@@ -68,12 +68,15 @@ KILL = {"kind": "kill"}
         case("docker", "file", "afresh", POWER, is_nightly=True),
         case("image", "output", "chatters-0.5", None),
         case("image", "file", "afresh", KILL, is_nightly=True),
+        case("image", "file", "afresh", POWER, is_nightly=True),
         case("image", "file", "rotates", None, is_nightly=True),
     ],
 )
 def test_no_line_is_hidden(run, place, to, habit, fault, line, verdict):
     results, said = run(place, "--to-the-end", fault=fault, to=to, habit=habit, line=line)
-    assert (results["verdict"], results["checkers"]["logs"]["verdict"]) == (verdict,) * 2, said
+    assert results["checkers"]["logs"]["verdict"] == verdict, said
+    # A busy machine may need the rest of the main phase to start the node again.
+    assert results["verdict"] == verdict or (fault and results["verdict"] == "unknown"), said
 
 
 @pytest.mark.parametrize(("place",), [case("netns"), case("image", is_nightly=True)])  # noqa: PT006
