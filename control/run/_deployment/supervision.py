@@ -25,8 +25,10 @@ _POLL_S: Final = 1.0
 _STARTING_POLL_S: Final = 0.2
 """The same while a restarted program is not healthy yet, so that even a short life is noticed."""
 _CRASH_LOOP: Final = 5
-"""After this many restarts in a row without a healthy program, the pause no longer doubles. The
-restarts never end, because the program may be waiting for a lease or a lock to expire."""
+"""This many restarts in a row without a healthy program are a crash loop."""
+_DOUBLINGS_MAX: Final = 8
+"""The pause doubles up to about four minutes. The restarts never end, because the program may be
+waiting for a lease or a lock to expire."""
 
 
 class Supervision:
@@ -142,7 +144,7 @@ class Supervision:
             if can_tell and part._health_or_unavailable(node) is None:
                 self._crashes.pop(node, None)
             return
-        if crashes and since_s < _POLL_S * 2 ** (min(crashes, _CRASH_LOOP) - 1):
+        if crashes and since_s < _POLL_S * 2 ** min(crashes - 1, _DOUBLINGS_MAX):
             return
         if any(other._health_or_unavailable(each) is not None for other, each in needed):
             return

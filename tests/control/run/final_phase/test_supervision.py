@@ -14,6 +14,7 @@ def exits(results):
     return len(results["checkers"]["logs"]["data"]["ends"])
 
 
+@pytest.mark.nightly_cases("read-write")
 @pytest.mark.parametrize(
     ("workload", "members"), [(BUILT_IN, "pass"), (BUILT_IN, ROLE), ("totals", "pass")]
 )
@@ -42,7 +43,7 @@ def test_a_crash_loop_is_restarted_ever_less_often(tmp_path):
     members = f"{HARMLESS}; healthy_within_s = 1"
     results = run_tickets(tmp_path, "totals", {"exits_after": 1}, members, time_limit=100, rate=1)
     assert results["checkers"]["liveness"]["findings"][0]["kind"] == "not-recovered"
-    assert 6 <= exits(results) <= 18
+    assert 6 <= exits(results) <= 12
 
 
 @pytest.mark.parametrize(("lease_s", "verdict"), [(90, "valid"), (135, "valid"), (1e9, "invalid")])
