@@ -34,8 +34,8 @@ def test_lines_that_the_engine_has_rotated_away_leave_a_mark(image, tmp_path, si
     program, log = Program("n1", container), tmp_path / "log"
     try:
         program._watch()
-        program._follow(tmp_path)
-        eventually(lambda: log.stat().st_size > 40_000, "the first line is copied")
+        program._follow()
+        eventually(lambda: program._output.file.stat().st_size > 40_000, "the first line is copied")
         if size == "100k":
             program._output.end()
         container.exec_run(["touch", "/go"])

@@ -5,6 +5,7 @@ That gives it a place for assertions whatever its image and its user are.
 """
 
 from collections.abc import Callable, Mapping
+from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM, Signals
 from typing import Final, Protocol
 
@@ -84,6 +85,11 @@ class ContainerSupervisor(Supervisor):
         if node in self._programs and (lives := self._programs[node]._lives):
             return _Life(*lives.current())
         return _Life(0, None)
+
+    def copy_of_output(self, node: str) -> Path | None:
+        """Return the folder on this machine to which its output is being copied, if any."""
+        output = self._programs[node]._output if node in self._programs else None
+        return None if output is None else output.file.parent
 
     def log_end(self, node: str) -> int:
         return len(self._programs[node].log().splitlines())

@@ -2,7 +2,7 @@
 
 import shutil
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, Literal
 
@@ -16,6 +16,7 @@ from labrys.control.environments.docker._containers.lives import EVENTS, Lives, 
 from labrys.control.environments.docker._containers.output import Output
 from labrys.control.environments.process import KILL_TIMEOUT_S, State
 from labrys.control.errors import ClusterError
+from labrys.control.temporary import temporary_folder
 
 _CONFLICT = 409
 """The engine's answer when a container is already in the wanted state."""
@@ -40,6 +41,7 @@ class Program:
         self._lives: Lives | None = None
         self._events: Any = None
         self._output: Output | None = None
+        self._following = ExitStack()
         self._finished = ""
         """When it had last ended before it was watched; the engine may have forgotten that."""
 
@@ -55,14 +57,18 @@ class Program:
             self._events = container.client.events(since_s, filters=filters, decode=True)
         self._lives.follow(self._events)
 
-    def _follow(self, into: Path) -> None:
-        """Copy the output of a watched container to a folder while it is written."""
-        self._output = self._output_to(into / "log")
+    def _follow(self) -> None:
+        """Copy the output of a watched container while it is written, until `save_log`.
+
+        The copy is not masked yet, so it stays outside the run directory.
+        """
+        folder = self._following.enter_context(temporary_folder("output"))
+        self._output = self._output_to(folder / "log")
+        self._following.callback(self._output.end)
         self._output.follow()
 
     def _unwatch(self) -> None:
-        if self._output is not None:
-            self._output.end()
+        self._following.close()
         if self._lives is not None and self._events is not None:
             self._events.close()
             self._lives.join()
@@ -131,15 +137,16 @@ class Program:
             finished = self.container.attrs["State"]["FinishedAt"]
             until_ns = 0 if finished == self._finished else time_ns(finished) or 0
             is_known = lives.endings(until_ns) is not None
-        output = self._output or self._output_to(into / "log")
-        output.end()
-        try:
-            output.catch_up()
-        except ClusterError:  # The container still runs, and may have been writing a line.
-            output.catch_up()
-        if not into.is_dir() or not into.samefile(output.file.parent):
-            into.mkdir(parents=True, exist_ok=True)
-            shutil.copyfile(output.file, into / "log")
+        output, self._output = self._output or self._output_to(into / "log"), None
+        with self._following:
+            output.end()
+            try:
+                output.catch_up()
+            except ClusterError:  # The container still runs, and may have been writing a line.
+                output.catch_up()
+            finally:
+                into.mkdir(parents=True, exist_ok=True)
+                shutil.move(output.file, into / "log")
         if lives is None and (self._ended_itself or (is_dead and not self._was_killed)):
             output.mark(ENDED)
         if not is_known:

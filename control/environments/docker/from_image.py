@@ -75,7 +75,7 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         if node not in self._programs:
             self._programs[node] = Program(node, self._made(node, options, command))
             self._programs[node]._watch()
-            self._programs[node]._follow(self._run_dir / "nodes" / node)
+            self._programs[node]._follow()
         was_dead = self.state(node) is State.DEAD
         if was_dead:
             put_assertions_aside(self, node)

@@ -149,7 +149,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
                 program = self._programs[node] = Program(node, container, since_s)
                 self._owners[node] = program if owner is container else Program(node, owner)
                 program._watch(partial(self._after_change, node))
-                program._follow(self._run_dir / "nodes" / node)
+                program._follow()
             self._await_others(image)
             for node in self._nodes:
                 self._await_running(node)

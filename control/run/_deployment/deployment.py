@@ -82,7 +82,7 @@ class Deployment:
         self._connect(give_up, remark)
         self._own_errors = ErrorWatch()
         self._log_files = LogFiles(scenario.backend, stage.system, self._tell)
-        self.crashes = CrashWatch(stage, directory, self._tell)
+        self.crashes = CrashWatch(stage, directory, self._log_files.local_copies, self._tell)
         self._capture = PacketCapture(scenario.backend, stage.system, self._tell)
         self._is_harmed_by_text = False
         self._has_booted = False
@@ -150,7 +150,7 @@ class Deployment:
         self.has_nodes = True
         system.install_all()
         learn_files(sorted(files_read_by(system)))
-        self._log_files.begin(self._directory.path)
+        self._log_files.begin()
         if scenario.spec.capture_packets:
             self._capture.begin()
         if not set_up.can_be_shared(scenario):

@@ -6,10 +6,10 @@ line may report a crash. In any doubt it says nothing, because the check at the 
 
 import shlex
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final, cast
 
 from labrys.checkers import kinds
 from labrys.checkers.checker import Evidence
@@ -35,6 +35,9 @@ from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems._roles.stack import parts_of
 from labrys.control.systems.process_system import ProcessSystem
 
+if TYPE_CHECKING:
+    from labrys.control.environments.docker._supervisor import ContainerSupervisor
+
 _EVERY_S: Final = 1.0
 _READ_WITHIN_S: Final = 10.0
 _NEW_BYTES_MAX: Final = 1 << 20
@@ -45,7 +48,7 @@ _LINES_MAX: Final = 50_000
 _OUTPUT: Final = "log"
 _NEXT: Final = "\n\0labrys: next file: "
 _READ: Final = f"""\
-for file in {_OUTPUT} {FOLDER}/*; do
+for file in $files; do
     [ -f "$file" ] || continue
     place "$file"
     size=$(wc -c <"$file")
@@ -87,7 +90,7 @@ class _Node:
     """The logs of one node."""
 
     def __init__(
-        self, name: str, part: ProcessSystem, checkers: Sequence[LogPatterns], folder: Path
+        self, name: str, part: ProcessSystem, checkers: Sequence[LogPatterns], copies: Path | None
     ) -> None:
         self.name = name
         self.part = part
@@ -95,7 +98,7 @@ class _Node:
         self.has_news = False
         self._readers = [each._of_node(name)._reader for each in checkers]
         self._supervisor = supervisor_of(part.env, part.process_name)
-        self._folder = folder
+        self._copies = copies
 
     def read(self) -> bool:
         """Read the new lines, and return whether they may report a crash. Raises ClusterError."""
@@ -109,27 +112,42 @@ class _Node:
         return has_news
 
     def _new_text(self) -> str:
-        is_remote = self._supervisor.origin is Origin.INSTALLED
-        folder = self.part.env.log_dir(self.name) if is_remote else str(self._folder)
+        env, text = self.part.env, ""
+        if self._supervisor.origin is Origin.INSTALLED:
+            script = self._script(env.log_dir(self.name), f"{_OUTPUT} {FOLDER}/*")
+            done = env.run(self.name, script, timeout_s=_READ_WITHIN_S)
+            text = check(self.name, "reading its logs", done)
+        elif folder := cast("ContainerSupervisor", self._supervisor).copy_of_output(self.name):
+            text = run_script(self._script(folder, _OUTPUT), _READ_WITHIN_S).out
+        if self._copies is not None:
+            text += run_script(self._script(self._copies, "./*"), _READ_WITHIN_S).out
+        return text
+
+    def _script(self, folder: str | Path, files: str) -> str:
         places = "".join(
-            f"{shlex.quote(file)}) at={log.size};; " for file, log in self.logs.items()
+            f"{shlex.quote(name)}) at={log.size};; " for name, log in self.logs.items()
         )
-        script = f"""\
-cd {shlex.quote(folder)} || exit 0
+        return f"""\
+cd {shlex.quote(str(folder))} || exit 0
+files='{files}'
 place() {{ case $1 in {places}*) at=0;; esac; }}
 part() {{ tail -c +$(($2 + 1)) "$1" | head -c $3; }}
 {_READ}exit 0
 """
-        if not is_remote:
-            return run_script(script, _READ_WITHIN_S).out
-        done = self.part.env.run(self.name, script, timeout_s=_READ_WITHIN_S)
-        return check(self.name, "reading its logs", done)
 
 
 class CrashWatch:
     """Looks at the logs of all nodes in the background, and tells of each node's first crash."""
 
-    def __init__(self, stage: Stage, directory: RunDirectory, say: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        stage: Stage,
+        directory: RunDirectory,
+        local_copies: Mapping[str, Path],
+        say: Callable[[str], None],
+    ) -> None:
+        """For `local_copies`, see `LogFiles`."""
+        self._local_copies = local_copies
         self._stage = stage
         self._directory = directory
         self._say = say
@@ -154,7 +172,7 @@ class CrashWatch:
         system = self._stage.system
         checkers = log_checkers(system)
         nodes = [
-            _Node(node, part, checkers, self._directory.node(node))
+            _Node(node, part, checkers, self._local_copies.get(node))
             for part in parts_of(system)
             for node in part.nodes
         ]

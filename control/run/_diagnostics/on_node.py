@@ -9,9 +9,9 @@ from labrys.control.environments.base import Environment, check
 
 _PROVIDE: Final = """\
 import sys
-sys.modules[{0!r}] = _package = type(sys)({0!r})
-_package.{1} = type(sys)({1!r})
-exec({2!r}, vars(_package.{1}))
+sys.modules["{0}.{1}"] = _module = type(sys)({1!r})
+sys.modules.setdefault({0!r}, type(sys)({0!r})).{1} = _module
+exec({2!r}, vars(_module))
 """
 
 

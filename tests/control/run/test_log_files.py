@@ -37,7 +37,7 @@ def stored(tmp_path):
     def after(patterns, write):
         said, system = [], type("Logging", (ProcessSystem,), {"log_files": patterns})(env)
         files = log_files.LogFiles(NETNS, system, said.append)
-        files.begin(tmp_path)
+        files.begin()
         write(Path(env.home("n1")))
         files.end()
         files.store(tmp_path)

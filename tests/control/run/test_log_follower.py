@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 
-from labrys.control.run._diagnostics.node_logs import Follower, Marks
+from labrys.control.run._diagnostics.log_follower import Follower, Marks
 
 LZ4 = b"\x04\x22\x4d\x18 unreadable"
 
