@@ -19,7 +19,6 @@ for number in range({LINES}):
 """
 
 
-@pytest.mark.always
 @pytest.mark.parametrize("size", ["100m", "100k"])
 def test_lines_that_the_engine_has_rotated_away_leave_a_mark(image, tmp_path, size):
     client = engine.connect()

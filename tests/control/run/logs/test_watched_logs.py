@@ -11,8 +11,6 @@ from tests.whole_runs import labrys
 from labrys.control.report.data.build import report_data
 from labrys.control.store.run_files import read_run
 
-pytestmark = pytest.mark.always
-
 SYSTEM = Path(__file__).with_name("diary.py")
 FAILED = "AssertionError: the index is out of order"
 TWINS = pytest.mark.parametrize(
