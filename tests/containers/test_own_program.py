@@ -52,7 +52,6 @@ def place(env, command):
     return pytest.param(env, command, marks=marks)
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("env", "command"),
     [place("docker", "'./server'"), place("docker", "PROGRAM"), place("netns", "'./server'")],

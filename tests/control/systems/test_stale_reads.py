@@ -69,7 +69,6 @@ def run(folder, *words, **settings):
 
 
 @SIMULATED
-@pytest.mark.always
 @pytest.mark.parametrize(("habit", "code"), [("lags", 0), ("forgets", 1)])
 def test_a_test_and_its_check_tolerate_stale_reads_but_no_loss(habit, code, tmp_path):
     found, said = run(tmp_path, habit=habit)
@@ -78,7 +77,6 @@ def test_a_test_and_its_check_tolerate_stale_reads_but_no_loss(habit, code, tmp_
 
 
 @SIMULATED
-@pytest.mark.always
 def test_without_the_setting_a_stale_read_fails_and_the_hint_names_it(tmp_path):
     code, said = run(tmp_path, "--workload", "read-write", is_allowed=False)
     assert (code, "set allows_stale_reads = True" in said) == (1, True), said
@@ -120,7 +118,6 @@ def test_all_workloads_are_those_that_tolerate_stale_reads(tmp_path):
 
 
 @SIMULATED
-@pytest.mark.always
 def test_the_fixture_tolerates_stale_reads_but_no_loss(tmp_path):
     def play(folder, habit):
         folder.mkdir()
