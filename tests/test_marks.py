@@ -85,7 +85,6 @@ def test_only_a_marked_test_may_start_a_process(tmp_path):
     ],
     ids=["at home", "in CI", "known to be missing"],
 )
-@pytest.mark.always
 def test_a_missing_requirement_skips_or_fails(tmp_path, environ, missing, container, count):
     outcomes, said = run_pytest(tmp_path, _REQUIREMENTS, **environ)
     always = {"met": "passed", "corpus": "skipped", "unknown": "error"}

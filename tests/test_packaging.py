@@ -69,7 +69,6 @@ def test_image_recipe_and_pages_are_in_the_wheel_where_they_are_looked_for() -> 
 
 
 @pytest.mark.integration
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("imported", "heavy"),
     [

@@ -39,6 +39,7 @@ def test_linked_files_become_pages_that_load_nothing_from_other_hosts(tmp_path: 
         assert re.findall(r"<(?:link|script|img)\b[^>]*=\"(?:\w+:)?//.*", page.read_text()) == []
 
 
+@pytest.mark.nightly_cases("missing.md|^#gone")
 @pytest.mark.parametrize("target", ["missing.md", "../missing.py", "#gone", "../README.md#gone"])
 def test_a_broken_link_fails_the_build(tmp_path: Path, target: str) -> None:
     done = build(tmp_path, f"[link]({target})")

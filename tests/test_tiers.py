@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from tests import tiers
-from tests.tiers import BUDGET_S, QUICK_S, Case, Cost, tiers_of
+from tests.tiers import QUICK_S, Case, Cost, tiers_of
 
 CASES = st.builds(Case, st.sampled_from("ab"), st.from_regex(r"[fg]\[\d\]", fullmatch=True))
-MARKS = st.sets(st.sampled_from(["always", "nightly", "integration", "smoke"]))
+MARKS = st.sets(st.sampled_from(["nightly", "integration", "smoke"]))
 COSTS = st.builds(Cost, st.floats(0.05, 2), st.floats(0, 20))
 
 _CONFTEST = """
@@ -36,6 +36,7 @@ import pytest
 def shared():
     time.sleep(1.2)
 
+@pytest.mark.nightly_cases("^2$")
 @pytest.mark.parametrize("size", [1, pytest.param(2, marks=pytest.mark.timeout(10)), 3])
 def test_sizes(size): pass
 
@@ -54,35 +55,24 @@ def test_long(): pass
 @pytest.mark.parametrize("user", [1, 2])
 def test_shares(shared, user): pass
 """
-_RECORD = {"test_sizes[1]": [BUDGET_S, 1], "test_sizes[2]": [9, 9], "test_gone": [1, 1]}
+_RECORD = {"test_sizes[1]": [0.3, 1], "test_sizes[2]": [9, 9], "test_gone": [1, 1]}
 
 
 @given(st.dictionaries(CASES, MARKS), st.dictionaries(CASES, COSTS))
-def test_every_function_runs_by_day_unless_it_is_marked_nightly(marks, costs):
+def test_every_case_runs_by_day_unless_it_is_marked_nightly(marks, costs):
     chosen = tiers_of(marks, costs)
-
-    def functions(cases):
-        return {(case.file, case.name[0]) for case in cases}
-
     assert chosen.keys() == marks.keys()
     by_day = [case for case in marks if "nightly" not in marks[case]]
-    assert functions(case for case in marks if chosen[case] != "nightly") == functions(by_day)
+    assert [case for case in marks if chosen[case] != "nightly"] == by_day
     for case in by_day:
         is_marked = bool(marks[case] & {"integration", "smoke"})
         assert (chosen[case] == "check") is (case not in costs and not is_marked)
-        assert chosen[case] != "nightly" or (case in costs and "always" not in marks[case])
         if "smoke" in marks[case]:
             assert chosen[case] == "test"
         elif "integration" in marks[case] or costs.get(case, Cost()).cpu_s >= QUICK_S:
-            assert chosen[case] in ("integration", "nightly")
+            assert chosen[case] == "integration"
         else:
             assert chosen[case] != "integration"
-
-
-def test_the_cheapest_cases_of_a_function_run_up_to_its_budget():
-    costs = {Case("a", f"f[{n}]"): Cost(BUDGET_S * n / 10) for n in (9, 3, 5, 4)}
-    chosen = tiers_of(dict.fromkeys(costs, frozenset()), costs)
-    assert {case.name for case in chosen if chosen[case] == "test"} == {"f[3]", "f[4]"}
 
 
 def test_noise_does_not_change_the_record():
@@ -104,7 +94,7 @@ def test_the_tiers_together_run_every_case_once(tmp_path):
     by_day = ["new", "process", "sizes[1]", "sizes[3]", "smoke"]
     assert names("--tier", "test", "--tier", "integration") == by_day
     assert names("--tier", "nightly") == ["long", "sizes[2]"]
-    assert names() == ["new", "process", "sizes[1]", "sizes[2]", "sizes[3]", "smoke"]
+    assert names() == by_day
     assert names("test_it.py::test_long") == ["long"]
 
 
@@ -118,12 +108,11 @@ def test_workers_record_what_they_ran_and_forget_what_is_gone(tmp_path):
 
 
 @pytest.mark.integration
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("option", "timeouts"), [("2", ["4", "36", "2"]), ("20", ["20", "36", "20"]), ("0", ["36"])]
 )
 def test_the_recorded_time_extends_a_timeout_but_never_shortens_it(tmp_path, option, timeouts):
-    said = run_pytest(tmp_path, "--timeout", option, "-s", "-k", "sizes")
+    said = run_pytest(tmp_path, "--timeout", option, "-s", "-k", "sizes", "--tier", "all")
     assert re.findall(r"may take (\d+) s", said) == timeouts
 
 

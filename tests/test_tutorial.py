@@ -41,7 +41,6 @@ def test_commands_print_what_stands_in_the_tutorial(tmp_path: Path) -> None:
 
 
 @pytest.mark.integration(needs="simulator")
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("options", "told"),
     [

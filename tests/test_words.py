@@ -94,7 +94,6 @@ def messages(source):
             yield node.lineno, node.value
 
 
-@pytest.mark.always
 @pytest.mark.parametrize("package", PACKAGES)
 def test_messages_and_help_texts_have_no_retired_words(package):
     found = [

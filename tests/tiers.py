@@ -3,8 +3,8 @@
 `durations.json` holds the CPU and wall seconds of every case that is not cheap. A case that is not
 in it, such as a new one, counts as cheap. The tiers follow from that file and from a few marks:
 
-- `nightly` has the cases with that mark, and the costly cases beyond each function's budget. One
-  case of each function is always within the budget, and so are those marked `always` or `smoke`.
+- `nightly` has the cases with that mark. `nightly_cases(PATTERN)` gives it to the cases whose ids
+  match. No case moves there by its cost, because that would part a bug from its twin.
 - `test` has the cases marked `smoke`, and the quick cases that are not marked `integration`.
 - `integration` has all other cases.
 - `check` is the part of `test` that is cheap and not marked `integration`.
@@ -13,6 +13,7 @@ The timeout of a slow case also follows from its recorded wall time.
 """
 
 import json
+import re
 import resource
 import time
 import zlib
@@ -28,8 +29,6 @@ CHEAP_S = 0.05
 """A case that weighs less is cheap."""
 QUICK_S = 0.25
 """A case that needs fewer CPU seconds is quick enough for `make test`."""
-BUDGET_S = 0.3
-"""What the cases of one function that are not cheap may weigh together outside `make nightly`."""
 TIMEOUT_FACTOR = 4
 """A case may take this many times its recorded wall time, which varies with its neighbors' load."""
 TIERS = ("check", "test", "integration", "nightly")
@@ -62,16 +61,8 @@ class Case(NamedTuple):
 def tiers_of(marks: Mapping[Case, set[str]], costs: Mapping[Case, Cost]) -> dict[Case, str]:
     """Return the first tier that runs each case, given the names of its marks."""
     tiers: dict[Case, str] = {}
-    spent: dict[tuple[str, str], float] = defaultdict(float)
-    for case in sorted(marks, key=lambda case: (costs.get(case, Cost()).weight, case)):
-        function = case.file, case.name.partition("[")[0]
-        fits = "nightly" not in marks[case]
-        if fits and case in costs:
-            is_first = not spent[function]
-            spent[function] += costs[case].weight
-            is_exempt = bool(marks[case] & {"always", "smoke"})
-            fits = is_first or is_exempt or spent[function] <= BUDGET_S
-        if not fits:
+    for case in marks:
+        if "nightly" in marks[case]:
             tiers[case] = "nightly"
         elif "smoke" in marks[case]:
             tiers[case] = "test"
@@ -144,6 +135,9 @@ class Tiers:
         """Group the tests, keep those of the tier, and begin with the longest groups."""
         cases = {item: case_of(item) for item in items}  # before -k and -m leave some out
         for item in items:
+            for mark in [*item.iter_markers("nightly_cases")]:
+                if re.search(mark.args[0], item.name.partition("[")[2].removesuffix("]")):
+                    item.add_marker(pytest.mark.nightly)
             if item.get_closest_marker("xdist_group") is None:
                 item.add_marker(pytest.mark.xdist_group(cases[item].file))
         yield

@@ -62,6 +62,7 @@ def test_the_reason_is_seen_without_scrolling(page: Page, url: str, width: int) 
     assert box["x"] + box["width"] <= width
 
 
+@pytest.mark.nightly_cases("expected[2-5]")
 @pytest.mark.parametrize(
     ("words", "expected"),
     [

@@ -18,7 +18,6 @@ SHORT = {
 }
 
 
-@pytest.mark.always
 @pytest.mark.parametrize("case", [case for case in CASES if str(case) in SHORT], ids=str)
 def test_a_short_run(case: Case, tmp_path: Path) -> None:
     ended = run(case, tmp_path, [*SIMULATED, *SHORT[str(case)].split()])

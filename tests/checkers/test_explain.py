@@ -151,6 +151,7 @@ def others_in_doubt(acts: list[Act], core: set[int]) -> list[Act]:
     ]
 
 
+@pytest.mark.nightly_cases("True")
 @pytest.mark.parametrize("distinct", [True, False])
 @pytest.mark.parametrize("family", [*INITIAL])
 def test_core_of_any_model_is_wrong_alone(family: str, distinct: bool) -> None:

@@ -69,6 +69,7 @@ def shuffled(rng: random.Random, events: Sequence[Op]) -> list[Op]:
     return numbered
 
 
+@pytest.mark.nightly_cases("when_done|by_client")
 @pytest.mark.parametrize(
     ("recorder", "least"),
     [(when_done, 290), (by_client, 290), (a_little_late, 290), (shuffled, 290)],

@@ -75,7 +75,6 @@ def results():
     return json.loads(Path("runs/latest/results.json").read_text())
 
 
-@pytest.mark.always
 def test_a_bug_is_hunted_shrunk_drawn_shown_at_its_line_and_gone_after_the_fix(
     write_compose, image
 ):
@@ -105,7 +104,6 @@ def test_a_bug_is_hunted_shrunk_drawn_shown_at_its_line_and_gone_after_the_fix(
     assert [*Path("data").iterdir()] == [Path("data/mine")]
 
 
-@pytest.mark.always
 def test_a_container_continues_from_a_snapshot_with_the_files_that_it_had(write_compose, image):
     traces = "echo $RANDOM >>/var/log/a; touch /usr/share/$RANDOM /run/$RANDOM; cat /var/log/a"
     loop = f"while :; do {traces}; ls /run /usr/share; sleep 0.2; done &"
@@ -170,7 +168,6 @@ def test_a_node_that_docker_would_restart_is_restarted_and_has_still_crashed(wri
     assert (verdicts["logs"], verdicts["evidence"]) == ("invalid", "valid"), done.stdout
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("ending", "signal"),
     [

@@ -2,7 +2,6 @@
 
 from pathlib import Path
 
-import pytest
 from tests.containers.compose_command import needed
 from tests.containers.engine import simulate_containers
 
@@ -39,7 +38,6 @@ def seen_in(env, folder):
     )
 
 
-@pytest.mark.always
 def test_users_files_names_and_processes_are_as_in_docker(
     image, tmp_path, monkeypatch, tmp_path_factory
 ):

@@ -46,7 +46,6 @@ def assert_cell(row, place, start, store_fields, tmp_path, request):
     return assert_it
 
 
-@pytest.mark.always
 @cases(sorted(SAMPLE))
 def test_a_cell_of_the_sample(assert_cell):
     assert_cell()

@@ -55,7 +55,7 @@ SAMPLE = [
 
 
 def marks_of(cell):
-    return [*table.marks_of(cell[1]), pytest.mark.always if cell in SAMPLE else pytest.mark.nightly]
+    return [*table.marks_of(cell[1]), *([] if cell in SAMPLE else [pytest.mark.nightly])]
 
 
 @pytest.mark.parametrize(

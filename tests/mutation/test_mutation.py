@@ -21,7 +21,6 @@ def assert_no_problem(name: str, seeds: Sequence[int], per_lie: int) -> None:
     assert not problems, "\n".join([*problems, " ".join([again, *map(str, seeds)])])
 
 
-@pytest.mark.always
 @pytest.mark.parametrize("name", PROMISES)
 def test_sample_of_impossible_runs_is_convicted(name: str) -> None:
     assert_no_problem(name, seeds=[2], per_lie=1)

@@ -181,6 +181,7 @@ def sweep(make: type[SimDisk], keep: float) -> None:
     raise AssertionError("the sweep did not reach the end")
 
 
+@pytest.mark.nightly_cases("^0$|0.3")
 @pytest.mark.parametrize("keep", [0, 0.3, 0.6, 1])
 def test_a_crash_at_any_operation_loses_and_invents_nothing(keep: float) -> None:
     sweep(SimDisk, keep)

@@ -9,6 +9,7 @@ from labrys.node.bugs import BUGS
 CRASHED = ("Traceback", "AssertionError", "panic")
 
 
+@pytest.mark.nightly_cases("lose-tail|snapshot-torn")
 @pytest.mark.parametrize("bug", sorted(BUGS))
 def test_a_faulty_node_comes_back_in_the_simulation(bug):
     with running(bug=bug, no_invariants=True) as rig:
@@ -25,6 +26,7 @@ def test_a_faulty_node_comes_back_in_the_simulation(bug):
             assert not any(word in log for word in CRASHED), log
 
 
+@pytest.mark.nightly_cases("lose-tail|snapshot-torn")
 @pytest.mark.integration
 @pytest.mark.parametrize("bug", ["lose-tail", "snapshot-torn", "stale-read"])
 def test_a_faulty_node_comes_back_as_a_process(tmp_path, bug):

@@ -33,6 +33,7 @@ def _say_how_to_replay(seed: int, size: int, error: Violation) -> str:
     return f'{error}\nreplay: python -c "from tests.node.cluster import play; play({seed}, {size})"'
 
 
+@pytest.mark.nightly_cases("more|1200|900")
 @pytest.mark.parametrize(
     ("size", "count"), [(1, 100), (2, 200), (3, 1200), (4, 200), (5, 900), (7, 150)]
 )

@@ -124,7 +124,7 @@ CASES = {
 TIERS = {("wallet", "lock"): pytest.mark.nightly}  # Starting PostgreSQL once more is expensive.
 each_case = pytest.mark.parametrize(
     ("service", "bug"),
-    [pytest.param(*name, marks=TIERS.get(name, pytest.mark.always)) for name in CASES],
+    [pytest.param(*name, marks=TIERS.get(name, ())) for name in CASES],
 )
 
 

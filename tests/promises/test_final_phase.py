@@ -4,7 +4,7 @@ import pytest
 from tests.promises.promise_runs import run_service
 from tests.promises.test_bugs import call, fault
 
-pytestmark = [pytest.mark.integration, pytest.mark.always]
+pytestmark = pytest.mark.integration
 
 DURING_CREATION, DURING_MAIL = 1.012, 1.3
 

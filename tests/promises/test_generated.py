@@ -53,6 +53,7 @@ def test_shrinking_keeps_only_the_calls_that_the_bug_needs(failed, tmp_path):
     assert "orders={})." in story, story  # The sentence is not cut off.
 
 
+@pytest.mark.nightly_cases("cards|names|orders|seats|stock|wallet")
 @pytest.mark.parametrize("service", SERVICES)
 def test_a_correct_service_is_valid_under_the_default_faults(service, tmp_path):
     faults = {"faults": ["kill", "pause", "answers"], "fault_rounds": 3}

@@ -27,7 +27,6 @@ def test_the_page_shows_the_whole_file(name):
     assert (RECIPES / f"{name}.py").read_text() in (DOCS / "recipes.md").read_text()
 
 
-@pytest.mark.always
 @pytest.mark.integration(needs="native")
 @pytest.mark.parametrize(("style", "verdict"), [("careless", "invalid"), ("careful", "valid")])
 @pytest.mark.parametrize("name", FAULTS)
@@ -115,6 +114,7 @@ class Client(JsonClient):
 """
 
 
+@pytest.mark.nightly_cases("netns")
 @pytest.mark.integration
 @pytest.mark.parametrize(
     ("env", "code", "verdict"), [("sim", 0, "valid"), ("sim", 3, "error"), ("netns", 0, "valid")]

@@ -34,6 +34,7 @@ class Library:
 """
 
 
+@pytest.mark.nightly_cases("netns")
 @pytest.mark.parametrize("env", ["sim", "netns"])
 def test_a_library_runs_in_the_last_role_and_reaches_another(tmp_path, env):
     needs.require("simulator" if env == "sim" else "netns")
@@ -82,7 +83,6 @@ class Submitter(JsonClient):
 """
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("patterns", "exits", "failed"),
     [

@@ -15,7 +15,6 @@ RELEASED = [
 
 
 @pytest.mark.integration
-@pytest.mark.always
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_a_command_prints_the_fields_of_each_release(command, tmp_path):

@@ -14,7 +14,6 @@ from tests.released import listing
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 
 
-@pytest.mark.always
 @pytest.mark.parametrize("release", listing.RELEASES, ids=lambda path: path.name)
 def test_names_and_arguments_of_the_release_are_accepted(release):
     found = [*breaks((release / "names.txt").read_text(), listing.load)]

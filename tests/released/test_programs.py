@@ -15,7 +15,6 @@ def with_requirement(case):
     return pytest.param(case, marks=marks, id=f"{case.release}-{case.name}")
 
 
-@pytest.mark.always
 @pytest.mark.parametrize("case", [with_requirement(each) for each in CASES if each not in HUNTS])
 def test_a_program_reaches_the_verdict_of_its_release(case, tmp_path):
     whole_programs.check(case, tmp_path)
@@ -32,7 +31,6 @@ def test_every_release_has_correct_programs_and_programs_that_find_a_bug():
     assert {case.release for case in CASES if case.checker != "-"} == {r.name for r in RELEASES}
 
 
-@pytest.mark.always
 @pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize(
     ("command", "line"),

@@ -4,7 +4,6 @@ import pytest
 from tests.released import public
 
 
-@pytest.mark.always
 @pytest.mark.smoke
 def test_the_list_has_exactly_what_is_public():
     listed, found = set(public.LIST.read_text().splitlines()), set(public.lines())

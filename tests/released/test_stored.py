@@ -258,6 +258,7 @@ def test_the_calls_of_a_run_are_read(labrys):
     assert labrys("check", str(run))[0] == 3
 
 
+@pytest.mark.nightly_cases("listed")
 @pytest.mark.integration
 @only(FOURTH)
 @pytest.mark.parametrize("name", ["moves", "listed-moves"])
@@ -310,7 +311,6 @@ def test_the_viewer_shows_runs_and_suites(stored):
 
 
 @pytest.mark.integration
-@pytest.mark.always
 def test_the_files_that_a_user_writes_are_read(labrys):
     code, said = labrys("test", "spec.yaml", "--runs-dir", "new")
     assert code in CORRECT, said
@@ -354,7 +354,6 @@ def test_a_node_has_the_data_of_its_snapshot_and_log(stored, release):
 
 
 @pytest.mark.integration
-@pytest.mark.always
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_a_system_of_ones_own_is_tested(stored, monkeypatch):
     rig = Rig(stored / "new", monkeypatch)

@@ -143,6 +143,7 @@ def convicted(keys: ChangedKeys, ops: Sequence[Op]) -> bool:
     return False
 
 
+@pytest.mark.nightly_cases("more")
 @pytest.mark.parametrize("model", [*HISTORIES, *FAMILIES])
 def test_what_is_convicted_on_the_way_is_invalid_at_the_end(
     model: str, share: Callable[[int], range]

@@ -81,6 +81,7 @@ def some_history(seed: int, data: str) -> list[Op]:
     return simulate(source, clients=rng.randint(1, 4), system=system, seed=seed)
 
 
+@pytest.mark.nightly_cases("more")
 @pytest.mark.parametrize("data", UPDATES)
 @pytest.mark.parametrize("level", ["strict-serializable", "strong-snapshot-isolation"])
 def test_the_parts_have_the_verdict_of_the_whole(
@@ -100,6 +101,7 @@ def test_the_parts_have_the_verdict_of_the_whole(
     assert {Verdict.VALID, Verdict.INVALID} <= set(verdicts)
 
 
+@pytest.mark.nightly_cases("more")
 @pytest.mark.parametrize("data", UPDATES)
 def test_a_violation_is_seen_on_the_way_in_whatever_part_it_is(
     data: str, share: Callable[[int], range]

@@ -250,7 +250,6 @@ def test_torn_last_line_is_tolerated(labrys: Labrys) -> None:
 
 
 @pytest.mark.integration
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("modules", "heavy"),
     [
@@ -305,6 +304,7 @@ def test_run_is_named_by_a_negative_number(labrys: Labrys) -> None:
     assert "No such option" in labrys("history", "-x").err
 
 
+@pytest.mark.nightly_cases("^test --(bug|faults|system)|^check")
 @pytest.mark.parametrize(
     ("line", "completed"),
     [

@@ -39,6 +39,7 @@ def new(tmp_path, monkeypatch):
     return run
 
 
+@pytest.mark.nightly_cases("services[2-689]-|services1[01]")
 @pytest.mark.parametrize(
     ("services", "words", "workload"),
     [

@@ -100,7 +100,6 @@ def test_the_suite_of_a_cluster_lets_faults_meet_in_each_environment(project, wo
     assert yaml.safe_load(suite.read_text())["hunt"].get("env") == (None if words else "docker")
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("members", "faults"),
     [

@@ -105,7 +105,6 @@ def test_the_job_has_what_only_a_run_shows(site: Path, tmp_path: Path) -> None:
     }
 
 
-@pytest.mark.always
 @pytest.mark.parametrize("setting", ["only_env = 'netns'", ""])
 def test_without_a_run_the_job_is_a_guess_and_says_so(site, monkeypatch, setting):
     def refuse() -> int:

@@ -65,6 +65,7 @@ def invalid_run(tmp_path_factory) -> Path:
     return run.directory
 
 
+@pytest.mark.nightly_cases("words[3-6]")
 @pytest.mark.parametrize(
     ("words", "code"),
     [

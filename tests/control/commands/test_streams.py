@@ -46,6 +46,7 @@ def environ(*, unbuffered: bool) -> dict[str, str]:
     return {**rest, "PYTHONUNBUFFERED": "1"} if unbuffered else rest
 
 
+@pytest.mark.nightly_cases("export|compare|check|runs|show|history|version")
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
 @pytest.mark.parametrize(
     "words",
@@ -110,6 +111,7 @@ def test_a_suite_that_nobody_can_be_told_of_is_run_to_its_end(tmp_path: Path) ->
     assert '"valid":1' in summary.replace(" ", "").replace("\n", "")
 
 
+@pytest.mark.nightly_cases("export|compare|check|runs|show")
 @pytest.mark.parametrize(
     "words",
     [
@@ -149,6 +151,7 @@ def test_all_of_a_large_output_gets_through_a_slow_pipe(home: Path) -> None:
     assert int(told.stdout) == page.stat().st_size > 65_536
 
 
+@pytest.mark.nightly_cases("[02]")
 @pytest.mark.parametrize("number", [0, 1, 2])
 def test_closed_standard_stream_is_no_error_and_no_file_takes_its_place(
     tmp_path: Path, number: int

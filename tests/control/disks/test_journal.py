@@ -53,7 +53,6 @@ _AFTER_A_RENAME = {
         pytest.param(True, marks=pytest.mark.integration(needs="native")),
     ],
 )
-@pytest.mark.always
 def test_a_simulated_flush_keeps_a_rename_only_if_it_commits_the_journal(tmp_path, is_native):
     program = (
         f"{_BEGIN}import sys\nexec({[*_AFTER_A_RENAME]}[int(sys.argv[1][1:]) - 1])\nprint('done')"
@@ -80,7 +79,6 @@ def test_a_simulated_flush_keeps_a_rename_only_if_it_commits_the_journal(tmp_pat
 
 
 @pytest.mark.integration(needs=("netns", "fuse"))
-@pytest.mark.always
 def test_a_real_flush_keeps_a_rename_only_if_it_commits_the_journal(tmp_path):
     code = f"""
 import subprocess

@@ -20,6 +20,7 @@ _LATE = ("short-isolation", "late-messages", "isolation-during-change", "isolati
 """Aims whose rarest state takes many seeds."""
 
 
+@pytest.mark.nightly_cases("snapshots|repetitions|installs|lost-data|restarts-|slow-time")
 @pytest.mark.integration
 @pytest.mark.parametrize(
     "name",

@@ -66,6 +66,7 @@ def test_figures_are_those_that_an_earlier_version_computed_from_the_whole(path:
     assert found["availability"]["data"].items() >= recorded["availability"]["data"].items()
 
 
+@pytest.mark.nightly_cases("whole")
 @pytest.mark.integration
 @pytest.mark.parametrize("way", ["stream", "portions", "whole"])
 @pytest.mark.parametrize("path", RUNS, ids=lambda path: path.parent.name)

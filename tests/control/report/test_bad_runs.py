@@ -61,6 +61,7 @@ def good(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return make_run(tmp_path_factory.mktemp("good") / "run", operation_count=20)
 
 
+@pytest.mark.nightly_cases("a folder|a link|a list|a pipe|an object|null|huge")
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("name", FILES)
 def test_a_spoilt_run_is_told_as_what_it_is(

@@ -215,7 +215,6 @@ def test_the_end_of_the_input_ends_pdb_and_the_replay(forgetful, monkeypatch):
     assert told.difference is None
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("until", "state"), [("+0.31", "is down"), ("+0.33", "is starting"), ("+0.37", "is starting")]
 )

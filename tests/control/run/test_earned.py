@@ -178,7 +178,6 @@ def test_a_node_that_stays_unhealthy_is_a_finding_also_when_checked_again(run, c
     assert (code, again["liveness"]["findings"]) == (1, [finding])
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(("hangs", "code"), [("True", 1), ("False", 4)])
 def test_a_refused_change_of_members_is_an_error_only_of_a_cluster_that_works(run, hangs, code):
     outcome = run(hangs=hangs, more=REFUSES_MEMBERS, faults=["membership"])
@@ -193,7 +192,6 @@ def test_it_is_unknown_if_a_link_is_down(run, monkeypatch):
     assert "n2 is not reached by the clients" in outcome.results["checkers"]["liveness"]["summary"]
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(("alone", "code"), [("", 1), ("gets only 9% of a core", 3)])
 def test_probes_that_only_slow_each_other_down_excuse_no_hang(run, monkeypatch, alone, code):
     answers = {node: iter(["gets only 5% of a core", alone]) for node in ("n1", "n2", "n3")}
@@ -212,7 +210,6 @@ def test_a_node_that_needs_longer_than_the_others_is_asked_until_it_answers(run)
     assert outcome.exit_code == 0, outcome.results["checkers"]["evidence"]
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("broken_s", "final_s", "exit_code"), [(1, 30, 0), (1000, 1, 3)], ids=["recovers", "does not"]
 )

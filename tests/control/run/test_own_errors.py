@@ -111,12 +111,14 @@ def assert_is_error(run: WholeRun, out: str) -> None:
     assert "ZeroDivisionError: planted" in out
 
 
+@pytest.mark.nightly_cases("native|netns")
 @pytest.mark.parametrize("env", [SIM, NATIVE, NETNS])
 def test_run_without_a_planted_exception_is_valid(tmp_path, env):
     run, out = run_stock(tmp_path, *env, plant=planted("control.clients.worker", "_checked", 0))
     assert run.process.returncode == 0, out
 
 
+@pytest.mark.nightly_cases("netns")
 @pytest.mark.parametrize("stage", STAGES)
 @pytest.mark.parametrize("env", [SIM, NETNS])
 def test_exception_in_any_stage_is_an_error(tmp_path, env, stage):
@@ -138,6 +140,7 @@ def test_exception_in_a_simulated_event_is_an_error_and_is_listed_once(tmp_path)
     assert sum("planted" in error for error in run.results()["errors"]) == 1
 
 
+@pytest.mark.nightly_cases("native|netns")
 @pytest.mark.parametrize("env", [SIM, NATIVE, NETNS])
 def test_exception_while_describing_a_failed_assertion_is_an_error(tmp_path, env):
     plant = planted("control.systems._clients.raised", "words_of", 1)
@@ -162,6 +165,7 @@ def failure():
 """
 
 
+@pytest.mark.nightly_cases("netns")
 @pytest.mark.parametrize("check", FAILED_CHECKS)
 @pytest.mark.parametrize("env", [SIM, NETNS])
 def test_failed_assertion_of_any_form_is_invalid(tmp_path, env, check):
@@ -176,6 +180,7 @@ def test_pytest_fail_in_a_worker_thread_is_invalid(tmp_path):
     assert (run.process.returncode, run.results()["errors"]) == (1, []), out
 
 
+@pytest.mark.nightly_cases("netns")
 @pytest.mark.parametrize("mistake", ["1 / 0", "self.call('GET', '/', object())"])
 @pytest.mark.parametrize("env", [SIM, NETNS])
 def test_mistake_in_the_users_client_is_not_blamed_on_labrys(tmp_path, env, mistake):

@@ -66,6 +66,7 @@ def without_leak(*words, code):
     return done.stdout + done.stderr
 
 
+@pytest.mark.nightly_cases("netns")
 @pytest.mark.parametrize(
     "env", ["sim", pytest.param("netns", marks=pytest.mark.integration(needs="netns"))]
 )
@@ -133,6 +134,7 @@ def test_a_worker_gets_the_variables_and_keeps_nothing(tmp_path, monkeypatch):
     assert "identical to" in without_leak("replay", "latest", code=1)
 
 
+@pytest.mark.nightly_cases("native")
 @pytest.mark.parametrize("flags", [(), ("--native",)], ids=["guest", "native"])
 def test_only_the_variables_that_a_client_reads_change_a_run(flags, monkeypatch):
     def history():

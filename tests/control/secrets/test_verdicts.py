@@ -182,7 +182,6 @@ def code_of_test(bug, *words):
     return labrys("test", "--system", "./lookalike.py", *short, *options, *words).returncode
 
 
-@pytest.mark.always
 @pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize(("bug", "code"), [("none", 0), ("log", 1)])
 def test_a_whole_run_keeps_its_verdict_when_it_is_checked(bug, code, project):

@@ -56,7 +56,6 @@ class Client(JsonClient):
 """
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(("ticks", "is_misleading"), [(1, False), (4000, True)])
 def test_a_slow_job_does_not_take_the_place_of_a_lost_one(
     tmp_path, monkeypatch, ticks, is_misleading

@@ -55,6 +55,7 @@ def numbers_of(request, folder):
     return run
 
 
+@pytest.mark.nightly_cases("native")
 @pytest.mark.parametrize(
     "poll",
     [

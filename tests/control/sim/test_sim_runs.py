@@ -65,6 +65,7 @@ def _facts(folder: Path, seed: int) -> dict[str, Any]:
     }
 
 
+@pytest.mark.nightly_cases("first")
 @pytest.mark.parametrize("seeds", [SEEDS[:3], SEEDS[3:]], ids=["first", "others"])
 def test_a_seed_is_the_same_run_in_another_process_with_another_hash_seed(
     tmp_path: Path, seeds: range

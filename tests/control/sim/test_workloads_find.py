@@ -44,6 +44,7 @@ def found(folder: Path, workload: str, first: int = 1, **fields: Any) -> Outcome
     raise AssertionError(f"{workload}: nothing is found with {fields}, in {SEEDS_MAX} seeds")
 
 
+@pytest.mark.nightly_cases("^append|rw-register|unique-ids|^set")
 @pytest.mark.parametrize(
     ("workload", "bug", "first", "checker"),
     [

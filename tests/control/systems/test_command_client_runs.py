@@ -69,6 +69,7 @@ def test_the_page_shows_the_example_whole():
     assert f"```python\n{(DOCS / 'examples' / 'mydb_rust.py').read_text()}```" in PAGE
 
 
+@pytest.mark.nightly_cases("netns")
 @pytest.mark.parametrize(
     "env", [pytest.param("netns", marks=pytest.mark.integration(needs="netns")), "sim"]
 )

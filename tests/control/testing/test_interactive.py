@@ -33,6 +33,7 @@ def test_cluster_is_judged_after_its_block(tmp_path: Path) -> None:
     assert "re-run     labrys.cluster(env='sim', seed=1)" in str(cluster.judged)
 
 
+@pytest.mark.nightly_cases("netns")
 @pytest.mark.parametrize(
     "env", ["sim", pytest.param("netns", marks=pytest.mark.integration(needs="netns"))]
 )

@@ -210,7 +210,6 @@ def test_by_hand(cluster):
 """
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     "env", ["sim", pytest.param("netns", marks=pytest.mark.integration(needs="netns"))]
 )
@@ -406,6 +405,7 @@ def test_it(cluster):
 """
 
 
+@pytest.mark.nightly_cases("sleep")
 @pytest.mark.integration(needs="netns")
 @pytest.mark.parametrize("line", ["time.sleep(100)", "cluster.leader(among=['n1'], timeout_s=80)"])
 def test_nothing_is_left_of_a_cluster_whose_test_is_interrupted(tmp_path: Path, line: str) -> None:

@@ -278,6 +278,7 @@ _WAITS = {
 }
 
 
+@pytest.mark.nightly_cases("slow")
 @pytest.mark.parametrize(
     ("rate", "seconds", "least_s"),
     [(100, 2 * TIMEOUT_S, 2 * TIMEOUT_S / 100), (0.5, 0.1, 0.2)],

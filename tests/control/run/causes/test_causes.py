@@ -51,7 +51,6 @@ IN_TURN = calls(*((n / 10, "add", "k0") for n in (1, 2, 3)), (0.4, "count", "k1"
 AT_ONCE = calls((0.1, "add", "k0"), (0.1, "add", "k0"))
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("mode", "operations", "fault", "label", "sentence"),
     [
@@ -78,7 +77,6 @@ def test_the_cause_is_what_the_experiments_have_shown(mode, operations, fault, l
     assert [each.narrow_name for each in named_failures(run.read_results())] == [f"{NAME}:{label}"]
 
 
-@pytest.mark.always
 def test_a_crash_in_a_recovery_is_examined_with_only_its_episode():
     plan = {"targets": "named", "nodes": ["n1"]}
     first = {"at_s": 1.0, "hold_s": 0.1, "kind": "kill", "plan": plan}
@@ -119,7 +117,6 @@ def test_a_race_that_a_pause_has_shown_is_not_blamed_on_the_pause():
     assert named_failures(run.read_results())[0].label == "in-a-race"
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(("needs_delays", "seeds"), [(True, 6), (False, 2)])
 def test_a_failure_that_depends_on_thread_delays_gets_more_controls(needs_delays, seeds):
     def examine(spec, is_hasty):
@@ -137,7 +134,6 @@ def test_a_failure_that_depends_on_thread_delays_gets_more_controls(needs_delays
     assert len({call.args[0].seed for call in runner.examine.call_args_list}) == seeds
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("mode", "settings", "code"),
     [("saves-at-exit", "", 1), ("none", "", 0), ("saves-at-exit", "faults: restart", 0)],
@@ -151,7 +147,6 @@ def test_a_regression_test_injects_the_faults_that_the_system_should_survive(mod
     assert ("it injects kill" in done.stdout) == bool(code)
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("mode", "settings", "code"),
     [("forgets", "{}", 0), ("forgets", "faults: [pause, kill]", 1), ("removes-first", "{}", 1)],
@@ -166,7 +161,6 @@ def test_a_regression_test_does_not_ask_a_cache_to_survive_a_kill(mode, settings
     assert ("left out the fault kill" in done.stdout) == (not code)
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(("mode", "code"), [("forgets", 0), ("stops-at-two", 1)])
 def test_a_narrow_name_accepts_only_the_bug_with_that_cause(mode, code):
     Path("labrys.yaml").write_text(f"known_bugs: ['{NAME}:after-kill']")
@@ -178,6 +172,7 @@ def test_a_narrow_name_accepts_only_the_bug_with_that_cause(mode, code):
     )
 
 
+@pytest.mark.nightly_cases("set-aside")
 @pytest.mark.parametrize("how", ["known_bugs", "--set-aside"])
 def test_a_name_without_a_cause_still_accepts_and_gets_a_narrower_one(how):
     is_flag = how.startswith("--")

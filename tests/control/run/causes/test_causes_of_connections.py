@@ -66,7 +66,6 @@ def cause_of(spec, folder):
     return prove_cause(run, failure.name, threading.Event())
 
 
-@pytest.mark.always
 @pytest.mark.integration(needs="native")
 @pytest.mark.parametrize(
     ("when_store_is_gone", "sentence"),

@@ -31,7 +31,6 @@ TEST = {
 AT_REPLY = {"at": "reply", "matching": "from store", "draw": ""}
 
 
-@pytest.mark.always
 @pytest.mark.integration(needs="native")
 @pytest.mark.parametrize(
     ("kind", "plan"),

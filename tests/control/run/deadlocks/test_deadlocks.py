@@ -30,6 +30,7 @@ def assert_deadlock(results, function):
     assert any(function in line for line in finding["data"]["evidence"][0]["lines"])
 
 
+@pytest.mark.nightly_cases("native")
 @pytest.mark.parametrize("words", [GUEST, NATIVE])
 @pytest.mark.parametrize(("habit", "function"), [("leaks", "in check"), ("inverts", "in audit")])
 def test_a_deadlock_of_one_object_is_invalid_and_shows_the_stacks(run, words, habit, function):
@@ -41,6 +42,7 @@ def test_tasks_of_asyncio_can_deadlock(run):
     assert_deadlock(run("leaks-in-task"), "handle")
 
 
+@pytest.mark.nightly_cases("native")
 @pytest.mark.parametrize("words", [GUEST, NATIVE])
 @pytest.mark.parametrize("habit", ["slow", "polls", "queues", "holds"])
 def test_an_intended_wait_is_not_a_deadlock(run, words, habit):

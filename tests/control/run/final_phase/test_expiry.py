@@ -30,6 +30,7 @@ def outcome(results):
     return results["verdict"], bool(results["checkers"].get("expiry"))
 
 
+@pytest.mark.nightly_cases("Role|counts")
 @pytest.mark.parametrize(
     ("workload", "members", "fields"),
     [
@@ -47,6 +48,7 @@ def test_what_age_alone_changes_is_excused(tmp_path, workload, members, fields):
     assert checked_again(tmp_path) == "valid"
 
 
+@pytest.mark.nightly_cases("read-write")
 @pytest.mark.parametrize("workload", ["counts", BUILT_IN])
 def test_a_loss_before_the_end_of_the_lifetime_is_a_violation(tmp_path, workload):
     results = run_tickets(tmp_path, workload, {"lifetime": 600, "forgets": True}, **DRAWN_OUTAGE)
@@ -70,7 +72,6 @@ def test_a_run_that_has_stopped_at_an_expiry_is_played_to_its_end(tmp_path):
     assert "only an expiry" in (tmp_path / "output").read_text()
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("workload", "setting", "verdict"),
     [("counts", "resets_every", "valid"), ("totals", "wipes_every", "invalid")],

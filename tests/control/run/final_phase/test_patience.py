@@ -21,6 +21,7 @@ def took_s(results, awaited):
     return results["checkers"]["waits"]["data"]["took_s"][awaited]
 
 
+@pytest.mark.nightly_cases("Role|health_path")
 @pytest.mark.parametrize(
     ("workload", "setting", "members", "fields"),
     [
@@ -37,6 +38,7 @@ def test_a_service_may_recover_within_minutes(tmp_path, workload, setting, membe
     assert 590 <= took_s(results, "recovery") <= 800
 
 
+@pytest.mark.nightly_cases("read-write")
 @pytest.mark.parametrize(
     ("workload", "setting", "members", "seconds"),
     [
@@ -64,6 +66,7 @@ def test_a_stated_limit_is_strict(tmp_path, limit):
     assert results["checkers"]["liveness"]["findings"][0]["kind"] == "not-recovered"
 
 
+@pytest.mark.nightly_cases("Role")
 @pytest.mark.parametrize("members", ["pass", ROLE, DATA_DIR])
 def test_a_service_may_take_minutes_to_start(tmp_path, members):
     results = run_tickets(tmp_path, "totals", {"starts_after": 200}, members)

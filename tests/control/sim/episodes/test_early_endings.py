@@ -12,7 +12,7 @@ from labrys.control.run._deployment import early_crashes
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 
-pytestmark = [pytest.mark.integration(needs="native"), pytest.mark.always]
+pytestmark = pytest.mark.integration(needs="native")
 
 TEST = {
     "env": "sim",

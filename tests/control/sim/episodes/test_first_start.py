@@ -37,7 +37,6 @@ def places(outcome):
 
 
 @simulated
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("style", "verdict", "failures"),
     [("once", "invalid", ["liveness:not-recovered"]), ("repeatable", "valid", [])],

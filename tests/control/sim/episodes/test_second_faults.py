@@ -11,7 +11,7 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.spec.spec import resolve
 
-pytestmark = [pytest.mark.integration(needs="native"), pytest.mark.always]
+pytestmark = pytest.mark.integration(needs="native")
 
 TEST = {
     "env": "sim",

@@ -56,7 +56,6 @@ say(json.dumps(found))
 """
 
 
-@pytest.mark.always
 @pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize(
     ("habit", "verdict"), [("waits", "invalid"), ("reconnects", "valid"), ("limits", "valid")]
@@ -79,7 +78,6 @@ def test_the_simulated_raftkv_refuses_it_by_name():
         assert_possible(["silence"], "sim")
 
 
-@pytest.mark.always
 @pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize(
     ("others", "options", "verdict"),

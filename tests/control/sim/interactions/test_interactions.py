@@ -50,6 +50,7 @@ def test_a_request_is_named_by_its_first_words_without_keys_or_secrets(request_s
     assert Exchange("app", "db", 1, request_start, is_reply=False).summary == summary
 
 
+@pytest.mark.nightly_cases("takes-first-faults[01]")
 @simulated
 @pytest.mark.parametrize(
     ("bug", "faults", "place"),

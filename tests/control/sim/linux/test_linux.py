@@ -48,7 +48,6 @@ def surprises(run: str, compared: dict[str, Comparison]) -> list[str]:
     return found
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     "seed", [1, *(pytest.param(n, marks=pytest.mark.nightly) for n in (2, 3, 4))]
 )

@@ -46,7 +46,7 @@ def spec_of(mode: str, kind: str, options: dict[str, Any] | None = None, **more:
         pytest.param("in-place", "kill", {"workload": "cells"}, marks=nightly),
         pytest.param("no-flush", "power", {}, marks=nightly),
         # This bug shows only if a crash follows the compactions that finish during a rest.
-        pytest.param("drops-deletes", "kill", {}, marks=pytest.mark.always),
+        ("drops-deletes", "kill", {}),
     ],
 )
 def test_a_bug_in_the_compaction_is_found(mode, kind, more, tmp_path):

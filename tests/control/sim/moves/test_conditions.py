@@ -125,6 +125,7 @@ def test_a_crash_interrupts_an_activity_of_a_store_that_tells_labrys_nothing(act
     assert [*covered(outcome).activities] == [activity]
 
 
+@pytest.mark.nightly_cases("disk|oom|membership")
 @pytest.mark.parametrize(
     "others",
     [

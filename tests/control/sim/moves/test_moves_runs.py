@@ -43,6 +43,7 @@ def main_operations(outcome):
     return [each for each in history.operations if history.phases.of(each.call) == "main"]
 
 
+@pytest.mark.nightly_cases("append|bank|lock|mixed|queue|read-write|rw-register|unique-ids")
 @pytest.mark.parametrize(
     "workload",
     [

@@ -101,7 +101,6 @@ def _state(folder: Path) -> dict[Path, object]:
     return {path: (path.stat().st_ctime_ns, path.is_file() and path.read_text()) for path in paths}
 
 
-@pytest.mark.always
 @pytest.mark.parametrize("guest", ["python", "native"])
 def test_each_change_through_a_link_is_refused_and_links_inside_work(
     guest: str, host: Path

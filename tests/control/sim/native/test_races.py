@@ -104,6 +104,7 @@ def assert_only_the_delays_find_the_race(folder, argv_for):
     assert run(folder, argv_for("locked"))[0] == "done"
 
 
+@pytest.mark.nightly_cases("[12]")
 @pytest.mark.parametrize("seed", range(3))
 def test_a_crowd_in_lockstep_reports_to_labrys_and_so_does_not_look_stuck(folder, compiled, seed):
     with SimulatedProgram(folder, PYTHON, seed=seed) as simulated:
@@ -228,7 +229,6 @@ class Payer(JsonClient):
 """
 
 
-@pytest.mark.always
 @pytest.mark.integration(needs="native")
 def test_delays_do_not_keep_a_program_from_starting_again(tmp_path):
     system = SLOW_SYSTEM.format(start=SLOW_START, program=str(recipes.RECIPES / "programs.py"))

@@ -8,7 +8,6 @@ from tests.whole_runs import WholeRun
 SYSTEM = Path(__file__).parents[1] / "events/notes_system.py"
 
 
-@pytest.mark.always
 @pytest.mark.parametrize(
     ("mode", "options", "verdict"),
     [

@@ -20,6 +20,7 @@ from labrys.control.systems import example
 FILES = [Path(example.__file__).with_name("mydb.py"), Path(__file__).with_name("aio.py")]
 
 
+@pytest.mark.nightly_cases("file0")
 @pytest.mark.parametrize("file", FILES)
 def test_one_seed_is_one_run_to_the_byte(
     file: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

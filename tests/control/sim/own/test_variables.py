@@ -53,6 +53,7 @@ def variables(tmp_path, monkeypatch):
     Path("settings.py").write_text("import os\nAT_IMPORT = os.getenv('AT_IMPORT')\n")
 
 
+@pytest.mark.nightly_cases("native")
 @pytest.mark.parametrize("flags", [(), ("--native",)], ids=["guest", "native"])
 def test_a_python_client_sees_its_variables_but_no_proxy(flags):
     Path("db.py").write_text(SYSTEM)

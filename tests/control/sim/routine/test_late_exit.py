@@ -8,6 +8,7 @@ from labrys.control.store.run_directory import RunDirectory
 PLAN = "[{at_s: 0.3, hold_s: 0.5, kind: disk, options: {modes: [error], operations: [name]}}]"
 
 
+@pytest.mark.nightly_cases("netns")
 @pytest.mark.parametrize(
     "env",
     [

@@ -129,7 +129,6 @@ def left(outside):
 
 
 @SIMULATED
-@pytest.mark.always
 def test_a_read_only_fault_changes_only_the_run_and_clients_stay_free(outside, monkeypatch):
     monkeypatch.chdir(outside)  # The path of a socket must be short.
     with socket.socket(socket.AF_UNIX) as daemon:
@@ -161,7 +160,6 @@ def test_a_read_only_fault_changes_only_the_run_and_clients_stay_free(outside, m
 
 
 @SIMULATED
-@pytest.mark.always
 def test_a_named_fault_may_change_this_machine(outside):
     inject(outside, HARMFUL)
     assert not left(outside)

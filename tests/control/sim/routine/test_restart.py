@@ -28,6 +28,7 @@ def test_a_handler_that_deletes_data_is_found_and_the_stop_is_named(tmp_path):
     assert "graceful stop of n1" in results["checkers"]["assertions"]["findings"][0]["message"]
 
 
+@pytest.mark.nightly_cases("netns")
 @pytest.mark.parametrize("env", ENVS)
 @pytest.mark.parametrize(
     ("habit", "code", "convicted_by"),
