@@ -235,7 +235,7 @@ def test_logs_that_come_damaged_are_told_with_the_node(tmp_path: Path) -> None:
     class Container:
         name = "labrys-x-n1"
 
-        def get_archive(self, path: str) -> tuple[list[bytes], dict[str, str]]:
+        def get_archive(self, path: str, **_: Any) -> tuple[list[bytes], dict[str, str]]:
             return [b"broken off" * 100], {}
 
     broken: Any = Container()
