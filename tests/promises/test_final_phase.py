@@ -7,6 +7,7 @@ from tests.promises.test_bugs import call, fault
 pytestmark = pytest.mark.integration
 
 DURING_CREATION, DURING_MAIL = 1.012, 1.3
+QUESTION = "cannot tell whether that is a bug or an expiry"
 
 
 def checkouts(folder, bug, kill_at_s, service="checkouts", **fields):
@@ -38,29 +39,32 @@ def test_a_stated_limit_holds_in_the_simulator_too(tmp_path):
     assert "after 10 s without a fault" in run.output
 
 
-@pytest.mark.parametrize("bug", ["expires", "closes"])
-def test_what_time_alone_changes_is_no_violation(tmp_path, bug):
+@pytest.mark.parametrize(("bug", "verdict"), [("expires", "valid"), ("closes", "unknown")])
+def test_what_time_alone_changes_is_no_violation(tmp_path, bug, verdict):
+    """A closed checkout still exists and breaks an invariant, so labrys has to ask."""
     run = checkouts(tmp_path, bug, 3)
-    assert run.verdict == "valid", run.output
+    assert run.verdict == verdict, run.output
+    assert (QUESTION in run.output) == (verdict == "unknown")
     assert "set keeps_data_s = math.inf" in run.output
 
 
 def test_a_late_job_does_not_turn_a_change_with_time_into_a_violation(tmp_path):
     run = checkouts(tmp_path, "closes", DURING_MAIL)
-    assert run.verdict == "valid", run.output
-    assert "set keeps_data_s = math.inf" in run.output
+    assert run.verdict == "unknown", run.output
+    assert QUESTION in run.output
 
 
-def test_it_is_one_if_the_system_keeps_its_data(tmp_path, monkeypatch):
-    monkeypatch.setenv("CHECKOUTS_NEVER_EXPIRE", "1")
-    assert checkouts(tmp_path, "closes", 3).verdict == "invalid"
+@pytest.mark.parametrize(("lifetime_s", "verdict"), [("inf", "invalid"), ("120", "valid")])
+def test_a_stated_lifetime_settles_the_question(tmp_path, monkeypatch, lifetime_s, verdict):
+    monkeypatch.setenv("CHECKOUTS_KEPT_S", lifetime_s)
+    assert checkouts(tmp_path, "closes", 3).verdict == verdict
 
 
 @pytest.mark.parametrize(
     ("bug", "verdict"),
     [
         ("none", "valid"),
-        ("closes", "valid"),
+        ("closes", "unknown"),
         ("mails-twice", "invalid"),
         ("stays-locked", "unknown"),
     ],
@@ -68,3 +72,4 @@ def test_it_is_one_if_the_system_keeps_its_data(tmp_path, monkeypatch):
 def test_old_objects_are_used_after_a_late_job_unless_they_have_expired(tmp_path, bug, verdict):
     run = checkouts(tmp_path, bug, DURING_MAIL, "audits")
     assert run.verdict == verdict, run.output
+    assert (QUESTION in run.output) == (bug == "closes")

@@ -3,7 +3,6 @@
 `halves` and `mails-twice` are bugs. With `expires`, `closes` or `two-requests` it is correct.
 """
 
-import math
 import os
 
 from tiny_system import TinySystem
@@ -34,7 +33,7 @@ class Checkouts(JsonClient):
 class Shop(TinySystem):
     program = "checkouts_service.py"
     bug_names = ("halves", "mails-twice", "expires", "closes", "two-requests")
-    keeps_data_s = math.inf if os.environ.get("CHECKOUTS_NEVER_EXPIRE") else None
+    keeps_data_s = float(os.environ.get("CHECKOUTS_KEPT_S", 0)) or None
 
     def client(self, node, access):
         client = Checkouts(self.url(node), access.timeout_s)
