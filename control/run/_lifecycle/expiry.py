@@ -204,7 +204,9 @@ class _Experiment:
             for twin in broken:
                 if not self._is_absent(twin, run):
                     del alike[twin.key]
-            failed = [twins[one.call] for one in alike.values()]
+            # If the service has given an id to a new object, its answers are about that object.
+            replaced = {first.key for _, first in reused_ids(history.operations, self._promise)}
+            failed = [twins[one.call] for key, one in alike.items() if key not in replaced]
             existing = {one.key for one in still_existing(failed, self._promise, run.perform)}
         # An invariant of the whole service may fail because objects are gone, if some are.
         if None in alike and self._is_broken_invariant(alike[None]):
