@@ -1,6 +1,4 @@
-"""How labrys starts mydb and talks to it. `labrys docs own-system` explains each part."""
-
-import math
+# How labrys starts mydb and talks to it. `labrys docs own-system` explains each part.
 from pathlib import Path
 
 from labrys.system import Access, JsonClient, ProcessSystem
@@ -9,7 +7,7 @@ from labrys.system import Access, JsonClient, ProcessSystem
 class MyDb(ProcessSystem):
     port = 8000  # where the program listens for clients
     offers = frozenset({"get", "put", "cas"})  # the operations of the client below
-    keeps_data_s = math.inf  # if data expires: after how many seconds
+    keeps_data_s = float("inf")  # if data expires: after how many seconds
     option_defaults = {"strict": False}  # for --system-option strict=true
 
     def install(self, node: str) -> None:  # copies the program to the node's home
