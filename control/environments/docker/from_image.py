@@ -19,7 +19,7 @@ from docker.types import DriverConfig, Mount
 from labrys.control.environments.archives import pack
 from labrys.control.environments.base import check
 from labrys.control.environments.docker import engine, graft
-from labrys.control.environments.docker._containers.output import KEEPS_ALL
+from labrys.control.environments.docker._containers.project import KEEPS_ALL
 from labrys.control.environments.docker._supervisor import (
     LOG_VOLUME,
     ContainerSupervisor,

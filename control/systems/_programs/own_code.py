@@ -8,14 +8,11 @@ import sys
 import sysconfig
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import lru_cache
+from functools import cache, lru_cache
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
-from typing import Final
 
 from labrys.control.systems._programs.imports import parsed
-
-_INSTALLED: Final = tuple(sysconfig.get_path(each) for each in ("stdlib", "purelib", "platlib"))
 
 
 def reads_attribute(system: type, name: str) -> bool:
@@ -77,7 +74,12 @@ def _functions_of(cls: type) -> Iterator[FunctionType]:
 def _is_own(member: object) -> bool:
     """Whether this is a module, class or function of the user, and not of an installed package."""
     name = _module_name(member)
-    return _has_file(name) and not str(sys.modules[name].__file__).startswith(_INSTALLED)
+    return _has_file(name) and not str(sys.modules[name].__file__).startswith(_installed())
+
+
+@cache
+def _installed() -> tuple[str, ...]:
+    return tuple(sysconfig.get_path(each) for each in ("stdlib", "purelib", "platlib"))
 
 
 def _module_name(member: object) -> str:

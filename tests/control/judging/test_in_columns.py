@@ -49,7 +49,7 @@ def in_columns(events: EventFile, model: str) -> CheckResult:
     return strategies._InColumns(Linearizable(model)).judge(events, Evidence())
 
 
-@pytest.mark.parametrize("spread_min", [0, 250_000])
+@pytest.mark.parametrize("spread_min", [pytest.param(0, marks=pytest.mark.integration), 250_000])
 def test_the_answer_is_that_for_the_whole_history(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, spread_min: int
 ) -> None:

@@ -18,8 +18,6 @@ from labrys.checkers.run._logs.marks import GAP, STARTED
 from labrys.control.environments.docker._containers.lives import Ending, Lives, time_ns
 from labrys.control.errors import ClusterError
 
-KEEPS_ALL: Final = {"max-size": "1000g", "mode": "blocking"}
-"""The options of the logging driver json-file with which it drops no line."""
 _EVERY_S: Final = 0.25
 _TAIL_LINES: Final = 100
 _TAIL_LINES_MAX: Final = 20_000

@@ -12,10 +12,11 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final
 
-from labrys.control.environments.docker._containers.output import KEEPS_ALL
 from labrys.control.environments.docker.compose import Model, _entries, _project_name
 from labrys.control.environments.docker.discovery import _ENTRY
 
+KEEPS_ALL: Final = {"max-size": "1000g", "mode": "blocking"}
+"""The options of the logging driver json-file with which it drops no line."""
 NAMESPACES: Final = ("network_mode", "pid", "ipc")
 """What a service can have of another: `service:NAME` or `container:NAME`."""
 
