@@ -18,7 +18,7 @@ class Effects(NamedTuple):
     halts_node: bool
     """Whether the program does nothing at all until the fault is undone."""
     cuts_connections: bool
-    """Whether connections between nodes break, also those of nodes that are not targets."""
+    """Whether connections between nodes break, even between nodes that are not targets."""
     harms_files: bool
     only_slows: bool
     """Whether it only changes the timing, and loses neither messages nor state."""

@@ -196,7 +196,7 @@ class ActiveFaults:
                     self._resume(freeze, own)
 
     def _suspend(self, fault: ActiveFault, nodes: set[str], by: str) -> None:
-        """Undo a fault on those of these nodes that it holds."""
+        """Undo a fault on each of these nodes that it holds."""
         if not (nodes := nodes & fault.held):
             return
         package = fault.package

@@ -6,7 +6,7 @@ shares the processes of the node, and its first one is `control/nemesis/gate.c`,
     python3 graft.py GATE FOLDER
 
 GATE is the name of that program. FOLDER, where both have the data, gets the owner that it has in
-the image, and at the first start its content. The calls are those of open_tree(2), setns(2) and
+the image, and at the first start its content. It uses open_tree(2), setns(2) and
 move_mount(2).
 """
 

@@ -234,7 +234,7 @@ class CrashWatch:
 
 
 def _in_words(finding: Finding) -> str:
-    """Return a crash without its line number, which is that of the excerpt."""
+    """Describe a crash. Its line number is left out, because it refers to the excerpt."""
     data = finding.data
     when = f" at {data['ended_ns'] / 1e9:.2f} s" if "ended_ns" in data else ""
     what = "failed an assertion" if finding.kind == kinds.ASSERTION else "crashed"

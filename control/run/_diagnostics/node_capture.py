@@ -32,7 +32,7 @@ _LOOK_AGAIN_S = 1.0
 
 
 class OwnTraffic:
-    """Tells the packets of the test from those of other programs.
+    """Separates the test's packets from other programs' traffic.
 
     A packet is the test's if a process of the test has its socket on this host, or if the other end
     is a node's port on which the system listens. In any doubt it is not.

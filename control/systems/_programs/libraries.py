@@ -1,7 +1,7 @@
 """Gives a node's container the shared libraries that a user's program has on this machine.
 
 Nodes in namespaces and in the simulator use this machine's files, so their programs find every
-library. A container has only those of its image.
+library. A container has only the libraries in its image.
 """
 
 import os
