@@ -159,7 +159,11 @@ _OPTIONS: Final = (
         "[default: 60]",
     ),
     click.option(
-        "--rate", type=float, help="Total operations per second across all clients.  [default: 200]"
+        "--rate",
+        metavar="N|max",
+        callback=lambda context, option, text: _rate(text),
+        help="Total operations per second across all clients. With max, each client sends its "
+        "next operation as soon as the last one has ended.  [default: 200]",
     ),
     click.option(
         "--concurrency",
@@ -411,6 +415,14 @@ def spec_fields(
 
         fields["operations"] = read_operations(operations, runs_dir)
     return fields
+
+
+def _rate(text: str | None) -> float | str | None:
+    """Return the value of `--rate`. Raises UsageError."""
+    try:
+        return text if text in (None, "max") else float(str(text))
+    except ValueError:
+        raise UsageError(f"--rate {text}: must be max, or a number above 0") from None
 
 
 def _availability(text: str | None) -> float | str | None:

@@ -55,6 +55,8 @@ _OUTAGE: Final = 4
 """After so many operations in a row without an answer, only `_LOOKS` begin per election time."""
 _LOOKS: Final = 5
 _LULL_RATE: Final = 1.0
+_FLAT_OUT_RATE: Final = 200.0
+"""With `--rate max`, scripts size their bursts and waits as if for this rate."""
 _SILENCE_NS: Final = _LONG_WAIT_NS // 2
 """Once writes have failed for this long without a fault, the next fault waits for an answer."""
 
@@ -75,11 +77,13 @@ class Pace:
         steering: Steering | None = None,
     ) -> None:
         """`rate`: how many operations begin in a second, while they are worth it; always with
-        `keeps_rate`, which is for runs in which the length of outages is judged."""
+        `keeps_rate`, which is for runs in which the length of outages is judged. An infinite rate
+        is always kept."""
         self.progress = progress
         self.rng = rng
-        self.rate = rate
-        self.keeps_rate = keeps_rate
+        self._is_flat_out = math.isinf(rate)
+        self.rate = _FLAT_OUT_RATE if self._is_flat_out else rate
+        self.keeps_rate = keeps_rate or self._is_flat_out
         self.steering = steering or Steering()
         self.now_ns = 0
         self.in_force: list[FaultPackage] = []
@@ -133,7 +137,7 @@ class Pace:
         rate = self.rate if self.keeps_rate else min(self.rate, rate_max)
         if not (rate or self.burst):
             return NEVER
-        gap_ns = 0 if self.burst else int(self._gap * SECOND_NS / rate)
+        gap_ns = 0 if self.burst or self._is_flat_out else int(self._gap * SECOND_NS / rate)
         has_enough = self.writes_max is not None and len(progress.writes) >= self.writes_max
         may_slow_down = not (self.burst or self.keeps_rate)
         if may_slow_down and (has_enough or progress.unanswered >= _OUTAGE):

@@ -84,8 +84,10 @@ class FixedTimes:
             own = scenario.workload
             play = own.playing if isinstance(own, PromiseWorkload) else operation_plan.play
             clients = generator.clients(play(spec.operations, spec.concurrency))
+        elif spec._is_flat_out:
+            clients = workload_operations(scenario)
         else:  # In this order, the workload's generator is called only when an operation is due.
-            clients = generator.stagger(1 / spec.rate, workload_operations(scenario))
+            clients = generator.stagger(1 / spec._ops_per_s, workload_operations(scenario))
         return generator.any_of(clients, generator.nemesis(self._faults(nemesis)))
 
     def _faults(self, nemesis: Nemesis) -> Generator:
@@ -437,7 +439,7 @@ def _in_rounds(
         spec.timetable,
         clients,
         progress,
-        spec.rate,
+        spec._ops_per_s,
         keeps_rate=keeps_rate,
         steering=steering or Steering(),
     )
