@@ -25,6 +25,7 @@ from urllib3.exceptions import (
     ReadTimeoutError,
 )
 
+from labrys.workloads._network.http_connection import HttpLink
 from labrys.workloads.client import (
     REFUSALS,
     DefiniteError,
@@ -55,26 +56,31 @@ class KvClient:
         timeout_s: float = 5.0,
         connect_timeout_s: float = 1.0,
         consistency: str = "linearizable",
-        session: Callable[[], requests.Session] = requests.Session,
+        session: Callable[[], requests.Session] | None = None,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         """Talk to the node at `url` (http://HOST:PORT).
 
-        Connecting may take `connect_timeout_s`, and after that the node may be silent for
+        Connecting may take `connect_timeout_s`, and after that the response may take
         `timeout_s`; so an op usually ends within the sum. The interpreter has a hard deadline
-        beyond that. `consistency` applies to reads: linearizable, lease or stale. `session` and
-        `clock` (seconds) can be replaced in a simulation.
+        beyond that. `consistency` applies to reads: linearizable, lease or stale. With a
+        `session`, requests go through `requests`, and `clock` (seconds) times them.
         """
         self._url = url.rstrip("/")
         self._timeout_s = timeout_s
         self._connect_timeout_s = min(connect_timeout_s, timeout_s)
         self._consistency = consistency
-        self._make_session = session
+        # Only `requests` logs in with the credentials of a URL.
+        self._make_session = session or (requests.Session if "@" in url else None)
         self._clock = clock
         self._session: requests.Session | None = None
+        self._links: dict[str, HttpLink] = {}
+        """By URL, because a `SessionClient` also asks other nodes."""
 
     def open(self) -> None:
-        """Create the session. The first request opens the connection."""
+        """Create the session, if one is used. The first request opens the connection."""
+        if self._make_session is None:
+            return
         session = self._make_session()
         session.trust_env = False  # no proxies, no .netrc
         adapter = session.get_adapter(self._url)
@@ -85,6 +91,8 @@ class KvClient:
 
     def close(self) -> None:
         """Close the connection."""
+        for link in [*self._links.values()]:
+            link.close()
         if self._session is not None:
             self._session.close()
             self._session = None
@@ -143,6 +151,29 @@ class KvClient:
     def _send(
         self, method: str, path: str, body: Any, headers: Mapping[str, str], timeout_s: float
     ) -> dict[str, Any]:
+        ask = self._ask_link if self._make_session is None else self._ask_session
+        status, content = ask(method, path, body, headers, timeout_s)
+        answer = json_object(content)
+        if status == HTTPStatus.OK:
+            return answer
+        _raise_refusal(status, answer)
+
+    def _ask_link(
+        self, method: str, path: str, body: Any, headers: Mapping[str, str], timeout_s: float
+    ) -> tuple[int, bytes]:
+        if self._url not in self._links:
+            self._links[self._url] = HttpLink(self._url, self._connect_timeout_s, ANSWER_BYTES_MAX)
+        lines, content = "", b""
+        if body is not None:
+            lines, content = "Content-Type: application/json\r\n", msgspec.json.encode(body)
+        for name, value in headers.items():
+            lines += f"{name}: {value}\r\n"
+        answer = self._links[self._url].request(method, path, timeout_s, lines, content)
+        return answer.status, answer.content
+
+    def _ask_session(
+        self, method: str, path: str, body: Any, headers: Mapping[str, str], timeout_s: float
+    ) -> tuple[int, bytes]:
         assert self._session is not None, "open() comes first"
         deadline = self._clock() + timeout_s
         if body is not None:
@@ -157,14 +188,9 @@ class KvClient:
                 allow_redirects=False,
                 stream=True,  # so that a slow answer cannot outlast the deadline
             ) as response:
-                status = response.status_code
-                content = self._content(response, deadline, timeout_s)
+                return response.status_code, self._content(response, deadline, timeout_s)
         except (requests.RequestException, HTTPError, OSError) as error:
             raise_failure(error)
-        answer = json_object(content)
-        if status == HTTPStatus.OK:
-            return answer
-        _raise_refusal(status, answer)
 
     def _content(self, response: requests.Response, deadline: float, timeout_s: float) -> bytes:
         content = bytearray()

@@ -5,11 +5,11 @@ number at most once, and always returns the same answer (Raft dissertation 6.3).
 outcomes become known, and errors in the handling of duplicates become visible.
 """
 
-import time
 from collections.abc import Callable, Mapping
 from itertools import cycle
 from typing import Any, Final
 
+from labrys.workloads._network import sockets
 from labrys.workloads.client import DefiniteError, IndefiniteError, RefusedError
 from labrys.workloads.http_store import KvClient
 
@@ -28,7 +28,7 @@ class SessionClient(KvClient):
         self,
         url: str,
         *,
-        sleep: Callable[[float], object] = time.sleep,
+        sleep: Callable[[float], object] = sockets.sleep,
         others: Mapping[str, str] | None = None,
         **how: Any,
     ) -> None:

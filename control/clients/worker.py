@@ -1,6 +1,6 @@
 """Workers: each carries out one op at a time, with a client or with the nemesis.
 
-Real ones are threads; the simulation has another `Crew`.
+Real ones are threads, or greenlets of a `LoopCrew`; the simulation has another `Crew`.
 
 A worker survives any error of a client or the nemesis, which becomes the completion of the op. Only
 if an op never returns is the worker lost; the interpreter then creates a new one. An exception in
@@ -78,10 +78,14 @@ class Crew(Protocol):
         """Wait for the end of workers that were told to end, at most this long for all together."""
 
 
+class _TakesAnswers(Protocol):
+    def put(self, answer: "Answer", /) -> None: ...
+
+
 class ThreadWorker:
     """A worker in a thread."""
 
-    def __init__(self, name: str, carry_out: "CarryOut", outbox: "Outbox[Answer]"):
+    def __init__(self, name: str, carry_out: "CarryOut", outbox: _TakesAnswers):
         self._inbox: queue.SimpleQueue[Op | None] = queue.SimpleQueue()
         self._carry_out = carry_out
         self._outbox = outbox
@@ -132,9 +136,14 @@ class ThreadCrew:
             return None
 
     def dismiss(self, workers: Sequence[Worker], seconds: float) -> None:
-        until = time.monotonic() + seconds
-        for worker in workers:
-            assert isinstance(worker, ThreadWorker)
+        _join(workers, seconds)
+
+
+def _join(workers: Sequence[Worker], seconds: float) -> None:
+    """Wait for the workers that are threads, at most this long for all together."""
+    until = time.monotonic() + seconds
+    for worker in workers:
+        if isinstance(worker, ThreadWorker):
             worker.thread.join(timeout=max(until - time.monotonic(), 0.0))
 
 

@@ -1,22 +1,18 @@
-"""The common part of clients for JSON APIs over HTTP: one request, sent once.
-
-It speaks HTTP/1.1 itself: `requests`, and even the reader of `http.client`, took most of the CPU
-time of the clients.
-"""
+"""The common part of clients for JSON APIs over HTTP: one request, sent once."""
 
 import re
 import socket
 from collections.abc import Collection, Mapping
-from http.client import HTTPConnection, HTTPSConnection
+from functools import lru_cache
 from itertools import starmap
 from typing import Any, Final
 from urllib.parse import quote, urlencode, urlsplit
 
 import msgspec
 
-from labrys.control.systems._clients.http_answer import Answer, read_answer
-from labrys.control.systems._clients.idle_socket import has_news
 from labrys.control.systems._clients.operation import operation
+from labrys.workloads._network.http_answer import Answer
+from labrys.workloads._network.http_connection import connected, connection_to, exchange
 from labrys.workloads.client import IndefiniteError, UnavailableError
 from labrys.workloads.http_store import json_object
 
@@ -35,8 +31,7 @@ class JsonClient:
         self._url = url
         self._timeout_s = timeout_s
         self._place = urlsplit(url)
-        kind = HTTPSConnection if self._place.scheme == "https" else HTTPConnection
-        self._connection = kind(self._place.netloc, timeout=min(CONNECT_TIMEOUT_S, timeout_s))
+        self._connection = connection_to(self._place, min(CONNECT_TIMEOUT_S, timeout_s))
         # With two underscores, since subclasses of users may have these names with one.
         self.__cookies: dict[str, str] = {}
         self.__login: dict[str, str] | None = None
@@ -110,29 +105,19 @@ class JsonClient:
     def _exchange(
         self, method: str, path: str, content: bytes, headers: Mapping[str, object] | None = None
     ) -> Answer:
-        fields = {"Host": self._place.netloc, "Content-Type": _JSON, **(self.__login or {})}
-        if self.__login is not None and self.__cookies:
-            cookies = "; ".join(map("=".join, self.__cookies.items()))
-            fields.update([_header("Cookie", cookies)])
-        fields.update(starmap(_header, (headers or {}).items()))
-        lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
+        if headers or self.__login is not None:
+            lines = self.__header_lines(headers or {})
+        else:
+            lines = f"Host: {self._place.netloc}\r\nContent-Type: {_JSON}\r\n"
         head = (
-            f"{method} {quote(self._place.path + path, _UNQUOTED)} HTTP/1.1\r\n"
+            f"{method} {_quoted(self._place.path + path)} HTTP/1.1\r\n"
             f"{lines}Content-Length: {len(content)}\r\n\r\n"
         )
-        connected = self._connected()
+        opened = self._connected()
         operation.count(1)
-        try:
-            connected.sendall(head.encode() + content)
-            with connected.makefile("rb") as stream:
-                answer = read_answer(stream)
-        except (OSError, ValueError) as error:
-            self._connection.close()
-            code = "timeout" if isinstance(error, TimeoutError) else "broken-connection"
-            raise IndefiniteError(code, str(error)) from error
-        if answer.is_last:
-            self._connection.close()
-        for cookie in (each.decode("latin-1") for each in answer.cookies):
+        answer = exchange(self._connection, opened, head.encode() + content)
+        for line in answer.cookies:
+            cookie = line.decode("latin-1")
             name, _, value = cookie.partition(";")[0].strip().partition("=")
             self.__cookies[name] = value
             if _DELETES_COOKIE.search(cookie):
@@ -141,25 +126,27 @@ class JsonClient:
 
     def _connected(self) -> socket.socket:
         """Return the connection; a new one if the node has closed the last. Nothing is sent yet."""
-        connection = self._connection
-        if connection.sock is not None and has_news(connection.sock):
-            connection.close()
-        connected: socket.socket = connection.sock or self._connect()
-        return connected
-
-    def _connect(self) -> socket.socket:
         try:
-            self._connection.connect()
+            return connected(self._connection, self._timeout_s)
         except OSError as error:
-            self._connection.close()
             problem = f"{self._place.netloc}: {error}"
             if operation.sent:
                 problem += "; an earlier request of the operation was sent"
                 raise IndefiniteError("no-connection", problem) from error
             raise UnavailableError("no-connection", problem, reconnects=True) from error
-        connected: socket.socket = self._connection.sock
-        connected.settimeout(self._timeout_s)
-        return connected
+
+    def __header_lines(self, headers: Mapping[str, object]) -> str:
+        fields = {"Host": self._place.netloc, "Content-Type": _JSON, **(self.__login or {})}
+        if self.__login is not None and self.__cookies:
+            cookies = "; ".join(map("=".join, self.__cookies.items()))
+            fields.update([_header("Cookie", cookies)])
+        fields.update(starmap(_header, headers.items()))
+        return "".join(f"{name}: {value}\r\n" for name, value in fields.items())
+
+
+@lru_cache(maxsize=1024)
+def _quoted(path: str) -> str:
+    return quote(path, _UNQUOTED)
 
 
 def _content(

@@ -67,6 +67,12 @@ SYSTEMS: Final = _Systems(
     maelstrom="Maelstrom",
 )
 
+_ON_OWN_SOCKETS: Final = frozenset(
+    {"consul", "dqlite", "etcd", "goraft", "mongodb", "nats", "pysyncobj", "raftkv"}
+    | {"redis", "valkey"}
+)
+"""The systems whose clients wait only through `labrys.workloads._network.sockets`."""
+
 
 def find_system(name: str) -> type[ProcessSystem]:
     """Return the system of that name, or from a file: PATH.py, or PATH.py:CLASS.
@@ -84,6 +90,12 @@ def find_system(name: str) -> type[ProcessSystem]:
         raise UsageError(f"--system {name}: your own system has to be a Python file: PATH.py")
     check_choice("system", name, SYSTEMS, where="--system", list_all=True)
     return SYSTEMS[name]
+
+
+def _clients_may_block(system: str, workload: Workload[Any]) -> bool:
+    """Whether each client needs a thread, because it runs a user's code or a third-party driver."""
+    is_built_in = system in _ON_OWN_SOCKETS and WORKLOADS.get(workload.name) is workload
+    return not is_built_in or "watch" in workload.needs  # etcd's watches use `requests`.
 
 
 def _built_in(name: str) -> type[ProcessSystem]:

@@ -7,13 +7,15 @@ because an op may consist of several.
 
 import socket
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import Final
+from typing import Any, Final, TypeVar
 
 from labrys.checkers.run.errors import _MALFORMED
+from labrys.workloads._network import sockets
 from labrys.workloads.client import IndefiniteError, UnavailableError
 
+_T = TypeVar("_T")
 _CONNECT_TIMEOUT_S: Final = 1.0
 _LINE_BYTES_MAX: Final = 1 << 16
 _CHUNK_BYTES: Final = 1 << 16
@@ -36,10 +38,9 @@ class Wire:
         self._codes = codes
         self._unread = bytearray()
         try:
-            self._socket = socket.create_connection(endpoint, min(_CONNECT_TIMEOUT_S, timeout_s))
+            self._socket = sockets.connect(endpoint, min(_CONNECT_TIMEOUT_S, timeout_s))
         except OSError as error:
             raise self._unavailable(error) from error
-        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._deadline_s = time.monotonic() + timeout_s
 
     @contextmanager
@@ -54,8 +55,7 @@ class Wire:
         """Send all of `data`. A request starts the timeout anew; the reply to a ping does not."""
         if is_request:
             self._deadline_s = time.monotonic() + self._timeout_s
-        with self._until_deadline():
-            self._socket.sendall(data)
+        self._until_deadline(self._socket.sendall, data)
 
     def read_exactly(self, size_bytes: int) -> bytes:
         """Return the next bytes."""
@@ -89,20 +89,18 @@ class Wire:
         self._socket.close()
 
     def _receive(self) -> None:
-        with self._until_deadline():
-            chunk = self._socket.recv(_CHUNK_BYTES)
+        chunk = self._until_deadline(self._socket.recv, _CHUNK_BYTES)
         if not chunk:
             raise self._give_up("closed", "the connection closed before the response was complete")
         self._unread += chunk
 
-    @contextmanager
-    def _until_deadline(self) -> Iterator[None]:
+    def _until_deadline(self, call: Callable[[Any], _T], argument: object) -> _T:
         left_s = self._deadline_s - time.monotonic()
         if left_s <= 0:
             raise self._give_up("timeout", "timed out")
         try:
             self._socket.settimeout(left_s)
-            yield
+            return call(argument)
         except TimeoutError as error:
             raise self._give_up("timeout", str(error)) from error
         except OSError as error:

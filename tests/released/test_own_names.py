@@ -18,10 +18,10 @@ from tests.released.test_names import members, parsed
 from labrys import system as for_users
 from labrys.control.commands.cli import main
 from labrys.control.spec.spec import resolve
-from labrys.control.systems._clients.http_answer import Answer
 from labrys.control.systems.own_file import _unused_command
 from labrys.control.systems.registry import find_system
 from labrys.system import JsonClient, ProcessSystem
+from labrys.workloads._network.http_answer import Answer
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 

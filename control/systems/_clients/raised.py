@@ -10,9 +10,9 @@ from types import FrameType
 from typing import Final
 
 from labrys.control.systems._clients.assertions import words_of
-from labrys.control.systems._clients.http_answer import NotServedError
 from labrys.control.systems._clients.request_assertions import RequestFailure, request_failure
 from labrys.control.systems.own_file import _loaded, _shown
+from labrys.workloads._network.http_answer import NotServedError
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 _WORDS_CHARS_MAX: Final = 1_000

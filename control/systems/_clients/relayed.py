@@ -5,7 +5,6 @@ from typing import Any, Final
 
 from labrys.control.systems import own_file
 from labrys.control.systems._clients.assertions import message_of
-from labrys.control.systems._clients.http_answer import NotServedError
 from labrys.control.systems._clients.raised import (
     RelayedError,
     failed_assertion,
@@ -13,6 +12,7 @@ from labrys.control.systems._clients.raised import (
     is_unserved,
     name_of,
 )
+from labrys.workloads._network.http_answer import NotServedError
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 RETURNED: Final = "returned"

@@ -11,8 +11,8 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.control.systems._clients.idle_socket import has_news
 from labrys.control.systems._clients.relayed import RETURNED, relayed_error
+from labrys.workloads._network.sockets import has_news
 from labrys.workloads._promises.client import CONNECT, COUNT_REQUESTS, DISCONNECT, OBSERVE
 from labrys.workloads.client import IndefiniteError, UnavailableError
 

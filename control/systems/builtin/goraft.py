@@ -24,8 +24,9 @@ import requests
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.systems.process_system import Access, Option, ProcessSystem
+from labrys.workloads._network.http_answer import Answer
+from labrys.workloads._network.http_connection import HttpLink
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
-from labrys.workloads.http_store import raise_failure
 from labrys.workloads.store import Consistency
 
 PEER_PORT: Final = 3030
@@ -35,6 +36,7 @@ HEALTH_KEY: Final = "labrys-health"
 _EITHER: Final = f"http-{HTTPStatus.INTERNAL_SERVER_ERROR}"
 """The status of a read that found nothing, or reached a node that is not the leader."""
 _HEALTH_TIMEOUT_S: Final = 1.0
+_CONNECT_TIMEOUT_S: Final = 1.0
 _LEADS_AT_LEAST_S: Final = 0.1
 """A node cannot lose the leadership and regain it within this time: elections take longer."""
 
@@ -134,18 +136,16 @@ class GoraftClient:
 
     def __init__(self, url: str, timeout_s: float, *, is_relaxed: bool) -> None:
         """Talk to the node at `url`; relaxed reads return its own state, which may be old."""
-        self._url = url
+        self._link = HttpLink(url, _CONNECT_TIMEOUT_S)
         self._timeout_s = timeout_s
         self._relaxed = {"relaxed": "true"} if is_relaxed else {}
 
     def open(self) -> None:
-        """Create the session."""
-        self._session = requests.Session()
-        self._session.trust_env = False  # no proxies, no .netrc
+        """Do nothing: the first request opens the connection."""
 
     def close(self) -> None:
         """Close the connection."""
-        self._session.close()
+        self._link.close()
 
     def get(self, key: str) -> Any:
         """Return the value; None if the node says that there is none."""
@@ -183,22 +183,16 @@ class GoraftClient:
         return False
 
     def _ask(self, what: str, query: Mapping[str, str]) -> str:
-        try:
-            answer = self._session.get(
-                f"{self._url}/{what}?{urlencode(query)}",
-                timeout=(min(1.0, self._timeout_s), self._timeout_s),
-                allow_redirects=False,
-            )
-        except requests.RequestException as error:
-            raise_failure(error)
-        if answer.status_code == HTTPStatus.OK:
-            return answer.text
+        answer = self._link.request("GET", f"/{what}?{urlencode(query)}", self._timeout_s)
+        text = answer.content.decode(errors="replace")
+        if answer.status == HTTPStatus.OK:
+            return text
         code, is_definite = _refusal(answer)
         if code == "not-found":
             raise DefiniteError(code)
         if is_definite:
-            raise UnavailableError(code, answer.text[:200].strip())
-        raise IndefiniteError(code, answer.text[:200].strip())
+            raise UnavailableError(code, text[:200].strip())
+        raise IndefiniteError(code, text[:200].strip())
 
 
 def _whole(binary: str) -> str:
@@ -210,12 +204,12 @@ def _whole(binary: str) -> str:
     return str(Path(binary).expanduser().absolute())
 
 
-def _refusal(answer: requests.Response) -> tuple[str, bool]:
+def _refusal(answer: Answer) -> tuple[str, bool]:
     """Return the code of a refusal, and whether it certainly had no effect."""
     try:
-        said = answer.json()
+        said = json.loads(answer.content)
     except ValueError:
         said = None
     if isinstance(said, dict) and isinstance(said.get("definite"), bool):
         return str(said.get("error", "refused")), bool(said["definite"])
-    return f"http-{answer.status_code}", answer.status_code == HTTPStatus.BAD_REQUEST
+    return f"http-{answer.status}", answer.status == HTTPStatus.BAD_REQUEST

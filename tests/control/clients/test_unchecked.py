@@ -23,7 +23,7 @@ from labrys.checkers.run.stats import Stats
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.clients.guarded import GuardedClient
 from labrys.control.clients.worker import ByClient
-from labrys.control.systems._clients.http_answer import Answer, read_answer
+from labrys.workloads._network.http_answer import Answer, read_answer
 from labrys.workloads.client import Client, DefiniteError, IndefiniteError, UnavailableError
 
 SECOND = 1_000_000_000

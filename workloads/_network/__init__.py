@@ -1,0 +1,1 @@
+"""The sockets and the HTTP connection of the built-in clients and of `JsonClient`."""
