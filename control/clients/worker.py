@@ -271,6 +271,8 @@ def not_json(value: Any) -> str | None:
         return None
     if type(value) is int and -(2**63) <= value < 2**63:
         return None
+    if type(value) is list and all(type(each) is int and abs(each) < 2**63 for each in value):
+        return None
     try:
         json.dumps(value, allow_nan=False)
         msgspec.json.encode(value)

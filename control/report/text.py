@@ -162,6 +162,8 @@ def verdict_block(
     """
     run = msgspec.convert(dict(results), Results)
     lines = verdict_tree(results, color=color)
+    if load := _load_in_words(run):
+        lines.append(f"load       {load}")
     if run.rerun:
         lines.append(f"re-run     {one_line(run.rerun)}")
     if run.recheck:
@@ -180,6 +182,13 @@ def verdict_block(
     seed = "?" if run.seed is None else run.seed
     ending = f"labrys: seed {seed}  {_styled(run.verdict, color)}  exit {exit_code}"
     return "\n".join([*lines, ending])
+
+
+def _load_in_words(run: Results) -> str | None:
+    """Return how hard a run pushed. For a simulated run, only a slow store is worth a line."""
+    if run.load is None or (backend_of(run.environment).is_simulated and not run.load.waited_for):
+        return None
+    return run.load.in_words()
 
 
 def verdict_tree(results: Mapping[str, Any], *, color: bool = False) -> list[str]:

@@ -10,6 +10,7 @@ from labrys.checkers._support.ranking import in_ranked_order
 from labrys.checkers.verdict import CheckResult, Verdict, conclude_verdict
 from labrys.control.store._earlier import migrated, migrated_outage
 from labrys.control.store._files.masked_results import masked_results
+from labrys.control.store._load import Load
 
 if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
@@ -62,6 +63,8 @@ class Results(msgspec.Struct, frozen=True):
     _masked: str | msgspec.UnsetType = msgspec.field(default=msgspec.UNSET, name="masked")
     """If the checkers saw values that are stored only as labels: a checksum of the stored history
     and logs, for which these results stand."""
+    load: Load | None = None
+    """The rate that the main phase reached, and what limited it."""
 
     def __post_init__(self) -> None:
         checkers = {name: migrated(result, name) for name, result in self.checkers.items()}

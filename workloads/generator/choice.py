@@ -135,7 +135,11 @@ class _Mix(Generator, frozen=True):
         return _Mix(tuple(children), self.weights)
 
     def update(self, ctx: Context, event: Op) -> Generator:
-        return self._with([child.update(ctx, event) for child in self.children])
+        if len(self.children) != 2:
+            return self._with([child.update(ctx, event) for child in self.children])
+        one, other = self.children  # Every event of a run comes here: the clients and the nemesis.
+        updated = one.update(ctx, event), other.update(ctx, event)
+        return self if updated[0] is one and updated[1] is other else _Mix(updated, self.weights)
 
 
 def _in_random_order(rng: random.Random, weights: Sequence[float]) -> Iterable[int]:

@@ -83,7 +83,8 @@ class _Keys(Generator, frozen=True):
                 key, gen = self.current[place]
                 if event.key != key:  # a late event of the previous key
                     return self
-                return self._with(place, key, gen.update(ctx.only(mask), event))
+                updated = gen.update(ctx.only(mask), event)
+                return self if updated is gen else self._with(place, key, updated)
         return self
 
     def spare_key(self) -> "tuple[str, _Keys]":
@@ -113,9 +114,15 @@ class _Keys(Generator, frozen=True):
         return msgspec.structs.replace(state, begun=self.begun + 1)
 
     def _with(self, place: int, key: str, gen: Generator) -> "_Keys":
-        current = (*self.current[:place], (key, gen), *self.current[place + 1 :])
+        current = list(self.current)
+        current[place] = key, gen
         return _Keys(
-            self.make, self.threads_per_key, self.ops_per_key, self.masks, current, self.begun
+            self.make,
+            self.threads_per_key,
+            self.ops_per_key,
+            self.masks,
+            tuple(current),
+            self.begun,
         )
 
     def _ask(self, place: int, ctx: Context) -> "tuple[Op | Pending, _Keys]":

@@ -70,8 +70,9 @@ def answer(ended: Results, details: str = "labrys show") -> list[str]:
     """Return the reason for a run's verdict. `details` is the command or flag for the rest."""
     checkers = worth_showing(ended.checkers, ended.errors)
     errors, rest = text.rig_error_lines(ended.errors), f"see {details}"
+    load = text._load_in_words(ended)
     if ended.verdict is Verdict.VALID:
-        lines = _what_was_checked(checkers, details)
+        lines = _what_was_checked(checkers, load, details)
     elif ended.verdict is Verdict.INVALID:
         lines = [*_violation(checkers, msgspec.to_builtins(ended), rest), *errors]
     else:
@@ -102,13 +103,18 @@ def from_current_folder(path: Path | str) -> str:
         return str(path)
 
 
-def _what_was_checked(checkers: Mapping[str, CheckResult], details: str) -> list[str]:
+def _what_was_checked(
+    checkers: Mapping[str, CheckResult], load: str | None, details: str
+) -> list[str]:
     shown = {
         _LABELS.get(name, name): check.summary
         for name, check in checkers.items()
         if name not in _ROUTINE or _limits_trust(name, check)
     }
-    if more := len(checkers) - len(shown):
+    more = len(checkers) - len(shown)
+    if load:
+        shown["load"] = load
+    if more:
         shown["other checks"] = f"{more} passed; {details} lists them"
     width = max(map(len, shown), default=0)
     lines = [f"  {label:<{width}}  {one_line(summary)}" for label, summary in shown.items()]

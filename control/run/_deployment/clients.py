@@ -130,6 +130,7 @@ def interpreter_for(
     stop: _Flag,
     nemesis_timeout_s: float = 60.0,
     is_held: Callable[[], bool] = bool,
+    flush: Callable[[], None] | None = None,
 ) -> Interpreter:
     """Return an interpreter that gives up on an operation `margin_s` after its limit."""
     spec = scenario.spec
@@ -148,4 +149,5 @@ def interpreter_for(
         crew=crew,
         sleep=sleep,
         _is_held=is_held,
+        _flush=flush,
     )

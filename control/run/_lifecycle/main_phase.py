@@ -18,6 +18,7 @@ from labrys.control.run._lifecycle.stop import Stop
 from labrys.control.run._lifecycle.timeouts import Timeouts
 from labrys.control.spec._scenario.timing import Moves
 from labrys.control.spec.spec import stream
+from labrys.control.store._load import Load
 from labrys.workloads import generator
 from labrys.workloads.generator import Generator
 
@@ -62,7 +63,14 @@ class MainPhase:
             stop=stop,
             nemesis_timeout_s=nemesis._within_s,
             is_held=nemesis._holds_clients,
+            flush=recording.flush if stage.is_real else None,
         )
+
+    def load(self) -> Load | None:
+        """Return the load of the phase that was just played, unless `--rate` had no effect."""
+        spec, used = self._scenario.spec, self.interpreter._used
+        has_rate = spec.operations is None and spec.moves is None
+        return Load.of(spec.rate, used) if has_rate and used and used.seconds else None
 
     def play(self, look_now: Callable[[], None]) -> Sequence[str]:
         """Play the whole phase, and return the errors of the nemesis.

@@ -36,12 +36,15 @@ class Recording:
         self._journal = journal
         self._stop = stop
         self._watch = watch
-        self._recorder = Recorder(path, is_prompt=self._stage.is_real)
+        self._recorder = Recorder(path, is_prompt=False)
         self.failed_count = 0
         """The number of client operations that have not succeeded."""
 
     def record(self, op: Op) -> Op:
-        """Append an operation to the history, and return it with its index."""
+        """Append an operation to the history, and return it with its index.
+
+        A client's operation may stay in memory until `flush`.
+        """
         is_write = self.is_write(op)
         recorded = self._append(op, is_write=is_write)
         if (leader := self._system._observed_leader) is not None:
@@ -52,6 +55,14 @@ class Recording:
             elif self._promise and self._promise.is_condition(op.f):
                 self._stage._note_job(is_done=op.type is OpType.OK)
         return recorded
+
+    def flush(self) -> None:
+        """Pass the recorded operations to the kernel, so that they survive the death of labrys."""
+        self._recorder.flush()
+        if self._recorder.failure is not None and self._stop.detail(Reason.FULL_DISK) is None:
+            why = str(self._recorder.failure.strerror)
+            self._journal.say(f"recording failed: {why}; stopping the run")
+            self._stop.request(Reason.FULL_DISK, why)
 
     def catch_up(self, op: Op) -> None:
         """Append an operation from before a snapshot. The system and the stage have seen it."""
@@ -90,12 +101,10 @@ class Recording:
             )
 
     def _append(self, op: Op, *, is_write: bool) -> Op:
-        recorded, stop = self._recorder.append(op), self._stop
-        if self._recorder.failure is not None and stop.detail(Reason.FULL_DISK) is None:
-            why = str(self._recorder.failure.strerror)
-            self._journal.say(f"recording failed: {why}; stopping the run")
-            stop.request(Reason.FULL_DISK, why)
-        if op.is_client:
+        recorded, is_client = self._recorder.append(op), op.is_client
+        if self._recorder.failure is not None or (not is_client and self._stage.is_real):
+            self.flush()
+        if is_client:
             self.failed_count += op.type in (OpType.FAIL, OpType.INFO)
             self._nemesis._see(recorded, is_write=is_write)
         self._watch(recorded)

@@ -5,22 +5,21 @@ only if that request was the first.
 """
 
 import threading
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 
 class _Operation(threading.local):
     sent: int | None = None
     """How many of its requests may have had an effect; None outside an operation."""
 
-    @contextmanager
-    def running(self) -> Iterator[None]:
-        """Treat the requests of this block as one operation."""
+    def running(self) -> "_Operation":
+        """Treat the requests of a `with` block as one operation."""
+        return self
+
+    def __enter__(self) -> None:
         self.sent = 0
-        try:
-            yield
-        finally:
-            self.sent = None
+
+    def __exit__(self, *error: object) -> None:
+        self.sent = None
 
     def count(self, requests: int) -> None:
         """Add to that number, if there is an operation."""

@@ -202,6 +202,7 @@ class RedisClient(LeaderClient[Resp]):
         self._own = (host, port)
         self._timeout_s = timeout_s
         self._reads_own = reads_own
+        self._nodes: dict[Endpoint, str | None] = {}
 
     def get(self, key: str) -> Any:
         """Return the value, or None."""
@@ -241,7 +242,10 @@ class RedisClient(LeaderClient[Resp]):
         place = (found[0].decode(), int(found[1]))
         if place not in self._connections:
             self._assert_master(place)
-        self.answered_by = self.node_at(place[0])
+            self._nodes.clear()  # A container may have taken over the address of another.
+        if place not in self._nodes:
+            self._nodes[place] = self.node_at(place[0])
+        self.answered_by = self._nodes[place]
         return place
 
     def _assert_master(self, place: Endpoint) -> None:

@@ -68,8 +68,8 @@ class Resp:
 
 def encode(words: tuple[str | bytes | int, ...]) -> bytes:
     """Return a command in the wire format."""
-    parts = [f"*{len(words)}\r\n".encode()]
+    parts = [b"*%d\r\n" % len(words)]
     for word in words:
         content = word if isinstance(word, bytes) else str(word).encode()
-        parts.append(f"${len(content)}\r\n".encode() + content + b"\r\n")
+        parts.append(b"$%d\r\n%b\r\n" % (len(content), content))
     return b"".join(parts)

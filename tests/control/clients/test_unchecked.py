@@ -171,7 +171,7 @@ def test_error_of_the_connection_hides_no_response(error: Exception) -> None:
 )
 def test_malformed_response_is_not_taken_for_a_broken_connection(sent: bytes, verdict: str) -> None:
     with pytest.raises(ValueError, match=r"answer|response") as raised:
-        read_answer(io.BytesIO(sent))
+        read_answer(io.BytesIO(sent).read, len(sent))
     run = Run().do("read", raises(IndefiniteError("broken-connection", str(raised.value))))
     assert run.checked_by(UnhandledErrors()).verdict == verdict
 
