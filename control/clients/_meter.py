@@ -29,4 +29,4 @@ class Reading(NamedTuple):
 
     def since(self, earlier: "Reading") -> "Reading":
         """Return how much each total has grown."""
-        return self._make(new - old for new, old in zip(self, earlier, strict=True))
+        return Reading._make(new - old for new, old in zip(self, earlier, strict=True))

@@ -73,7 +73,8 @@ class Wire:
             if len(self._unread) >= _LINE_BYTES_MAX:
                 raise self.malformed(f"a line of more than {_LINE_BYTES_MAX} bytes")
             self._receive()
-        line = self.read_exactly(end + 1)
+        line = bytes(self._unread[: end + 1])
+        del self._unread[: end + 1]
         if not line.endswith(b"\r\n"):
             raise self.malformed(f"unexpected line ending: {line[-100:]!r}")
         return line[:-2]

@@ -540,3 +540,12 @@ def test_a_view_of_all_threads_is_the_context_itself() -> None:
     ctx = context(3, random.Random(0))
     assert ctx.only(-1) is ctx
     assert ctx.only(CLIENTS_MASK).only(CLIENTS_MASK).free == CLIENTS_MASK & ctx.free
+
+
+@pytest.mark.parametrize("count", [0, 1, 2, 7, 8, 9, 100])
+def test_the_quick_shuffle_draws_as_the_standard_one_does(count):
+    ctx, rng = context(1, random.Random(count)), random.Random(count)
+    for _ in range(20):
+        expected = list(range(count))
+        rng.shuffle(expected)
+        assert ctx._shuffled(count) == expected

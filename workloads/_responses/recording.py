@@ -54,6 +54,8 @@ class RecordingClient:
         calls = tuple(self._connection._calls)
         if self._keeps_all:
             return calls
+        if not calls:
+            return None
         return tuple(call for call in calls if call.value is not None) or None
 
 

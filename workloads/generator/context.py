@@ -97,6 +97,15 @@ class Context(msgspec.Struct, frozen=True):
             free &= free - 1
         return self.processes[(free & -free).bit_length() - 1]
 
+    def _shuffled(self, count: int) -> list[int]:
+        """Return `range(count)` as `rng.shuffle` would order it, but without its Python calls."""
+        places, draw = list(range(count)), self.rng.getrandbits
+        for last in range(count - 1, 0, -1):
+            while (other := draw((last + 1).bit_length())) > last:
+                pass
+            places[last], places[other] = places[other], places[last]
+        return places
+
     def only(self, mask: Mask) -> "Context":
         """Return this context limited to the threads in `mask`."""
         threads = self.threads & mask

@@ -6,7 +6,7 @@ group continues with a new key.
 """
 
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 import msgspec
 
@@ -61,13 +61,13 @@ class _Keys(Generator, frozen=True):
     current: tuple[tuple[str, Generator], ...] = ()
     begun: int = 0
     """How many keys have been used."""
+    groups: Mapping[Mask, int] = {}
+    """The group of each thread."""
 
     def op(self, ctx: Context) -> Step | None:
         state = self if self.masks else self._divided(ctx)
         until = NEVER
-        places = list(range(len(state.masks)))
-        ctx.rng.shuffle(places)
-        for place in places:
+        for place in ctx._shuffled(len(state.masks)):
             if not ctx.free & state.masks[place]:
                 continue
             op, state = state._ask(place, ctx)
@@ -77,15 +77,14 @@ class _Keys(Generator, frozen=True):
         return Pending(until), state
 
     def update(self, ctx: Context, event: Op) -> Generator:
-        bit = ctx.bit_of(event.process)
-        for place, mask in enumerate(self.masks):
-            if mask & bit:
-                key, gen = self.current[place]
-                if event.key != key:  # a late event of the previous key
-                    return self
-                updated = gen.update(ctx.only(mask), event)
-                return self if updated is gen else self._with(place, key, updated)
-        return self
+        place = self.groups.get(ctx.bit_of(event.process))
+        if place is None:
+            return self
+        key, gen = self.current[place]
+        if event.key != key:  # a late event of the previous key
+            return self
+        updated = gen.update(ctx.only(self.masks[place]), event)
+        return self if updated is gen else self._with(place, key, updated)
 
     def spare_key(self) -> "tuple[str, _Keys]":
         """Return a new key that no group will use."""
@@ -99,8 +98,9 @@ class _Keys(Generator, frozen=True):
             functools.reduce(int.__or__, bits[size * group : size * (group + 1)])
             for group in range(groups)
         )
+        of_threads = {bit: place // size for place, bit in enumerate(bits)}
         state = msgspec.structs.replace(
-            self, masks=masks, current=(("", generator(None)),) * groups
+            self, masks=masks, groups=of_threads, current=(("", generator(None)),) * groups
         )
         for place in range(groups):
             state = state._next_key(place, ctx)
@@ -116,14 +116,7 @@ class _Keys(Generator, frozen=True):
     def _with(self, place: int, key: str, gen: Generator) -> "_Keys":
         current = list(self.current)
         current[place] = key, gen
-        return _Keys(
-            self.make,
-            self.threads_per_key,
-            self.ops_per_key,
-            self.masks,
-            tuple(current),
-            self.begun,
-        )
+        return msgspec.structs.replace(self, current=tuple(current))
 
     def _ask(self, place: int, ctx: Context) -> "tuple[Op | Pending, _Keys]":
         state = self

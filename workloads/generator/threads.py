@@ -72,9 +72,7 @@ class _Parts(Generator, frozen=True):
         children = list(self.children)
         until = NEVER
         is_exhausted = True
-        places = list(range(len(children)))
-        ctx.rng.shuffle(places)
-        for place in places:
+        for place in ctx._shuffled(len(children)):
             if children[place] is DONE:
                 continue
             if not ctx.free & self.masks[place]:

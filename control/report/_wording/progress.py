@@ -36,6 +36,8 @@ class Heartbeat:
         self._succeeded = 0
 
     def __call__(self, op: Op) -> None:
+        if op.type is OpType.INVOKE:
+            return
         if op.is_client:
             self._succeeded += op.type is OpType.OK
         elif op.f == PHASE:

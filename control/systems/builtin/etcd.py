@@ -8,7 +8,7 @@ etcd's transactions, which compare and then write.
 import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, lru_cache
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
@@ -350,6 +350,7 @@ def _error(answer: Mapping[str, Any]) -> str:
     return str(answer.get("error") or answer.get("message") or answer)[:200]
 
 
+@lru_cache(maxsize=1024)
 def _text(text: str) -> str:
     return b64encode(text.encode()).decode()
 
