@@ -75,12 +75,12 @@ def test_the_default_hunt_finds_a_bug(service, bug, tmp_path):
 
 
 @pytest.mark.integration(needs="netns")
-@pytest.mark.parametrize(
-    ("bug", "verdict"),
-    [("recount", "invalid"), pytest.param("none", "valid", marks=pytest.mark.nightly)],
-)
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize(("bug", "verdict"), [("recount", "invalid"), ("none", "valid")])
 def test_real_processes(bug, verdict, tmp_path):
-    fields = {**SHORT, "time_limit": 4, "fault_plan": [KILL | {"at_s": 3}]}
+    # Each kill waits for acknowledged writes, and a run ends at its first violation.
+    faults = {"faults": ["kill"], "fault_rounds": 2 if verdict == "valid" else 1000}
+    fields = {**SHORT, **faults, "time_limit": 240, "op_timeout": 20}
     run = run_service(tmp_path, "stock", bug, env="netns", **fields)
     assert run.verdict == verdict, run.output
     assert verdict == "valid" or "but the model" in run.output, run.output
