@@ -27,6 +27,9 @@ in another session, where no signal for the database arrives. NAME.pid.life has 
 Files NAME.pid.during.WHAT say what goes on, for the record of an end. While NAME.pid.stopping
 exists, a graceful stop is about to record the end itself.
 
+If output cannot be written to the log, NAME.pid.whole is renamed to NAME.pid.gap, which needs no
+space on a full disk. `note_end` then records the gap.
+
 If a process follows the node's `log_files`, it is given time to read them after each kill and
 before each start, because a power failure or the next process may erase their lines.
 
@@ -52,7 +55,7 @@ from pathlib import PurePosixPath
 from signal import SIGTERM
 from typing import Final
 
-from labrys.checkers.run._logs.marks import BY_SIGNAL, KILLED, STOPPING
+from labrys.checkers.run._logs.marks import BY_SIGNAL, GAP, KILLED, STOPPING
 from labrys.checkers.run.logs import ENDED, STARTED
 from labrys.control.environments.base import Environment, check
 from labrys.control.errors import ClusterError
@@ -66,6 +69,7 @@ _LOOK_FOR_KIN: Final = {"KILL": "find_kin", "STOP": "find_kin", "CONT": "list_ki
 """The signals that also go to descendants outside the group. A process passes others on itself."""
 _DEADLY: Final = frozenset({"KILL", "TERM", "QUIT", "INT", "ABRT"})
 _POLL_S: Final = 0.01
+_UNWRITTEN: Final = "some output could not be written to the log, probably because of a full disk"
 _FOLLOWER: Final = "labrys-logs"
 """The name of the process that follows `log_files`, and of its control folder."""
 _CAUGHT_UP_WITHIN_S: Final = 5.0
@@ -210,9 +214,17 @@ echo "$code"
 
 
 def note_end(env: Environment, node: str, name: str, log: str) -> None:
-    """Write into `log` that the process `name` ended by itself, if it did, once."""
+    """Write into `log` that the process `name` ended by itself, if it did, once.
+
+    Lost output is recorded too. Raises ClusterError if the log still takes no line about it.
+    """
     script = f"{_probe(env, node, name)}\nlog={shlex.quote(log)}\nprobe\n"
-    script += '[ "$state" != dead ] || [ -e "$file.stopping" ] || note_end\n'
+    script += f"""[ "$state" != dead ] || [ -e "$file.stopping" ] || note_end || exit
+[ -e "$file.gap" ] || exit 0
+end_line
+echo "{GAP}{_UNWRITTEN}" >>"$log" || {{ echo "{_UNWRITTEN}" >&2; exit 1; }}
+mv "$file.gap" "$file.whole" 2>/dev/null || true  # another script has been quicker
+"""
     check(node, f"checking the exit status of {name}", env.run(node, script))
 
 
@@ -435,19 +447,20 @@ _NEXT_LIFE: Final = """\
 read_life
 read -r now _ </proc/uptime
 rm -f "$file.life"
-echo "$((${life:-0} + 1)) $now" >"$file.life" || exit 1"""
+echo "$((${life:-0} + 1)) $now" >"$file.life" || exit 1
+true >"$file.whole" || exit 1"""
 
 # The output goes through a pipe, as in a container: with `echo >/dev/stderr`, a program would
 # truncate a file. `cat` is started again if the disk is full, because the program would otherwise
 # get SIGPIPE. The exit code is written after the last lines, unless a child keeps the pipe open.
 # The subshell keeps what a shell says about a signal, such as "Killed", out of the log.
 _AWAIT: Final = """\
-pipe=$1.$$
+file=$1 pipe=$1.$$
 shift
 mkfifo "$pipe" || exit
 exec 3<>"$pipe" 4<"$pipe" 5>"$pipe" 3>&-
 rm "$pipe"
-until cat; do :; done <&4 >>"$0" 4<&- 5>&- &
+until cat; do mv "$file.whole" "$file.gap"; done <&4 >>"$0" 4<&- 5>&- &
 (exec "$@" >&5 2>&1 4<&- 5>&-)
 code=$?
 exec 4<&- 5>&-

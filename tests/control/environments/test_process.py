@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from labrys.checkers.run._logs.marks import GAP
 from labrys.checkers.run.logs import ENDED, STARTED
 from labrys.control.environments import process
 from labrys.control.environments.base import Output
@@ -157,6 +158,24 @@ def test_supervisor_records_how_each_database_ended(env: LocalEnvironment) -> No
         *(STARTED, "torn"),
         *(STARTED, f"{ENDED}: life=3 code=3 during=oom"),
     ]
+
+
+@pytest.mark.parametrize(("lines", "gaps"), [(3, 0), (3000, 1)])
+def test_output_that_the_log_cannot_take_leaves_a_gap(env, monkeypatch, lines, gaps) -> None:
+    supervisor, run = supervisor_of(env, "db"), env.run
+    with monkeypatch.context() as full_disk:
+        limit = "trap '' XFSZ; ulimit -f 1\n"
+        full_disk.setattr(env, "run", lambda node, text, **more: run(node, limit + text, **more))
+        supervisor.start("n1", Launch(("/bin/sh", "-c", f"seq {lines}; exec sleep 1000")))
+        if gaps:
+            eventually((env.folder / "db.pid.gap").exists, "a write has failed")
+            with pytest.raises(ClusterError, match="full disk"):
+                supervisor.note_end("n1")
+    supervisor.signal("n1", signals.SIGKILL)
+    supervisor.start("n1", Launch(("sleep", "1000")))
+    supervisor.note_end("n1")
+    supervisor.signal("n1", signals.SIGKILL)
+    assert Path(env.log).read_text().count(f"\n{GAP}") == gaps
 
 
 def test_process_begins_in_its_home(env: LocalEnvironment) -> None:
