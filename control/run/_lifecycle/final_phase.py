@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.history import FINAL, PHASE, History, Operation
+from labrys.checkers.history import FINAL, PHASE, History
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.after_heal import AfterHeal
@@ -20,8 +20,9 @@ from labrys.control.judging._rules.lifetimes import needs_aging
 from labrys.control.judging._rules.remarks import LOG, Remark
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._deployment.deadlock import Observed, find_deadlock
+from labrys.control.run._deployment.final_calls import FinalCalls
 from labrys.control.run._deployment.final_reads import FinalReads
-from labrys.control.run._deployment.unrecorded import Aside, recording
+from labrys.control.run._deployment.unrecorded import Aside
 from labrys.control.run._lifecycle.aging import watch_aging
 from labrys.control.run._lifecycle.healed_nodes import EndStates, HealedNodes
 from labrys.control.run._lifecycle.journal import Journal
@@ -29,8 +30,6 @@ from labrys.control.run._lifecycle.stop import Stop
 from labrys.control.run._lifecycle.timeouts import Timeouts
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
-from labrys.workloads import generator
-from labrys.workloads.generator import Source
 
 _POLL_S: Final = 0.2
 
@@ -94,7 +93,7 @@ def final_phase(
                     for line in nodes.waits_in_words([*after.silent()]):
                         journal.say(line)
             if clients and not stop.is_set():
-                _watch_aging(nodes, clients, stop, journal)
+                _watch_aging(nodes, clients, timeouts, stop, journal)
     failure = None
     with journal.step("recovery"):  # The process that has the nodes may have died.
         if (failure := nodes.failure()) is not None:
@@ -119,20 +118,13 @@ def _read(
 ) -> AfterHeal | None:
     """Do the final reads and writes, and return what `FinalReads.read` returns."""
     clients.mark(FINAL, PHASE)
-    aside = Aside(
-        clients.unrecorded,
-        nodes.patience,
-        nodes.restarts,
-        lambda remark: clients.mark(remark.as_value(), LOG),
-        journal.say,
-    )
     reads = FinalReads(
         clients.scenario,
         clients.directory,
         clients.interpreter,
         recorded=clients.recorded,
         clock_ns=clients.clock_ns,
-        aside=aside,
+        aside=_aside(nodes, clients, journal),
         is_scripted=clients.is_scripted,
     )
     lost = nodes.lost()
@@ -151,18 +143,22 @@ def _look_for_deadlock(nodes: HealedNodes, clients: FinalClients, stop: Stop) ->
         nodes.has_failed(deadlocked, is_deadlock=True)
 
 
-def _watch_aging(nodes: HealedNodes, clients: FinalClients, stop: Stop, journal: Journal) -> None:
+def _watch_aging(
+    nodes: HealedNodes, clients: FinalClients, timeouts: Timeouts, stop: Stop, journal: Journal
+) -> None:
     faults = read_ledger(clients.directory.ledger)
     if not needs_aging(clients.scenario, faults):
         return
     lost = nodes.lost()
-    router = clients.router(lost)
-
-    def perform(source: Source) -> list[Operation]:
-        ops: list[Op] = []
-        interpreter = clients.unrecorded(recording(ops))
-        interpreter.run(generator.clients(source), without=lost, _router=router)
-        return [*History(ops).operations]
+    calls = FinalCalls(
+        clients.scenario,
+        clients.interpreter,
+        _aside(nodes, clients, journal),
+        clients.clock_ns,
+        timeouts.final_s,
+        lost,
+        clients.router(lost),
+    )
 
     def wait(seconds: float) -> bool:
         until_ns = clients.clock_ns() + seconds * 1e9
@@ -170,9 +166,19 @@ def _watch_aging(nodes: HealedNodes, clients: FinalClients, stop: Stop, journal:
             clients.sleep(_POLL_S)
         return not stop.is_set()
 
-    history = History(clients.recorded().ops)
+    history, perform = History(clients.recorded().ops), calls.play_unrecorded
     if aging := watch_aging(clients.scenario, history, faults, perform, wait, journal.say):
         clients.mark(Remark(aging=aging).as_value(), LOG)
+
+
+def _aside(nodes: HealedNodes, clients: FinalClients, journal: Journal) -> Aside:
+    return Aside(
+        clients.unrecorded,
+        nodes.patience,
+        nodes.restarts,
+        lambda remark: clients.mark(remark.as_value(), LOG),
+        journal.say,
+    )
 
 
 @contextmanager
