@@ -37,6 +37,7 @@ from labrys.checkers.run._logs.marks import (
 )
 from labrys.checkers.run._logs.marks import STARTED as STARTED
 from labrys.checkers.run._logs.marks import without_time as without_time
+from labrys.checkers.run._logs.own_patterns import Mask, searches
 from labrys.checkers.run._logs.skim import found_in
 from labrys.checkers.run._logs.traces import Entry
 from labrys.checkers.text import counted
@@ -76,6 +77,7 @@ class LogPatterns:
         must_survive_bad_disks: bool = False,
         harmless_exit_codes: Collection[int] = (),
         harmless_exit_logs: Collection[str] = (),
+        _mask: Mask = str,
     ) -> None:
         """`crashes` and `harmless` are regular expressions for lines of a system's log.
 
@@ -84,10 +86,10 @@ class LogPatterns:
         leaves on purpose with one of `harmless_exit_codes`, or soon after a line that one of
         `harmless_exit_logs` matches.
         """
-        self._reader = LogReader(crashes, harmless)
+        self._reader = LogReader(crashes, harmless, _mask)
         self._must_survive = must_survive_bad_disks
         self._exit_codes = frozenset(harmless_exit_codes)
-        self._exit_logs = tuple(map(re.compile, harmless_exit_logs))
+        self._exit_logs = searches(harmless_exit_logs, _mask)
 
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """Search the logs of `evidence`."""
@@ -148,7 +150,7 @@ class LogPatterns:
             on_bad_disk = self._bad_disk(life, excuses, ()) is not None
         for report in life.reports:
             text, is_last = report.text.strip(), report in life.last_lines
-            is_exit = (is_explained and is_last) or any(one.search(text) for one in self._exit_logs)
+            is_exit = (is_explained and is_last) or any(search(text) for search in self._exit_logs)
             is_excused = (is_exit and not _proves_bug(report)) or (
                 on_bad_disk and not MEMORY_ERROR.search(text)
             )
@@ -190,7 +192,7 @@ class LogPatterns:
         if _is_always_bug(life):
             return None
         last_lines = [one for log in (life, *in_files) for one in log.last_lines]
-        if any(exit.search(one.text) for exit in self._exit_logs for one in last_lines):
+        if any(search(one.text) for search in self._exit_logs for one in last_lines):
             return "its log says that it exited on purpose"
         if life.fatal is not None and self._reader.is_harmless(life.fatal):
             return "its last error is declared harmless in the system's class"
@@ -412,8 +414,9 @@ class _Tally:
         hints = [*self._cures.values()]
         if self._gaps:
             hints.append(
-                "a crash could be among the missing lines; make the log rotate less often and keep "
-                "its older parts, in a format such as gzip if they are compressed"
+                "a crash could be among the missing lines; leave disk space for the log, make it "
+                "rotate less often, and keep its older parts, in a format such as gzip if they are "
+                "compressed"
             )
         if self._unflushed:
             hints.append(

@@ -27,6 +27,7 @@ from labrys.checkers.run._logs.marks import (
     read_end,
     without_time,
 )
+from labrys.checkers.run._logs.own_patterns import Mask, searches
 from labrys.checkers.run._logs.skim import batches, places_with
 from labrys.checkers.run._logs.traces import TRACE_WORDS, Dull, Entry, Trace, skimmed
 
@@ -161,13 +162,15 @@ class Life:
 class LogReader:
     """Knows what is a crash in the log of a system, and what is harmless."""
 
-    def __init__(self, crashes: Collection[str], harmless: Collection[str]) -> None:
-        self._crashes = tuple(map(re.compile, crashes))
-        self._harmless = tuple(map(re.compile, harmless))
+    def __init__(
+        self, crashes: Collection[str], harmless: Collection[str], mask: Mask = str
+    ) -> None:
+        self._crashes = searches(crashes, mask)
+        self._harmless = searches(harmless, mask)
 
     def is_harmless(self, entry: Entry) -> bool:
         """Whether the system says so."""
-        return any(pattern.search(entry.text.strip()) for pattern in self._harmless)
+        return any(search(entry.text.strip()) for search in self._harmless)
 
     def lives(self, lines: Iterable[str], *, is_marked: bool) -> Iterator[Life]:
         """Yield the lives of a log; unless it `is_marked` at starts, each trace is a crash."""
@@ -221,8 +224,8 @@ class LogReader:
 
     def _notable(self, batch: list[str]) -> set[int]:
         places = places_with(batch, _NOTABLE_WORDS, _NOTABLE_IN_ANY_CASE, _NOTABLE_PATTERNS)
-        for crash in self._crashes:
-            places.update(compress(count(), map(crash.search, map(str.strip, batch))))
+        for search in self._crashes:
+            places.update(compress(count(), map(search, map(str.strip, batch))))
         return places
 
     def _is_report(self, entry: Entry) -> bool:
@@ -232,7 +235,7 @@ class LogReader:
         if _OF_SDK in text:
             return False
         found = (crash.search(text) for crash in _CRASHES) if _SIGNS.search(text.lower()) else ()
-        return any(crash.search(text) for crash in self._crashes) or any(
+        return any(search(text) for search in self._crashes) or any(
             not _is_hypothetical(match) for match in found if match
         )
 

@@ -5,7 +5,9 @@ import re
 from pathlib import Path
 
 import pytest
+from tests.checkers.test_crashes import SERVED
 
+from labrys.checkers.checker import Evidence
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control._secrets import masking, sources
@@ -21,6 +23,7 @@ from labrys.control.store._files import originals
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import Recorder
 from labrys.control.suite.cells import read_suite
+from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads.generator.operation_plan import PlannedOperation
 
 PEM = "-----BEGIN PRIVATE KEY-----\nDUMMYAAAAAAAAAAAAAAAAAAA\nDUMMY=\n-----END PRIVATE KEY-----"
@@ -241,8 +244,26 @@ def test_a_suite_does_not_name_a_test_after_a_secret(tmp_path):
         f"test: {{env: sim, system: {Path(__file__).with_name('lookalike.py')}}}\n"
         "matrix: {system_options: [{password: DUMMY-1}]}"
     )
-    (cell,) = read_suite(file).cells
+    (cell,) = (suite := read_suite(file)).cells
     assert "DUMMY" not in cell.name + to_yaml(cell.spec)
+    former = re.sub("masked.*", "DUMMY-1", cell.name)
+    given = [former, "*DUMMY-1", "*sim*", "*DUMMY-2"]
+    assert suite._with_present_names(given) == (cell.name, cell.name, "*sim*", "*DUMMY-2")
+
+
+@pytest.mark.parametrize(
+    ("setting", "pattern", "line", "verdict"),
+    [
+        ("harmless_logs", r"\[masked:A_TOKEN\]", "AssertionError: DUMMY-a", "valid"),
+        ("harmless_logs", r"\[masked:A_TOKEN\]", "AssertionError: another", "invalid"),
+        ("crash_logs", r"app:\[masked:2\]@db", "lost pg://app:DUMMY-b@db", "invalid"),
+        ("crash_logs", r"app:\[masked:2\]@db", "lost pg://app@db", "valid"),
+    ],
+)
+def test_a_label_in_a_log_pattern_stands_for_its_credential(setting, pattern, line, verdict):
+    masking.learn({"A_TOKEN": "DUMMY-a"})
+    (checker,) = type("Own", (ProcessSystem,), {setting: [pattern]}).checkers()
+    assert checker.check(SERVED, Evidence(logs={"n1": [line]})).verdict == verdict
 
 
 def test_the_secret_files_of_a_mounted_folder_are_learned(tmp_path):
