@@ -11,8 +11,10 @@ from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
 from labrys.checkers.history import MAIN, Operation, Phases
+from labrys.checkers.run._logs.skim import batches
 from labrys.checkers.run.errors import was_answered
 from labrys.checkers.run.measure import Measure, Measuring
+from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Verdict
 
 _REGISTERS: Final = ("register", "cas-register")
@@ -41,8 +43,15 @@ class Exercise(Measuring):
     name = "exercise"
     _can_convict = False
 
-    def __init__(self, model: object, functions: Collection[str], offers: Collection[str]) -> None:
-        """The workload has this model and these functions; `offers` is that of the system."""
+    def __init__(
+        self,
+        model: object,
+        functions: Collection[str],
+        offers: Collection[str],
+        _snapshot_logs: Collection[str] = (),
+    ) -> None:
+        """The workload has this model and these functions; the rest describes the system."""
+        self._snapshot_logs = _snapshot_logs
         self._model = model
         self._functions = functions
         self._offers = offers
@@ -50,7 +59,12 @@ class Exercise(Measuring):
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """See `Measuring`."""
         faults_ns = sorted(one.time for one in evidence.faults if one.stage is FaultStage.APPLIED)
-        return _Exercised(self._model, self._functions, self._offers, faults_ns)
+        snapshots = self._count_snapshots(evidence) if self._snapshot_logs else None
+        return _Exercised(self._model, self._functions, self._offers, faults_ns, snapshots)
+
+    def _count_snapshots(self, evidence: Evidence) -> int:
+        texts = ("\n".join(batch) for log in evidence.logs.values() for batch in batches(log))
+        return sum(text.count(words) for text in texts for words in self._snapshot_logs)
 
 
 class _Exercised:
@@ -60,7 +74,9 @@ class _Exercised:
         functions: Collection[str],
         offers: Collection[str],
         faults_ns: list[int],
+        snapshots: int | None,
     ) -> None:
+        self._snapshots = snapshots
         self._model = model
         self._offers = offers
         self._faults_ns = faults_ns
@@ -112,9 +128,14 @@ class _Exercised:
     def result(self) -> CheckResult:
         missing = [*self._missing()]
         says = f"not exercised: {', '.join(missing)}" if missing else "everything was exercised"
+        if self._snapshots:
+            says += f"; the nodes took {counted(self._snapshots, 'snapshot')}"
+        elif not missing:
+            says = "every operation was exercised; labrys cannot see this system's snapshots"
         data: dict[str, Any] = {
             "not_exercised": missing,
             "largest_value_bytes": self._largest_bytes,
+            "snapshots": self._snapshots,
         }
         share = None if self._survivors is None else self._survivors.share()
         if share is not None:
@@ -131,6 +152,8 @@ class _Exercised:
         yield from (kind for kind in (_CAS_ON_MISSING, _ZERO) if kind in self._untried)
         texts = [kind for kind in _TEXTS if kind in self._untried]
         yield from ["texts"] if len(texts) == len(_TEXTS) else texts
+        if self._snapshots == 0:
+            yield "a snapshot (see --preload)"
 
 
 def _size_bytes(value: Any) -> int:

@@ -58,3 +58,13 @@ def test_many_keys_are_sampled(monkeypatch: pytest.MonkeyPatch) -> None:
         survivors.read(f"k{number}", 2, 1)
     assert len(survivors._keys) <= 50
     assert survivors.share() == 0.5
+
+
+@pytest.mark.parametrize(("words", "count"), [((), None), (["compacted"], 0), (["saved"], 2)])
+def test_not_everything_was_exercised_without_a_snapshot(words, count) -> None:
+    fault = FaultEvent(id=1, stage=FaultStage.APPLIED, time=2, kind="kill")
+    evidence = Evidence(faults=[fault], logs={"n1": ["ready", "saved"], "n2": ["saved"]})
+    result = exercise.Exercise("counter", (), (), words).check(History([]), evidence)
+    assert result.data["snapshots"] == count
+    assert ("everything" in result.summary) == bool(count)
+    assert bool(result.data["not_exercised"]) == (count == 0)

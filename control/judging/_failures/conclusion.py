@@ -129,7 +129,9 @@ def _limits_trust(name: str, check: CheckResult) -> bool:
         nodes = check.data.get("nodes", {})
         return bool(nodes.get("silent") or nodes.get("refusing"))
     # The coverage line already says that there were no faults.
-    return name == "exercise" and bool({*check.data.get("not_exercised", ())} - {"faults"})
+    return name == "exercise" and bool(
+        {*check.data.get("not_exercised", ())} - {"faults"} or check.data.get("snapshots")
+    )
 
 
 def _violation(

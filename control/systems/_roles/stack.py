@@ -37,7 +37,7 @@ _OF_SERVING: Final = (
     *("offers", "port", "health_path", "pypi_package", "progress_within_s", "keeps_data_mib"),
     *("redirects_clients", "data_outlives_runs", "image", "releases", "bugs", "probes", "aims"),
     *("transaction_level", "swarm_options", "followers_refuse", "_has_client_command"),
-    *("allows_stale_reads", "survives_faults"),
+    *("allows_stale_reads", "survives_faults", "_snapshot_logs"),
 )
 """What the role that serves the clients says for the whole."""
 

@@ -58,6 +58,7 @@ class Etcd(PackagedSystem):
         {"get", "put", "delete", "cas", "append", "add", "txn", "watch", "stale", "serializable"}
     )
     port = 2379
+    _snapshot_logs = ('"msg":"saved snapshot',)
     option_defaults: ClassVar[Mapping[str, Option]] = {
         "version": None,
         "heartbeat-ms": 100,

@@ -52,6 +52,7 @@ class RaftKv(ProcessSystem):
     """A cluster of `labrys-node` processes, one on each node of the environment."""
 
     offers = OPERATIONS | {"attempt", "lease", "stale", "session"}
+    _snapshot_logs = (" event=snapshot ",)
     port = HTTP_PORT
     needs_odd = True
     process_name = "labrys-node"
