@@ -152,6 +152,13 @@ _OPTIONS: Final = (
         "YAML list whose entries have at_s, worker, f, key and value.",
     ),
     click.option(
+        "--preload",
+        type=int,
+        metavar="N",
+        help="Write N keys at full speed before the workload and the faults begin, and read them "
+        "back at the end.",
+    ),
+    click.option(
         "--time-limit",
         type=_seconds,
         metavar="S",

@@ -271,6 +271,7 @@ def _judged_again(
 ) -> dict[str, CheckResult]:
     from labrys.checkers._responses.calls_file import CALLS
     from labrys.checkers._responses.checker import Responses
+    from labrys.checkers.run._preload import preloaded_in
     from labrys.checkers.run.evidence import recorded_in
     from labrys.checkers.run.liveness import NotRecovered
     from labrys.control.judging._stored_scenario import stored_scenario
@@ -293,6 +294,7 @@ def _judged_again(
         logs=logs_with_progress(run, partial(click.echo, err=True)),
         _service_logs=run._service_logs(),
         _log_files=read_log_files(run.path),
+        _preloaded=preloaded_in(results.checkers) if spec.preload else None,
         end_states=results.end_states,
         budget=budget,
         started_at=wall_time(results.started_at or ""),

@@ -34,6 +34,7 @@ from labrys.control.node_names import by_role
 if TYPE_CHECKING:
     from labrys.checkers.live.long_history import LongHistory
     from labrys.checkers.run._facts.losses import PowerLoss
+    from labrys.checkers.run._preload import Preloaded
     from labrys.checkers.run.evidence import Recorded
     from labrys.checkers.run.liveness import NotRecovered
     from labrys.control.judging.in_force import LineTime
@@ -88,6 +89,7 @@ def judge_run(
     losses: "Sequence[PowerLoss]" = (),
     _service_logs: Mapping[str, Sequence[str]] | None = None,
     _log_files: Mapping[str, Mapping[str, Sequence[str]]] | None = None,
+    _preloaded: "Preloaded | None" = None,
 ) -> dict[str, CheckResult]:
     """Return the results of all checkers of this test by name, the main one first.
 
@@ -109,6 +111,7 @@ def judge_run(
         not_recovered=not_recovered,
         recorded=recorded,
         losses=losses,
+        preloaded=_preloaded,
     )
 
 
@@ -139,6 +142,7 @@ def judge_test(
     losses: "Sequence[PowerLoss]" = (),
     _service_logs: Mapping[str, Sequence[str]] | None = None,
     _log_files: Mapping[str, Mapping[str, Sequence[str]]] | None = None,
+    _preloaded: "Preloaded | None" = None,
 ) -> dict[str, CheckResult]:
     """Check a scripted test, whose own code chose its operations and injected its faults.
 
@@ -166,6 +170,7 @@ def judge_test(
         not_recovered=not_recovered,
         recorded=recorded,
         losses=losses,
+        preloaded=_preloaded,
     )
 
 
@@ -198,9 +203,11 @@ def _judge_whole(
     not_recovered: "NotRecovered | None",
     recorded: "Recorded | None",
     losses: "Sequence[PowerLoss]",
+    preloaded: "Preloaded | None",
 ) -> dict[str, CheckResult]:
     """Run the checkers of a run or a scripted test, and apply the rules to their results."""
     from labrys.checkers._responses.calls_file import read_with_calls
+    from labrys.checkers.run._preload import PreloadChecker, Preloaded
     from labrys.checkers.run.agreement import Agreement
     from labrys.control.judging._names import uniquely_named
     from labrys.control.judging._rules.facts import Facts
@@ -215,6 +222,8 @@ def _judge_whole(
         checkers = [checker for checker in checkers if checker.name != Agreement.name]
     if not spec.no_invariants:
         checkers += _called_for(evidence, checkers)
+    if spec.preload:
+        checkers.append(PreloadChecker(preloaded or Preloaded()))
     checkers += _of_whole_run(scenario, not_recovered, recorded, history, is_scripted=is_scripted)
     checkers = uniquely_named(checkers)
     if isinstance(history, History):
@@ -437,7 +446,8 @@ def _of_scenario(
         return [*of_data, *of_nodes, *([] if spec.availability is None else [availability]), errors]
     stats = Stats(scenario.workload.has_no_effect, declared.harmless_errors, declared.promise)
     workload = scenario.workload
-    exercise = Exercise(workload.model, workload.reads | workload.writes, system.offers)
+    functions = workload.reads | workload.writes
+    exercise = Exercise(workload.model, functions, system.offers, system._snapshot_logs)
     return [*of_data, stats, FaultCoverage(), availability, *of_nodes, errors, Perf(), exercise]
 
 

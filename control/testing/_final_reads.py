@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from labrys.checkers.op import Op, OpType
 from labrys.control.clients.router import Router
-from labrys.control.run._deployment.clients import Clients
+from labrys.control.run._deployment.clients import Clients, Clockwork
 from labrys.control.run._lifecycle.final_phase import FinalClients
 from labrys.control.run._lifecycle.stop import Stop
 from labrys.control.spec._scenario.scenario import Scenario
@@ -15,6 +15,11 @@ from labrys.control.spec.spec import stream
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.testing.nodes import Nodes
 from labrys.control.testing.recorded import TestHistory
+
+
+def clockwork_of(nodes: Nodes) -> Clockwork:
+    """Return the clock of the nodes, and workers that follow it."""
+    return SimpleNamespace(clock_ns=nodes.clock_ns, sleep=nodes.sleep, crew=nodes._crew)
 
 
 def final_clients(
@@ -36,8 +41,7 @@ def final_clients(
         process = op.process + first_process if isinstance(op.process, int) else op.process
         return replace(history.record(replace(op, process=process)), process=op.process)
 
-    clockwork = SimpleNamespace(clock_ns=nodes.clock_ns, sleep=nodes.sleep, crew=nodes._crew)
-    interpreter = partial(clients.interpreter, margin_s, clockwork, stop)
+    interpreter = partial(clients.interpreter, margin_s, clockwork_of(nodes), stop)
     # The test may never have asked a follower, so the reads move on from nodes that refuse them.
     rng = stream(scenario.spec.seed or 0, "router")
     return FinalClients(

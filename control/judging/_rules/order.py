@@ -12,6 +12,7 @@ from labrys.control.judging._rules import (
     coverage,
     expiry,
     outage,
+    preload,
     regression,
     simulation,
     unreached,
@@ -45,6 +46,7 @@ def _add_time_of_loss(results: Results, facts: Facts) -> Results:
 VERDICT_RULES: Final[tuple[Rule, ...]] = (
     simulation.excuse_unknown_calls,  # liveness: invalid to unknown
     outage.excuse_loss_after_test,  # the model's checker: invalid to valid or unknown
+    preload.excuse_expiry,  # preload: invalid to valid or unknown
     expiry.excuse_expiry,  # checkers of the history: invalid or unknown to valid; may ask
     waits.accept_slow_recovery,  # evidence and stats: unknown to valid
     waits.doubt_interrupted_wait,  # promises: invalid to unknown

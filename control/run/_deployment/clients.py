@@ -50,6 +50,10 @@ class Clients:
         """Return the same clients, but without reports of their errors."""
         return Clients(self._scenario, self._run, self._system, self._address)
 
+    def of(self, scenario: Scenario) -> "Clients":
+        """Return the clients of another workload on the same system."""
+        return Clients(scenario, self._run, self._system, self._address, self._report)
+
     def at(
         self,
         node: str,

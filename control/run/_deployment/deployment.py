@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
 
+from labrys.checkers.run._preload import Preloaded
 from labrys.control._messaging.first_requests import send_first_requests
 from labrys.control._own_errors.watch import ErrorWatch
 from labrys.control._secrets.sources import learn_files
@@ -92,6 +93,7 @@ class Deployment:
         self.has_nodes = False
         self.started_ns = 0
         """When the system was started."""
+        self.preloaded = Preloaded()
         self.data: DataCopies | None = None
         """The data of the nodes, after the tear-down."""
 

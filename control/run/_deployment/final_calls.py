@@ -21,6 +21,11 @@ _FRUITLESS_RESTARTS_MAX: Final = 3
 """A restart of a node extends the time limit, but only this often in a row without a success."""
 
 
+def reading_limit_s(scenario: Scenario, usual_s: float) -> float:
+    """Return the time limit of the final reads."""
+    return max(usual_s, scenario.system.healthy_within_s, scenario.spec.time_limit * _SHARE_OF_RUN)
+
+
 class FinalCalls:
     """The clients of the final reads, at the nodes that can be asked."""
 
@@ -42,8 +47,7 @@ class FinalCalls:
         self._clock_ns = clock_ns
         self._without = without
         self._router = router
-        needed_s = scenario.system.healthy_within_s, scenario.spec.time_limit * _SHARE_OF_RUN
-        self._limit_s = max(within_s, *needed_s)
+        self._limit_s = reading_limit_s(scenario, within_s)
         if promise is not None and promise.of_kind(Kind.EVENTUALLY):
             self._limit_s += scenario.options.eventually_within_s
         self._renewed_ns = clock_ns()

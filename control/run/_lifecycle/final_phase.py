@@ -13,6 +13,7 @@ from labrys.checkers.history import FINAL, PHASE, History
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.after_heal import AfterHeal
+from labrys.checkers.run._preload import Preloaded
 from labrys.checkers.run.liveness import NotRecovered
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
@@ -26,6 +27,7 @@ from labrys.control.run._deployment.unrecorded import Aside
 from labrys.control.run._lifecycle.aging import watch_aging
 from labrys.control.run._lifecycle.healed_nodes import EndStates, HealedNodes
 from labrys.control.run._lifecycle.journal import Journal
+from labrys.control.run._lifecycle.preload import Preload
 from labrys.control.run._lifecycle.stop import Stop
 from labrys.control.run._lifecycle.timeouts import Timeouts
 from labrys.control.spec._scenario.scenario import Scenario
@@ -65,6 +67,7 @@ class Ending(msgspec.Struct, frozen=True):
     timers: dict[str, Any] = {}
     was_read: bool = False
     """Whether the final reads have begun."""
+    preloaded: Preloaded = Preloaded()
 
 
 def final_phase(
@@ -73,6 +76,8 @@ def final_phase(
     timeouts: Timeouts,
     stop: Stop,
     journal: Journal,
+    preload: Preload,
+    preloaded: Preloaded,
 ) -> Ending:
     """Wait for the recovery, read and write through `clients`, and ask the nodes what they hold.
 
@@ -85,6 +90,10 @@ def final_phase(
         with journal.step("final phase", seconds_as="final_s"):
             failed_before = clients.failed_count() if clients else 0
             after = clients and _read(nodes, clients, timeouts, stop, journal)
+            if preloaded.written and nodes.failure() is None and not stop.is_set():
+                journal.log_step("reading the preloaded keys")
+                with _waiting_for(nodes):
+                    preloaded = preload.read(preloaded, nodes.lost())
             end_states, timers = nodes.end_states(timeouts.end_s), nodes.timers()
             if clients and nodes.failure() is None and not stop.is_set():
                 if clients.failed_count() > failed_before:
@@ -98,7 +107,8 @@ def final_phase(
     with journal.step("recovery"):  # The process that has the nodes may have died.
         if (failure := nodes.failure()) is not None:
             journal.log_step(f"not recovered: {', '.join(failure.nodes)}")
-    return Ending(failure, end_states, timers, was_read=has_recovered and clients is not None)
+    was_read = has_recovered and clients is not None
+    return Ending(failure, end_states, timers, was_read, preloaded)
 
 
 def _recover(nodes: HealedNodes, timeouts: Timeouts, journal: Journal) -> bool:

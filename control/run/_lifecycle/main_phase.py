@@ -110,7 +110,7 @@ class MainPhase:
             deployment.system,
             deployment.nemesis,
             Wiring(self._client, margin_s, self._recording.record, self.interpreter._context),
-            started_ns=deployment.started_ns,
+            started_ns=self._started_ns(),
             dead_after_s=self._dead_after_s(),
             is_stopped=self._stop.is_set,
             is_supervised=deployment.supervisor.is_watched,
@@ -124,7 +124,7 @@ class MainPhase:
         scenario, spec = self._scenario, self._scenario.spec
         progress = Progress(
             self._recording.is_write,
-            self._deployment.started_ns,
+            self._started_ns(),
             None if spec.fault_rounds is None else self._dead_after_s(),
             has_one_node=len(scenario.client_nodes) == 1,
             clients=spec.concurrency,
@@ -133,6 +133,11 @@ class MainPhase:
         if spec.regression:
             return Overtime(both, round(spec.time_limit * 1e9))
         return generator.time_limit(spec.time_limit, both)
+
+    def _started_ns(self) -> int:
+        """Return when the system started, moved so that a preload is not taken for an election."""
+        loaded = self._deployment.preloaded
+        return self._deployment.started_ns + loaded.ended_ns - loaded.began_ns
 
     def _dead_after_s(self) -> float:
         """Return after how long without a write rounds or moves are given up."""

@@ -91,6 +91,7 @@ class Judging:
             started_at=self._started_at,
             not_recovered=ending.not_recovered,
             losses=_read_losses(directory.ledger),
+            _preloaded=ending.preloaded,
             _service_logs=directory._service_logs(),
             _log_files=read_log_files(directory.path),
         )

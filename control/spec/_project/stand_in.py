@@ -62,7 +62,7 @@ def with_stand_in(fields: Mapping[str, Any]) -> Spec | None:
     if settings is None:
         return None
     needs = find_workload(written.workload, Spec().system).needs
-    settings["offers"] = frozenset({*needs, *map(str, Consistency), "session"})
+    settings["offers"] = frozenset({*needs, "get", "put", *map(str, Consistency), "session"})
     name = f"stand-in-{len(stand_ins) + 1}"
     stand_ins[name] = type("StandIn", (ProcessSystem,), {**settings, "command": lambda *_: ()})
     left_out = (*_OF_FAULTS, "system_options", "bug")

@@ -100,6 +100,12 @@ class Scenario:
         return not has_deletes and given.get("values") not in (Values.SMALL, Values.LARGE)
 
     @property
+    def can_preload(self) -> bool:
+        """Whether labrys can write keys of its own, beside those of the workload."""
+        is_marked = isinstance(self.workload, PromiseWorkload)
+        return READ_WRITE.needs <= {*self.system.offers} and not is_marked
+
+    @property
     def _finds_old_data(self) -> bool:
         is_kept = self.spec.attach or self.system.data_outlives_runs
         return is_kept and not self.backend.is_simulated
