@@ -29,6 +29,8 @@ include:
   # So long that each kind has its turn, often enough to bite.
   - {name: all-faults, faults: all, time_limit: 300}
   - {name: snapshots, faults: "kill:all", system_options: {snapshot-entries: 100}}
+  # Enough writes for a snapshot with the default settings, and then faults under full load.
+  - {name: full, faults: "partition,kill", nodes: 3, preload: 110000, rate: max, concurrency: 30}
   # A minority is isolated and the pivot crashes, while other faults stay on it.
   - {name: faults-that-meet, faults: "partition,kill,delay,leadership", workload: append, pivots: logs, fault_rounds: 14, time_limit: 120}
   # What else clients may do.

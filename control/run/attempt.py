@@ -1,5 +1,6 @@
 """One attempt at a run, in its own process, so that the suite survives any failure."""
 
+import math
 import os
 import signal
 import time
@@ -85,12 +86,13 @@ class Forked:
         to_the_end: bool = True,
         _draw: bool = True,
         _searches: bool = False,
+        _preload_s: float = math.inf,
     ) -> None:
         """Start it. With `_searches`, a regression test also plays variations of its steps."""
         self._spec = spec
         self._runs_dir = runs_dir
         self._began_s = time.monotonic()
-        run = partial(_child, spec, runs_dir, keep, to_the_end, _draw, _searches)
+        run = partial(_child, spec, runs_dir, keep, to_the_end, _draw, _searches, _preload_s)
         self._process = _Child(run, when_orphaned=signal.SIGTERM)
         self.reader = self._process.pipe
         self._interruptions = 0
@@ -160,6 +162,7 @@ def _child(
     to_the_end: bool,
     draw: bool,
     searches: bool,
+    preload_s: float,
     pipe: _Pipe,
     interruption: Interruption,
 ) -> None:
@@ -172,7 +175,7 @@ def _child(
             from labrys.control.environments.netns import enter
 
             enter()  # from here on this is another process, inside
-        ended = _run(spec, runs_dir, keep, to_the_end, draw, searches, interruption)
+        ended = _run(spec, runs_dir, keep, to_the_end, draw, searches, preload_s, interruption)
     except Interrupted:
         why = "interrupted before the run began"
         ended = Ended(Verdict.UNKNOWN, why, why, interrupted=True)
@@ -192,6 +195,7 @@ def _run(
     to_the_end: bool,
     draw: bool,
     searches: bool,
+    preload_s: float,
     interruption: Interruption,
 ) -> Ended:
     outcome = run_test(
@@ -202,6 +206,7 @@ def _run(
         keep=keep,
         draw=draw,
         to_the_end=to_the_end,
+        _preload_s=preload_s,
     )
     remarks: list[str] = []
     hidden: dict[str, str] = {}

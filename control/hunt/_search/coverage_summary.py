@@ -7,6 +7,7 @@ from labrys.checkers._promises.promise import Kind
 from labrys.checkers.text import counted
 from labrys.control.hunt._search.covered import Covered, pair_name
 from labrys.control.hunt._search.file_operations import FileOperations
+from labrys.control.hunt._strategies import full
 from labrys.control.hunt._strategies.subject import AGE, RESTART, Has, Subject, users_kinds
 from labrys.control.hunt._strategies.table import seeds_until_each
 from labrys.control.nemesis._timing import conditions, events, moves
@@ -54,6 +55,7 @@ def lines(
             for activity, places in covered.activities.items()
         },
         "operations": _operations(covered),
+        "snapshots": f"{covered.snapshots:,} in the logs" if covered.snapshots else "",
         "expired": "".join(covered.expired),
     }
     yield "covered:"
@@ -127,6 +129,10 @@ def _hunt_gaps(covered: Covered, files: FileOperations, subject: Subject) -> Ite
         yield Gap("a power failure, disk error or crash at a file operation", "define data_dir")
     elif files.seeds and not (files.routine or files.maintenance or events.FILE in covered.places):
         yield Gap("a write to data_dir", "check that the program keeps its data there")
+    if subject.scenario.system._snapshot_logs and not covered.snapshots:
+        yield Gap("a snapshot", "run more seeds, or fill the store with --preload")
+    if full.can_be_filled(subject) and not (full.fits(subject) or subject.spec.preload):
+        yield Gap("a full store", "if it never drops data, set keeps_data_s = math.inf")
     if Has.SIMULATOR not in has:
         yield Gap("thread delays, faults aimed at calls, and hours passing", "use --env sim")
     elif subject.simulates_programs and not subject.has_threads:

@@ -47,6 +47,8 @@ class Covered(msgspec.Struct, frozen=True):
     """The same as `places` for everything but requests, by activity and place."""
     pairs: list[str] = []
     """The kinds of faults that were in force together and both took effect, as `disk+power`."""
+    snapshots: int = 0
+    """The number of snapshots and compactions that the nodes have logged."""
 
     @classmethod
     def of_run(
@@ -55,6 +57,7 @@ class Covered(msgspec.Struct, frozen=True):
         """Return the coverage of one seed."""
         phases = results["checkers"].get(Stats.name, {}).get("data", {}).get("phases", {})
         expiry = results["checkers"].get("expiry")
+        exercised = results["checkers"].get("exercise", {}).get("data", {})
         timers = results.get("timers") or {}
         return cls(
             {strategy: 1} if strategy else {},
@@ -64,10 +67,11 @@ class Covered(msgspec.Struct, frozen=True):
             {role: timer["longest_s"] for role, timer in timers.items()},
             [role for role, timer in timers.items() if timer["was_reached"]],
             [f"{expiry['summary']}; {expiry['hint']}"] if expiry else [],
-            results["checkers"].get("exercise", {}).get("data", {}).get("largest_value_bytes", 0),
+            exercised.get("largest_value_bytes", 0),
             _confined_faults(ledger),
             _activities(ledger),
             _pairs(ledger),
+            exercised.get("snapshots") or 0,
         )
 
     def plus(self, other: "Covered") -> "Covered":
@@ -85,6 +89,7 @@ class Covered(msgspec.Struct, frozen=True):
             dict(sorted([*self.confined.items(), *other.confined.items()])),
             _limited(_sum([self.activities, other.activities])),
             sorted({*self.pairs, *other.pairs}),
+            self.snapshots + other.snapshots,
         )
 
 

@@ -109,7 +109,9 @@ class Draw:
         is_chosen = "faults" in self.subject.asked_for
         return {} if is_chosen else {"optional": True, **_OF_EXTRAS.get(kind, {})}
 
-    def options(self, of_workloads: Choices, aim: Aim | None = None) -> Fields:
+    def options(
+        self, of_workloads: Choices, aim: Aim | None = None, *, varies_system: bool = True
+    ) -> Fields:
         """Return the options of workload and system: given ones, the aim's, then drawn ones."""
         spec, scenario = self.spec, self.subject.scenario
         system, accepted = scenario.system, scenario.workload.options
@@ -119,7 +121,7 @@ class Draw:
         aimed = (
             {name: n for name, n in aim.workload_options.items() if name in known} if aim else {}
         )
-        settings = self._chosen(system.swarm_options(with_limits=True))
+        settings = self._chosen(system.swarm_options(with_limits=True) if varies_system else {})
         of_system = {**settings, **(aim.options if aim else {}), **spec.system_options}
         options["level"] = stated_promises.levels(system, scenario.workload)
         if accepted is TransactionOptions:

@@ -13,7 +13,15 @@ from collections.abc import Callable, Collection, Mapping
 from itertools import count, islice, repeat
 from typing import Final, NamedTuple
 
-from labrys.control.hunt._strategies import episodes, maintenance, moves, pairs, rounds, steady
+from labrys.control.hunt._strategies import (
+    episodes,
+    full,
+    maintenance,
+    moves,
+    pairs,
+    rounds,
+    steady,
+)
 from labrys.control.hunt._strategies.draw import Draw, Fields
 from labrys.control.hunt._strategies.subject import UNDER_LOAD, Has, Subject
 from labrys.control.spec._scenario.timing import (
@@ -66,6 +74,7 @@ _NOT_SHORT: Final = (*_OWN_TIMING, *CLUSTER_FIELDS, "fault_plan", CLUSTER)
 _NOT_MOVES: Final = (*NOT_WITH_MOVES, "time_limit", UNDER_LOAD)
 _NOT_ROUNDS: Final = ("moves", UNDER_LOAD, APPLICATION, "fault_plan")
 _NOT_LOADED: Final = (*_NOT_SHORT, "fault_timing", "fault_rounds", "time_limit", "rate")
+_NOT_FULL: Final = (*_OWN_TIMING, APPLICATION, "fault_plan", "fault_rounds", "operations", "rate")
 
 MOVES: Final = Strategy("moves", moves.draw, moves.fits, _NOT_MOVES, moves.workloads)
 CRASHES: Final = Strategy("crashes", moves.crashes, moves.can_crash, _NOT_MOVES, moves.workloads)
@@ -81,6 +90,7 @@ MAINTENANCE: Final = Strategy(
 )
 ROUNDS: Final = Strategy("rounds", rounds.draw, Subject.kinds, _NOT_ROUNDS, rounds.workloads)
 STEADY: Final = Strategy("steady", steady.draw, lambda subject: True, (*_OWN_TIMING, APPLICATION))
+FULL: Final = Strategy("full", full.draw, full.fits, _NOT_FULL)
 
 _QUICK: Final = Has.QUICK_ANSWERS
 TABLE: Final = (
@@ -99,6 +109,7 @@ TABLE: Final = (
     Row(CRASHES, 2.5, 3.5, _QUICK | Has.SINGLE_DISK, unless=Has.DEPENDENCY),
     Row(STEADY, 9.2, 12.0),
     Row(STEADY, 0.9, 1.2, Has.AIMS),
+    Row(FULL, 4.7, 20.0),
 )
 """A strategy comes later or less often where it costs more or mostly tests a dependency."""
 

@@ -1,6 +1,7 @@
 """The seeds of a hunt on real nodes: each run has a process, and is never killed."""
 
 import itertools
+import math
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -9,6 +10,7 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.verdict import Verdict
+from labrys.control.hunt._strategies.full import WRITING_MAX_S
 from labrys.control.hunt._workers.under_way import of_first
 from labrys.control.hunt._workers.watch import Watch
 from labrys.control.hunt.trial import FINDINGS, Hunted, RunAll, Trial
@@ -29,6 +31,7 @@ def real_pool(
     `stop` has ended count only if they are invalid.
     """
     under_way: dict[Forked, int] = {}
+    preload_s = math.inf if trial.spec.preload else WRITING_MAX_S
     stop.doing = lambda: of_first(
         {seed: path for run, seed in under_way.items() if (path := run._directory())}
     )
@@ -38,7 +41,14 @@ def real_pool(
         while not stop.is_set():
             for seed in itertools.islice(to_do, jobs - len(under_way)):
                 spec = trial.spec_of(seed)
-                run = Forked(spec, runs_dir, lambda _: True, to_the_end=trial._goes_on, _draw=False)
+                run = Forked(
+                    spec,
+                    runs_dir,
+                    lambda _: True,
+                    to_the_end=trial._goes_on,
+                    _draw=False,
+                    _preload_s=preload_s,
+                )
                 under_way[run] = seed
             if not under_way:
                 return

@@ -184,3 +184,22 @@ def test_a_hunt_on_real_nodes_chooses_faults_unless_it_is_told_not_to(
     trial = Trial(resolve(fields), partial(vary, asked_for=fields))
     kinds = command._with_faults_of("netns", trial, print).fault_kinds
     assert ({"kill", "answers", "restart"} <= {*kinds}) if has_faults else not kinds
+
+
+@pytest.mark.parametrize(
+    ("fields", "loads"),
+    [
+        ({}, [(110_000, "max")]),
+        ({"system": MYDB, "faults": ["delay"]}, [(110_000, "max")]),
+        ({"preload": 7}, [(7, "max")]),
+        ({"preload": 0}, [(0, "max")]),
+        ({"rate": 50}, []),
+        ({"env": "sim"}, []),
+        ({"system": CARDS}, []),
+        ({"system": f"{Path(__file__).parents[1]}/run/preload/snapshots.py:Store"}, []),
+    ],
+)
+def test_a_real_store_that_keeps_its_data_gets_a_full_seed(fields, loads):
+    full = [spec for name, spec in strategies(15, **{"env": "netns", **fields}) if name == "full"]
+    assert [(spec.preload, spec.rate) for spec in full] == loads
+    assert not any(spec.system_options for spec in full)
