@@ -23,8 +23,10 @@ def versions(made_by: str | None) -> str:
 def read_stored(path: Path) -> bytes:
     """Return the content of a file. Raises OSError, also for anything that is not a regular
     file."""
+    from labrys.checkers.formats._packed import read_text
+
     assert_file(path)
-    return path.read_bytes()
+    return read_text(path)
 
 
 def assert_file(path: Path) -> None:

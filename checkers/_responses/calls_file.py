@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import force_setattr
 
 from labrys.checkers._responses.calls import Call
+from labrys.checkers.formats._packed import open_lines, stored_path
 from labrys.checkers.history import History, HistoryError, read_history
 from labrys.checkers.op import Op
 
@@ -55,9 +56,9 @@ def read_with_calls(path: Path) -> History:
 
 
 def _lines(path: Path) -> Iterator[_Line]:
-    if not path.is_file():
+    if not stored_path(path).is_file():
         return
-    with path.open("rb") as file:
+    with open_lines(path) as file:
         for number, text in enumerate(file, 1):
             if not text.endswith(b"\n"):
                 return  # the run was killed in the middle of it

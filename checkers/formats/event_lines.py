@@ -11,6 +11,7 @@ from typing import IO, Any, Final, cast
 
 import msgspec
 
+from labrys.checkers.formats._packed import open_lines
 from labrys.checkers.formats._records.layout import USUAL, Layout
 from labrys.checkers.formats.json_events import is_cut_off, may_have_halves
 from labrys.checkers.formats.read import read_any
@@ -118,7 +119,7 @@ class EventFile:
         """Yield whole lines, many at a time. Half a line at the end is left out."""
         is_given = self.recorded_bytes is None
         taken = 0
-        with _opened(self.path) if is_given else self.path.open("rb") as file:
+        with _opened(self.path) if is_given else open_lines(self.path) as file:
             for lines in _whole_lines(file, self.more, self.recorded_bytes):
                 taken += len(lines)
                 yield lines
@@ -127,9 +128,9 @@ class EventFile:
 
 def _opened(path: Path) -> IO[bytes]:
     """Open a file that may be packed with gzip. Raises OSError."""
-    with path.open("rb") as file:
+    with open_lines(path) as file:
         is_packed = file.read(len(GZIP)) == GZIP
-    return cast(IO[bytes], gzip.open(path)) if is_packed else path.open("rb")
+    return cast(IO[bytes], gzip.open(path)) if is_packed else open_lines(path)
 
 
 def _whole_lines(

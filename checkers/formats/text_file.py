@@ -9,6 +9,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from labrys.checkers.formats._packed import open_lines, read_text
+
 UNPACKED_BYTES_MAX: Final = 1 << 30
 """What a packed file may become: a few kB can hold more than fits into memory."""
 _PIECE_BYTES: Final = 1 << 16
@@ -56,7 +58,7 @@ def read_utf8(path: str | Path) -> bytes:
     Whether it is UTF-8 is for the reader of the text to find out. Raises OSError, and
     UnicodeDecodeError for UTF-16 that is none.
     """
-    return _in_utf8(Path(path).read_bytes())
+    return _in_utf8(read_text(Path(path)))
 
 
 def read_unpacked(path: str | Path) -> bytes:
@@ -64,7 +66,7 @@ def read_unpacked(path: str | Path) -> bytes:
 
     Raises LineError for one that is damaged, too large, or packed otherwise.
     """
-    data = Path(path).read_bytes()
+    data = read_text(Path(path))
     for magic, name in _PACKED.items():
         if data.startswith(magic):
             raise LineError(f"the file is compressed with {name}: unpack it first", 1)
@@ -73,7 +75,7 @@ def read_unpacked(path: str | Path) -> bytes:
 
 def unpacked_size(path: str | Path) -> int:
     """Return the size in bytes of a file, or of what is packed in it. Raises OSError."""
-    with Path(path).open("rb") as file:
+    with open_lines(Path(path)) as file:
         if file.read(2) != GZIP:
             return file.seek(0, os.SEEK_END)
         file.seek(-4, os.SEEK_END)
@@ -82,7 +84,7 @@ def unpacked_size(path: str | Path) -> int:
 
 def read_head(path: str | Path, size: int = 4096) -> str:
     """Return how the text of a file begins that may be packed with gzip. Raises OSError."""
-    with Path(path).open("rb") as file:
+    with open_lines(Path(path)) as file:
         head = file.read(size)
     if head.startswith(GZIP):  # it may be cut off, which is for `read_unpacked` to tell
         packed, head = head, b""

@@ -12,6 +12,7 @@ from typing import Final
 import msgspec
 
 from labrys.checkers._responses.calls_file import CALLS, read_with_calls, with_calls
+from labrys.checkers.formats._packed import open_lines, stored_path, text_size
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.json_events import decode_event
 from labrys.checkers.history import (
@@ -37,17 +38,19 @@ _PIECE_BYTES: Final = 1 << 18
 
 def is_long(path: Path) -> bool:
     """Whether a history is so long that it should not be held in memory. Raises OSError."""
+    if text_size(path) > LONG_BYTES:
+        return True
     return _bytes_of_file(path) + _bytes_of_calls(path) > LONG_BYTES
 
 
 def _bytes_of_file(path: Path) -> int:
-    with path.open("rb") as file:
+    with open_lines(path) as file:
         return sum(map(_bytes_in_memory, iter(partial(file.read, _PIECE_BYTES), b"")))
 
 
 def _bytes_of_calls(history: Path) -> int:
     calls = history.with_name(CALLS)
-    return _bytes_of_file(calls) if calls.is_file() else 0
+    return _bytes_of_file(calls) if stored_path(calls).is_file() else 0
 
 
 def _bytes_in_memory(lines: bytes) -> int:
@@ -72,7 +75,7 @@ class LongHistory:
         With `broken`, lines that are no events are left out and noted there, by their numbers.
         """
         self.path = path
-        self._size = path.stat().st_size
+        self._size = text_size(path)
         self.file = EventFile(path, recorded_bytes=self._size)
         self.broken = broken
         self.events = 0

@@ -260,7 +260,7 @@ def _has_runs(folder: Path, top: Path) -> bool:
     if len(folder.parts) > len(top.parts) + 2 or not folder.is_dir():
         return False
     is_still_empty = folder.name == "runs" and not any(folder.glob("*/*"))
-    return is_still_empty or any(folder.glob("*/*Z-*/history.jsonl"))
+    return is_still_empty or any(folder.glob("*/*Z-*/history.jsonl*"))
 
 
 def _snapshot(top: Path, paths: list[Path]) -> Folder:

@@ -14,6 +14,7 @@ import msgspec
 
 from labrys.checkers._support.ranking import in_ranked_order
 from labrys.checkers.checker import Limits
+from labrys.checkers.formats._packed import stored_path
 from labrys.checkers.history import HistoryError
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.text import counted, json_text
@@ -147,6 +148,8 @@ def _wait_for_end(more: Callable[[], bool]) -> None:
 def _check_folder(path: str, runs_dir: Path, reading: Reading) -> Checked:
     is_name = re.fullmatch(r"-?\d+|latest", path) or (runs_dir / path).is_dir()
     if not Path(path).exists() and not is_name:
+        if (stored := stored_path(Path(path))).exists():
+            return check_file(str(stored), reading)
         raise UsageError(
             f"{path}: no such file; use a history file, a run directory, the name of a test, a "
             "number (-1 is the newest run) or 'latest'"
@@ -301,7 +304,10 @@ def _judged_again(
         not_recovered=msgspec.convert(results.not_recovered, NotRecovered | None),
         recorded=recorded_in(results.checkers, has_ended=results.verdict is not None),
     )
-    if Responses.name in results.checkers.keys() - checkers and not (run.path / CALLS).exists():
+    if (
+        Responses.name in results.checkers.keys() - checkers
+        and not stored_path(run.path / CALLS).exists()
+    ):
         checkers[Responses.name] = CheckResult(
             Verdict.UNKNOWN,
             f"{CALLS} is missing",

@@ -8,6 +8,7 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers.etcd.report import Undecided, is_report
+from labrys.checkers.formats._packed import stored_path
 from labrys.checkers.history import History
 from labrys.checkers.op import Op
 from labrys.checkers.wording import at
@@ -112,7 +113,7 @@ def find_file(
         if not is_run(path):
             reference = str(_inputs.jepsen_history(path) or reference)
         elif flags and not (path / SPEC).exists():
-            reference = str(path / HISTORY)
+            reference = str(stored_path(path / HISTORY))
     if given_file(reference) is not None:
         return HistoryFile([reference], parse_reading(**how), flags)
     if flags:

@@ -9,6 +9,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final, NamedTuple
 
+from labrys.checkers.formats._packed import open_lines, stored_path
 from labrys.checkers.live.register import Unfit
 from labrys.control.interruption import Interruption
 
@@ -73,7 +74,8 @@ def while_written(path: Path, interruption: Interruption) -> Callable[[], bool]:
 class _Seen(NamedTuple):
     """How a file looked."""
 
-    inode: int
+    inode: int | None
+    """None once its run has compressed it."""
     size_bytes: int
     changed_ns: int
     head: bytes
@@ -81,19 +83,20 @@ class _Seen(NamedTuple):
     @classmethod
     def of(cls, path: Path) -> "_Seen | None":
         """None: it is not there."""
-        with suppress(OSError), path.open("rb") as file:
-            facts = os.fstat(file.fileno())
-            return cls(facts.st_ino, facts.st_size, facts.st_mtime_ns, file.read(_HEAD_BYTES))
+        with suppress(OSError), open_lines(path) as file:
+            facts = (stored := stored_path(path)).stat()
+            head, inode = file.read(_HEAD_BYTES), facts.st_ino if stored == path else None
+            return cls(inode, file.seek(0, os.SEEK_END), facts.st_mtime_ns, head)
         return None
 
     def continues(self, before: "_Seen") -> bool:
         has_grown = self.size_bytes >= before.size_bytes and self.head.startswith(before.head)
-        return self.inode == before.inode and has_grown
+        return self.inode in (before.inode, None) and has_grown
 
 
 def _is_open_for_writing(path: Path) -> bool:
     """Whether a process that can be seen from here may write to the file."""
-    wanted = str(path.resolve())
+    wanted = str(stored_path(path).resolve())
     for descriptor in _descriptors():
         with suppress(OSError, StopIteration):
             if os.readlink(descriptor) == wanted:

@@ -8,12 +8,14 @@ A run that ended at its first violation ends so again.
 
 import shlex
 from collections.abc import Callable, Mapping, Sequence
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
 import click
 import msgspec
 
+from labrys.checkers.formats._packed import open_lines
 from labrys.checkers.verdict import Verdict
 from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import backend_of
@@ -168,10 +170,12 @@ def _difference(before: RunDirectory, after: RunDirectory) -> str | None:
 
 def _different_line(before: RunDirectory, after: RunDirectory) -> str | None:
     for one, other in ((before.history, after.history), (before.ledger, after.ledger)):
-        old, new = one.read_bytes().splitlines(), other.read_bytes().splitlines()
-        for number, pair in enumerate(zip(old, new, strict=False), start=1):
-            if pair[0] != pair[1]:
-                return f"{one.name} from line {number} on"
-        if len(old) != len(new):
-            return f"{one.name} has {len(new)} lines, not {len(old)}"
+        old_count = new_count = 0
+        with open_lines(one) as old_lines, open_lines(other) as new_lines:
+            for old, new in zip_longest(old_lines, new_lines, fillvalue=b""):
+                if old and new and old.rstrip(b"\r\n") != new.rstrip(b"\r\n"):
+                    return f"{one.name} from line {old_count + 1} on"
+                old_count, new_count = old_count + bool(old), new_count + bool(new)
+        if old_count != new_count:
+            return f"{one.name} has {new_count} lines, not {old_count}"
     return None

@@ -16,6 +16,7 @@ import msgspec
 import yaml
 
 from labrys.checkers.fault import FaultEvent
+from labrys.checkers.formats._packed import stored_path
 from labrys.checkers.formats.text_file import pieces_of
 from labrys.checkers.live._large.pairing import numbered
 from labrys.checkers.live.long_history import LongHistory, is_long
@@ -114,9 +115,13 @@ def _read_faults(path: Path, notices: list[str]) -> Sequence[FaultEvent] | LongL
 
 
 def _read_ops(path: Path, notices: list[str]) -> Sequence[Op] | LongHistory:
-    with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        if path.is_file() and is_long(path):
+    try:
+        if stored_path(path).is_file() and is_long(path):
             return LongHistory(path, broken={})
+    except OSError as error:
+        notices.append(f"{path.name} cannot be read ({error.strerror}): no operation is known")
+        return ()
+    with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         text = read_stored(path)
         if text.endswith(b"\n"):
             decode = OpDecoder().decode_lines

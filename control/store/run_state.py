@@ -5,6 +5,7 @@ import re
 from pathlib import Path
 from typing import Final
 
+from labrys.checkers.formats._packed import packed_path
 from labrys.control.stored_file import is_locked
 
 HISTORY: Final = "history.jsonl"
@@ -14,13 +15,11 @@ _MADE_BY: Final = re.compile(rb"# labrys (\S+), format \d+$", re.MULTILINE)
 
 def goes_on(run: Path) -> bool:
     """Whether this run is still in progress."""
-    history = run / HISTORY
-    if not history.is_file():
-        return False
-    try:
-        return is_locked(history)
-    except FileNotFoundError:
-        return False
+    for history in (run / HISTORY, packed_path(run / HISTORY)):
+        with contextlib.suppress(FileNotFoundError):
+            if history.is_file() and is_locked(history):
+                return True
+    return False
 
 
 def made_by(run: Path) -> str | None:

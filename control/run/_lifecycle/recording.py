@@ -36,7 +36,8 @@ class Recording:
         self._journal = journal
         self._stop = stop
         self._watch = watch
-        self._recorder = Recorder(path, is_prompt=False)
+        may_pack = deployment.scenario.spec._is_flat_out
+        self._recorder = Recorder(path, is_prompt=False, _may_pack=may_pack)
         self.failed_count = 0
         """The number of client operations that have not succeeded."""
 
@@ -92,7 +93,7 @@ class Recording:
         if rest:
             self._journal.failures.append(
                 f"{self._path}: {full}: the last {len(rest.splitlines())} operations "
-                f"{_saved_elsewhere(rest)}"
+                f"{_saved_elsewhere(rest, self._recorder._plain_path)}"
             )
         elif full:
             self._journal.failures.append(
@@ -111,7 +112,7 @@ class Recording:
         return recorded
 
 
-def _saved_elsewhere(rest: bytes) -> str:
+def _saved_elsewhere(rest: bytes, history: Path) -> str:
     """Save the end of the history where there may be disk space, and return where."""
     try:
         with tempfile.NamedTemporaryFile(
@@ -120,4 +121,4 @@ def _saved_elsewhere(rest: bytes) -> str:
             file.write(rest)
     except OSError as error:
         return f"are lost: {error}"
-    return f"are in {file.name}; free some disk space and append that file to the history"
+    return f"are in {file.name}; free some disk space and append that file to {history.name}"

@@ -26,7 +26,7 @@ from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store._files import originals
 from labrys.control.store._files.log_files import read_log_files
 from labrys.control.store._files.long_logs import logs_with_progress
-from labrys.control.store.run_directory import RunDirectory
+from labrys.control.store.run_directory import HISTORY, RunDirectory
 
 
 class Script(NamedTuple):
@@ -78,7 +78,7 @@ class Judging:
         faults = read_ledger(unmasked(directory.ledger))
         history: History | LongHistory
         if script is None:
-            history = stored_history(unmasked(directory.history))
+            history = stored_history(unmasked(directory.path / HISTORY))
             of_history = partial(judge.judge_run, scenario, history)
         else:
             history = directory._history_with_calls()

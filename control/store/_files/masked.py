@@ -12,12 +12,14 @@ from typing import Final
 import msgspec
 
 from labrys.checkers._responses.calls_file import CALLS
+from labrys.checkers.formats._packed import open_lines, stored_path, tail_path
 from labrys.checkers.history import History
 from labrys.checkers.op import Op
 from labrys.checkers.run._logs.marks import LEFT_OUT
 from labrys.control._secrets import compressed, masking
 from labrys.control._secrets.files import has_secret_name, is_secret
 from labrys.control.store._files import originals
+from labrys.control.store._files.packing_file import packed
 from labrys.control.store.run_state import HISTORY
 
 _LOG_FOLDERS: Final = ("nodes", "services")
@@ -101,8 +103,8 @@ def mask_file(file: Path) -> None:
 def evidence_checksum(run_dir: Path) -> str:
     """Return a checksum of the history and the logs as they are stored. Raises OSError."""
     checksum = hashlib.sha256()
-    for file in filter(Path.is_file, (run_dir / HISTORY, run_dir / CALLS, *_logs(run_dir))):
-        for piece in _pieces(file):
+    for file in (run_dir / HISTORY, run_dir / CALLS, *_logs(run_dir)):
+        for piece in _pieces(file) if stored_path(file).is_file() else ():
             checksum.update(piece.encode(errors="surrogateescape"))
     return checksum.hexdigest()[:16]
 
@@ -167,10 +169,14 @@ def _masked_in_place(file: Path) -> dict[str, str]:
 def _rewrite(file: Path, change: Callable[[str], str]) -> None:
     fresh = file.with_name(f".{file.name}-{os.getpid()}")
     try:
-        with fresh.open("w", encoding="utf-8", errors="surrogateescape", newline="") as copy:
-            shutil.copymode(file, fresh)
-            copy.writelines(map(change, _pieces(file)))
-        fresh.replace(file)
+        stored = stored_path(file)
+        pieces = (change(piece).encode(errors="surrogateescape") for piece in _pieces(file))
+        with fresh.open("wb") as copy:
+            shutil.copymode(stored, fresh)
+            copy.writelines(pieces if stored == file else packed(pieces))
+        fresh.replace(stored)
+        if stored != file:
+            tail_path(stored).unlink(missing_ok=True)
     finally:
         fresh.unlink(missing_ok=True)
 
@@ -184,6 +190,6 @@ def _files_below(folder: Path) -> list[Path]:
 
 
 def _pieces(file: Path) -> Iterator[str]:
-    with file.open("rb") as content:
+    with open_lines(file) as content:
         while piece := content.read(_PIECE_BYTES) + content.readline(_PIECE_BYTES):
             yield piece.decode(errors="surrogateescape")

@@ -14,6 +14,7 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers.formats._packed import stored_path
 from labrys.checkers.verdict import CheckResult
 from labrys.control._secrets import masking
 from labrys.control.temporary import temporary_folder
@@ -66,7 +67,7 @@ def original(run_dir: Path, file: Path) -> Path:
     if (folder := _existing(run_dir)) is None:
         return file
     place = folder / file.relative_to(run_dir)
-    return place if place.exists() else file
+    return place if stored_path(place).exists() else file
 
 
 def files_in(run_dir: Path, folder: Path) -> list[Path]:
