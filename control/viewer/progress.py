@@ -5,6 +5,8 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers.formats._packed import open_lines
+
 READ_BYTES_MAX: Final = 16 << 20
 """Of one look; the next one goes on from there."""
 
@@ -31,7 +33,7 @@ class Progress:
 
     def look(self, history: Path) -> None:
         """Read what is new. Broken lines do not count. Raises OSError."""
-        with history.open("rb") as file:
+        with open_lines(history) as file:
             file.seek(self._offset)
             data = file.read(READ_BYTES_MAX)
             self.is_behind = len(data) == READ_BYTES_MAX
