@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.checkers.history import FOREVER, Operation
+from labrys.checkers.history import _OK, FOREVER, Operation
 from labrys.checkers.run.errors import was_answered
 
 _TRIED_MIN: Final = 3
@@ -77,9 +77,11 @@ class Stalls:
         invoke, completion = operation.invoke, operation.completion
         if self._failures and invoke.time - self._failures[-1].at_ns > self._pause_max_ns:
             self._close()
-        if completion is not None and was_answered(operation):
-            self._close()
-            self._answered_ns = max(self._answered_ns, completion.time)
+        if completion is not None and (completion.type is _OK or was_answered(operation)):
+            if self._failures:
+                self._close()
+            if completion.time > self._answered_ns:
+                self._answered_ns = completion.time
         elif invoke.time >= self._answered_ns:
             self._failures.append(_Failure(invoke.time, invoke.node, invoke.index))
 

@@ -21,7 +21,7 @@ from labrys.checkers._promises.promise import (
 )
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
-from labrys.checkers.history import History, Operation, Phases
+from labrys.checkers.history import _OK, History, Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.proof import ended
 from labrys.checkers.run._facts.calm import FAILED_REQUEST, Calm
@@ -94,6 +94,9 @@ class _Failures:
 
     def see(self, operation: Operation, phase: str) -> None:
         end = operation.completion
+        if end is not None and end.type is _OK and end.error is None:
+            self._calm.see_success(operation, end.time)
+            return
         is_undisturbed = self._calm.is_undisturbed(operation, phase)
         if end is None or end.error is None:
             return

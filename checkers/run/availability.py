@@ -1,5 +1,6 @@
 """The availability checker: how much the clients got done, and how soon after the last heal."""
 
+from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -8,7 +9,7 @@ from labrys.checkers._promises.promise import NOT_YET
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
-from labrys.checkers.history import FINAL, HEAL, MAIN, Operation, Phases
+from labrys.checkers.history import _OK, FINAL, HEAL, MAIN, Operation, Phases
 from labrys.checkers.run.errors import _example, error_code, was_answered
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
@@ -45,12 +46,13 @@ class _Answers:
     def __init__(self) -> None:
         self.ops = 0
         self.ok = 0
-        self._answered = 0
+        self.refused = 0
+        """The operations that were answered without success."""
 
-    def see(self, operation: Operation) -> None:
-        self.ops += 1
-        self.ok += operation.is_ok
-        self._answered += was_answered(operation)
+    def add(self, other: "_Answers") -> None:
+        self.ops += other.ops
+        self.ok += other.ok
+        self.refused += other.refused
 
     @property
     def ok_rate(self) -> float | None:
@@ -58,20 +60,27 @@ class _Answers:
 
     @property
     def answered_rate(self) -> float | None:
-        return self._answered / self.ops if self.ops else None
+        return (self.ok + self.refused) / self.ops if self.ops else None
 
 
 class _Ends:
     """The first and the last of some operations: a finding about a stretch of time names them."""
 
+    __slots__ = ("_first", "_last")
+
     def __init__(self) -> None:
-        self._calls: list[int] = []
+        self._first: int | None = None
+        self._last: int | None = None
 
     def see(self, operation: Operation) -> None:
-        self._calls[1:] = [operation.call]
+        if self._first is None:
+            self._first = operation.invoke.index
+        else:
+            self._last = operation.invoke.index
 
     def finding(self, message: str, kind: str) -> Finding:
-        return Finding(message, ops=tuple(self._calls), kind=kind)
+        ops = tuple(call for call in (self._first, self._last) if call is not None)
+        return Finding(message, ops=ops, kind=kind)
 
 
 class _Second:
@@ -83,11 +92,6 @@ class _Second:
         self.ops = 0
         self.ends = _Ends()
 
-    def see(self, operation: Operation) -> None:
-        self.ops += 1
-        self.ok += operation.is_ok
-        self.ends.see(operation)
-
 
 class _WorstSecond:
     """Finds the second with the fewest successes; the last one is cut short."""
@@ -96,7 +100,7 @@ class _WorstSecond:
         self._last: _Second | None = None
         self._worst: _Second | None = None
 
-    def see(self, operation: Operation) -> None:
+    def see(self, operation: Operation, is_ok: bool) -> None:
         number = operation.invoke.time // _SECOND_NS
         if number < 0:
             return
@@ -108,7 +112,9 @@ class _WorstSecond:
             if last.number + 1 < number:
                 self._add(_Second(last.number + 1))
             last = self._last = _Second(number)
-        last.see(operation)
+        last.ops += 1
+        last.ok += is_ok
+        last.ends.see(operation)
 
     def _add(self, second: _Second) -> None:
         if self._worst is None or second.ok < self._worst.ok:
@@ -128,8 +134,9 @@ class _Demand:
         self._first_failure: Operation | None = None
 
     def see(self, operation: Operation) -> None:
-        if operation.completion is not None:
-            self._ended.see(operation)
+        if self._least and operation.completion is not None:
+            self._ended.ops += 1
+            self._ended.ok += operation.is_ok
             if not operation.is_ok and self._first_failure is None:
                 self._first_failure = operation
 
@@ -159,34 +166,37 @@ class _Availability:
         self._demand = demand
         self._why_not_healed = _why_not_healed(began_ns, evidence)
         self._healed_ns = _healed_at(began_ns, evidence)
-        self._main = _Answers()
         self._worst_second = _WorstSecond()
-        self._nodes: dict[str, _Answers] = {}
+        self._nodes: defaultdict[str | None, _Answers] = defaultdict(_Answers)
         self._recovered_ns: int | None = None
         self._tried = 0
         """How many operations were invoked after the last heal."""
         self._tried_ends = _Ends()
-        self._asked: dict[str, _Ends] = {}
-        """The keys of the final phase."""
-        self._read_again: set[str] = set()
+        self._asked: dict[str, _Ends | None] = {}
+        """The keys of the final phase, with their operations until one is answered."""
         self._ended_at_heal = HEAL in began_ns and FINAL not in began_ns
         self._has_answered: dict[str | None, bool] = {}
         """By node that was asked in the final phase."""
 
     def see(self, operation: Operation, phase: str) -> None:
         invoke, completion = operation.invoke, operation.completion
-        if phase == MAIN and completion is not None and error_code(completion) == NOT_YET:
-            return  # The service has answered, and a condition need not hold yet.
         if phase == MAIN:
-            self._main.see(operation)
+            if completion is not None and completion.error and error_code(completion) == NOT_YET:
+                return  # The service has answered, and a condition need not hold yet.
+            is_ok = completion is not None and completion.type is _OK
+            answers = self._nodes[invoke.node]
+            answers.ops += 1
+            if is_ok:
+                answers.ok += 1
+            else:
+                answers.refused += was_answered(operation)
             self._demand.see(operation)
-            self._worst_second.see(operation)
-            if invoke.node is not None:
-                self._nodes.setdefault(invoke.node, _Answers()).see(operation)
+            self._worst_second.see(operation, is_ok)
         elif phase == FINAL and invoke.key is not None:
-            self._asked.setdefault(invoke.key, _Ends()).see(operation)
             if was_answered(operation):
-                self._read_again.add(invoke.key)
+                self._asked[invoke.key] = None
+            elif (ends := self._asked.setdefault(invoke.key, _Ends())) is not None:
+                ends.see(operation)
         if phase == FINAL and not self._has_answered.get(invoke.node):
             self._has_answered[invoke.node] = was_answered(operation)
         if self._healed_ns is not None and invoke.time >= self._healed_ns:
@@ -201,7 +211,10 @@ class _Availability:
         return self._demand.applied_to(self._figures())
 
     def _figures(self) -> CheckResult:
-        main, worst = self._main, self._worst_second.found
+        main, worst = _Answers(), self._worst_second.found
+        for answers in self._nodes.values():
+            main.add(answers)
+        nodes = {node: of for node, of in self._nodes.items() if node is not None}
         data: dict[str, Any] = {
             "ok_rate": main.ok_rate,
             "answered_rate": main.answered_rate,
@@ -210,7 +223,7 @@ class _Availability:
             else {"second": worst.number, "ok": worst.ok, "ops": worst.ops},
             "nodes": {
                 node: {"ops": of.ops, "ok": of.ok, "answered_rate": of.answered_rate}
-                for node, of in sorted(self._nodes.items())
+                for node, of in sorted(nodes.items())
             },
         }
         summary = "nothing was tried" if not main.ops else f"{main.answered_rate:.1%} answered"
@@ -252,16 +265,16 @@ class _Availability:
                 cause=Cause.NOT_SERVING,
             )
         data["recovery_s"] = (self._recovered_ns - self._healed_ns) / _SECOND_NS
-        unread = [key for key in self._asked if key not in self._read_again]
+        unread = {key: ends for key, ends in self._asked.items() if ends is not None}
         is_partial = unread or self._ended_at_heal or not all(self._has_answered.values())
         what = "first success" if is_partial else "recovered"
         summary += f", {what} {data['recovery_s']:.2f} s after heal"
-        data["never_read_again"] = unread
+        data["never_read_again"] = keys = [*unread]
         if unread:
             told = f"{len(unread)} of {len(self._asked)} keys could not be read again"
             summary += f", {told}"
-            named = ", ".join(unread[:_NAMED_MAX]) + ", ..." * (len(unread) > _NAMED_MAX)
-            findings += (self._asked[unread[0]].finding(f"{told}: {named}", kind="not-read-again"),)
+            named = ", ".join(keys[:_NAMED_MAX]) + ", ..." * (len(unread) > _NAMED_MAX)
+            findings += (unread[keys[0]].finding(f"{told}: {named}", kind="not-read-again"),)
         return CheckResult(Verdict.VALID, summary, findings=findings, data=data)
 
 

@@ -3,14 +3,15 @@
 import builtins
 import re
 from collections.abc import Collection
+from functools import lru_cache
 from typing import Any, Final
 
 from labrys.checkers._support.own_error import OWN_ERROR
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
-from labrys.checkers.history import Operation, Phases
+from labrys.checkers.history import _FAIL, _OK, Operation, Phases
 from labrys.checkers.models import json_text
-from labrys.checkers.op import Op, OpType
+from labrys.checkers.op import Op
 from labrys.checkers.run._facts.calm import Calm
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
@@ -110,10 +111,13 @@ class _Errors:
 
     def see(self, operation: Operation, phase: str) -> None:
         op = operation.completion
-        self._has_success |= operation.is_ok
-        is_undisturbed = self._calm.is_undisturbed(operation, phase)
-        if op is None or op.type is OpType.OK:
+        if op is None:
             return
+        if op.type is _OK:
+            self._has_success = True
+            self._calm.see_success(operation, op.time)
+            return
+        is_undisturbed = self._calm.is_undisturbed(operation, phase)
         self._total += 1
         code = error_code(op)
         is_unexplained = is_undisturbed or _message(op).startswith(_COMPLETE)
@@ -127,15 +131,14 @@ class _Errors:
             kind = self._kinds[code] = _Kind(op)
         elif op.index < kind.first.index:
             kind.first = op
-        kind.fail += op.type is OpType.FAIL
-        kind.info += op.type is OpType.INFO
+        kind.fail += op.type is _FAIL
+        kind.info += op.type is not _FAIL
 
     def _hides_response(self, op: Op) -> bool:
         code = error_code(op)
         if code in self._harmless or code in _ON_PURPOSE:
             return False
-        is_unreadable = code == _BAD_ANSWER or _SAYS_UNREADABLE.search(code) is not None
-        return is_unreadable or _is_mistake(code) or _message(op).startswith(_MALFORMED)
+        return _is_unreadable(code) or _message(op).startswith(_MALFORMED)
 
     def result(self) -> CheckResult:
         listed, first = self._listed(), self._first_unchecked
@@ -184,6 +187,11 @@ class _Errors:
         return f"op {op.index} ended with {error_code(op)}{said}" if said else None
 
 
+@lru_cache(maxsize=_KINDS_MAX)
+def _is_unreadable(code: str) -> bool:
+    return code == _BAD_ANSWER or _SAYS_UNREADABLE.search(code) is not None or _is_mistake(code)
+
+
 def _is_mistake(code: str) -> bool:
     """Whether the code is the name of an exception that no connection raises, but wrong code or
     an answer that it could not read."""
@@ -208,7 +216,7 @@ def _short(code: str) -> str:
 def error_code(op: Op) -> str:
     """Return the short code of a completion's error; what has no code is told as JSON."""
     error = op.error
-    if isinstance(error, list | tuple) and error:
+    if isinstance(error, (list, tuple)) and error:
         error = error[0]
     if error is None:
         return "no error given"
@@ -218,7 +226,7 @@ def error_code(op: Op) -> str:
 def was_answered(operation: Operation) -> bool:
     """Whether the object answered: with success, or with a definite no such as a cas mismatch."""
     end = operation.completion
-    return end is not None and (operation.is_ok or _is_answer(end))
+    return end is not None and (end.type is _OK or _is_answer(end))
 
 
 def _as_refusal(message: str) -> str:
@@ -227,8 +235,8 @@ def _as_refusal(message: str) -> str:
 
 
 def _is_answer(completion: Op) -> bool:
-    if completion.type is not OpType.FAIL:
-        return completion.type is OpType.OK
+    if completion.type is not _FAIL:
+        return completion.type is _OK
     return error_code(completion) in ANSWERS or _message(completion).startswith(_REFUSED)
 
 

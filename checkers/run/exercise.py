@@ -2,7 +2,7 @@
 
 import zlib
 from bisect import bisect_right
-from collections.abc import Collection, Hashable, Iterator
+from collections.abc import Collection, Hashable, Iterator, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -10,7 +10,8 @@ import msgspec
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
-from labrys.checkers.history import MAIN, Operation, Phases
+from labrys.checkers.history import _OK, MAIN, Operation, Phases
+from labrys.checkers.op import Op
 from labrys.checkers.run._logs.skim import batches
 from labrys.checkers.run.errors import was_answered
 from labrys.checkers.run.measure import Measure, Measuring
@@ -31,6 +32,7 @@ _LONG_TEXT_CHARS: Final = 256
 _TEXTS: Final = ("empty texts", "long texts", "non-ASCII texts")
 _ZERO: Final = "the value 0"
 _CAS_ON_MISSING: Final = "a cas on a missing key"
+_encode: Final = msgspec.json.Encoder(enc_hook=repr).encode
 
 
 @reads_run
@@ -95,35 +97,35 @@ class _Exercised:
             assert self._survivors is not None, "registers are measured"
             if self._survivors.is_unwritten(invoke.key):
                 self._untried.remove(_CAS_ON_MISSING)
-        if end is None or not operation.is_ok:
+        if end is None or end.type is not _OK:
             return
         self._unsuccessful.discard(invoke.f)
-        self._largest_bytes = max(self._largest_bytes, _size_bytes(invoke.value))
-        if self._survivors is None:
+        if invoke.value is not None and (size := _size_bytes(invoke.value)) > self._largest_bytes:
+            self._largest_bytes = size
+        if (survivors := self._survivors) is None:
             return
-        for is_read, key, value in self._accesses(operation):
+        for is_read, key, value in self._accesses(invoke, end.value):
             if is_read:
-                self._survivors.read(key, value, bisect_right(self._faults_ns, invoke.time))
+                survivors.read(key, value, bisect_right(self._faults_ns, invoke.time))
             elif phase == MAIN:
                 faults = bisect_right(self._faults_ns, end.time)
-                self._survivors.write(key, value, faults, counts=faults < len(self._faults_ns))
+                survivors.write(key, value, faults, counts=faults < len(self._faults_ns))
                 if self._untried:
                     self._untried.difference_update(_kinds_of(value))
 
-    def _accesses(self, operation: Operation) -> Iterator[tuple[bool, Any, Any]]:
-        """Yield whether it reads, the key and the value for each access of a successful op."""
-        invoke = operation.invoke
+    def _accesses(self, invoke: Op, result: Any) -> Sequence[tuple[bool, Any, Any]]:
+        """Return whether it reads, the key and the value for each access of a successful op."""
         if self._model in _TRANSACTIONS:
-            for micro in operation.value if isinstance(operation.value, list) else ():
-                if isinstance(micro, list) and len(micro) == 3:
-                    yield micro[0] == "r", str(micro[1]), micro[2]
-        elif invoke.f == "read":
-            yield True, invoke.key, operation.value
-        elif invoke.f == "cas" and isinstance(invoke.value, list) and len(invoke.value) == 2:
-            yield True, invoke.key, invoke.value[0]
-            yield False, invoke.key, invoke.value[1]
-        else:
-            yield False, invoke.key, invoke.value
+            return [
+                (micro[0] == "r", str(micro[1]), micro[2])
+                for micro in (result if isinstance(result, list) else ())
+                if isinstance(micro, list) and len(micro) == 3
+            ]
+        if invoke.f == "read":
+            return ((True, invoke.key, result),)
+        if invoke.f == "cas" and isinstance(invoke.value, list) and len(invoke.value) == 2:
+            return (True, invoke.key, invoke.value[0]), (False, invoke.key, invoke.value[1])
+        return ((False, invoke.key, invoke.value),)
 
     def result(self) -> CheckResult:
         missing = [*self._missing()]
@@ -160,7 +162,7 @@ def _size_bytes(value: Any) -> int:
     """Return the size in bytes. Strings are encoded as UTF-8, and other values as JSON."""
     if isinstance(value, str):
         return len(value.encode(errors="replace"))
-    return 0 if value is None else len(msgspec.json.encode(value, enc_hook=repr))
+    return len(_encode(value))
 
 
 def _kinds_of(value: Any) -> tuple[str, ...]:

@@ -8,7 +8,7 @@ from labrys.checkers._promises.promise import Kind, Promise
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.checkers.history import MAIN, Operation, Phases
+from labrys.checkers.history import _OK, MAIN, Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.calm import GRADUAL, Calm
 from labrys.checkers.run.errors import ANSWERS, error_code, was_answered
@@ -79,8 +79,8 @@ class _Counts:
         self._calm = Calm(faults)
         self._is_read = is_read
         self._harmless = harmless
-        self._ok_since = 0
-        """How many operations of the main phase began after the first fault, and succeeded."""
+        self._has_later_success = False
+        """Whether an operation of the main phase began after the first fault, and succeeded."""
         self._phases: dict[str, dict[str, dict[str, int]]] = {}
         self._answered: dict[str, int] = {}
         self._refused: Counter[str] = Counter()
@@ -90,23 +90,30 @@ class _Counts:
         """By function: the operations without an answer that no fault accounts for."""
 
     def see(self, operation: Operation, phase: str) -> None:
-        counts = self._phases.setdefault(phase, {}).setdefault(
-            operation.f, {"ok": 0, "fail": 0, "info": 0}
-        )
-        counts[_outcome(operation)] += 1
-        if phase == MAIN:
-            if not (
-                self._promise and self._promise.is_condition(operation.f)
-            ):  # It can hold later.
-                self._see_main(operation)
-            if self._first_fault_ns is not None and operation.invoke.time >= self._first_fault_ns:
-                self._ok_since += operation.is_ok
+        f, end = operation.invoke.f, operation.completion
+        try:
+            counts = self._phases[phase][f]
+        except KeyError:
+            counts = self._phases.setdefault(phase, {})[f] = {"ok": 0, "fail": 0, "info": 0}
+        # A condition can hold later.
+        has_to_work = phase == MAIN and not (self._promise and self._promise.is_condition(f))
+        if end is None or end.type is not _OK:
+            counts["fail" if operation.is_fail else "info"] += 1
+            if has_to_work:
+                self._see_failure(operation)
+            return
+        counts["ok"] += 1
+        if has_to_work:
+            self._answered[f] = self._answered.get(f, 0) + 1
+            self._calm.see_success(operation, end.time)
+        if not self._has_later_success and phase == MAIN and self._first_fault_ns is not None:
+            self._has_later_success = operation.invoke.time >= self._first_fault_ns
 
-    def _see_main(self, operation: Operation) -> None:
+    def _see_failure(self, operation: Operation) -> None:
         f, end, is_answered = operation.f, operation.completion, was_answered(operation)
         self._answered[f] = self._answered.get(f, 0) + is_answered
         is_undisturbed = self._calm.is_undisturbed(operation, MAIN)
-        if end is None or operation.is_ok:
+        if end is None:
             return
         code = error_code(end)
         if not is_answered:
@@ -123,7 +130,7 @@ class _Counts:
         }
         data: dict[str, Any] = {"phases": self._phases, "main": total}
         summary = f"{total['ok']} ok, {total['fail']} fail, {total['info']} info in the main phase"
-        is_cut_off = self._first_fault_ns is not None and not self._ok_since
+        is_cut_off = self._first_fault_ns is not None and not self._has_later_success
         never = [f for f, count in self._answered.items() if count == 0]
         never = [f for f in never if f not in _RARE or sum(main[f].values()) >= OK_MIN]
         missing = [f"no {f} succeeded ({sum(main[f].values())} tried)" for f in never]
@@ -199,7 +206,3 @@ def _hint(total: dict[str, int], *, is_cut_off: bool) -> str:
     if is_cut_off:
         return f"{HINTS[NOTHING_SUCCEEDED]}; if the faults overlap, try --faults-at-once 1"
     return "run longer, raise the rate, or give the cluster more time between faults"
-
-
-def _outcome(operation: Operation) -> str:
-    return "ok" if operation.is_ok else "fail" if operation.is_fail else "info"

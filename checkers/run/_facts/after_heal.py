@@ -86,23 +86,27 @@ class _Reads:
 
     def __init__(self, is_read: Callable[[Op], bool]) -> None:
         self._is_read = is_read
-        self._reads: dict[str | None, dict[str, bool]] = {}
-        """By key: whether a read succeeded. Reads without a key differ by what they ask for."""
+        self._reads: dict[str | None, bool] = {}
+        """By key: whether a read succeeded."""
+        self._keyless: dict[str, bool] = {}
+        """The same for the reads without a key, by what they ask for."""
         self._others: dict[str | None, bool] = {}
         """By key: whether another operation succeeded. A queue is read by emptying it."""
 
     def see(self, operation: Operation) -> None:
         invoke, key = operation.invoke, operation.invoke.key
         if self._is_read(invoke):
-            asked = json_text([invoke.f, invoke.value]) if key is None else ""
-            reads = self._reads.setdefault(key, {})
-            reads[asked] = operation.is_ok or reads.get(asked, False)
+            self._reads[key] = operation.is_ok or self._reads.get(key, False)
+            if key is None:
+                asked = json_text([invoke.f, invoke.value])
+                self._keyless[asked] = operation.is_ok or self._keyless.get(asked, False)
         else:
             self._others[key] = operation.is_ok or self._others.get(key, False)
 
     def has_read(self, key: str | None) -> bool:
-        reads = self._reads.get(key)
-        return all(reads.values()) if reads else self._others.get(key, False)
+        if key is None and self._keyless:
+            return all(self._keyless.values())
+        return self._reads.get(key, self._others.get(key, False))
 
     def refused(self) -> list[str | None]:
         return [key for key in {**self._reads, **self._others} if not self.has_read(key)]
@@ -198,7 +202,7 @@ class AfterHeal:
     def _see_main(self, operation: Operation) -> None:
         invoke, completion = operation.invoke, operation.completion
         is_write, is_ok, node = not self._is_read(invoke), operation.is_ok, invoke.node
-        is_change = is_write and not operation.is_fail
+        is_change = is_write and (is_ok or not operation.is_fail)
         if is_change and (self._promise is None or self._promise.calls_for_check(operation)):
             self.written[invoke.key] = None
         self._tried.add(invoke.f)
@@ -206,7 +210,8 @@ class AfterHeal:
             self._worked.add(invoke.f)
         if node is None or completion is None:
             return
-        is_served, is_at_first = was_answered(operation), completion.time < self._first_fault_ns
+        is_served = is_ok or was_answered(operation)
+        is_at_first = completion.time < self._first_fault_ns
         self._of_all.see(node, completion, is_served=is_served, is_at_first=is_at_first)
         if is_served:
             self._outage.clear()

@@ -39,13 +39,13 @@ class FaultPeriods:
             else:
                 self.first_faults.append(event)
                 self.ends_ns.append(end_ns)
-        self._starts_ns = [event.time for event in self.first_faults]
+        self.starts_ns = [event.time for event in self.first_faults]
 
     def count_before(self, operation: Operation) -> int | None:
         """Return how many periods ended before an operation; None if it overlaps a period."""
         if operation.completion is None:
             return None
-        count = bisect_right(self._starts_ns, operation.completion.time)
+        count = bisect_right(self.starts_ns, operation.completion.time)
         return None if count and self.ends_ns[count - 1] > operation.invoke.time else count
 
 
@@ -57,6 +57,16 @@ class Calm:
         self._periods_over = 0
         self._reconnected: set[int | str] = set()
         """The processes that have succeeded since the end of the last period."""
+
+    def see_success(self, operation: Operation, end_ns: int) -> None:
+        """Take a successful operation, as `is_undisturbed` does, but in less time."""
+        invoke = operation.invoke
+        count = bisect_right(self._periods.starts_ns, end_ns)
+        if not count or self._periods.ends_ns[count - 1] > invoke.time:
+            return
+        if count != self._periods_over:
+            self._periods_over, self._reconnected = count, set()
+        self._reconnected.add(invoke.process if operation.client is None else operation.client)
 
     def is_undisturbed(self, operation: Operation, phase: str) -> bool:
         """Take one more operation, and return whether no fault can have affected it."""
