@@ -10,6 +10,8 @@ from labrys.checkers._responses.calls import Call
 
 NEMESIS: Final = "nemesis"
 """The process of every op that is not a client's: faults and phase marks."""
+_SHARED_MAX: Final = 50_000
+"""The number of texts that a decoder remembers: a long run has ever new keys."""
 
 
 class OpType(StrEnum):
@@ -65,6 +67,8 @@ class OpDecoder:
     def decode_lines(self, lines: bytes) -> list[Op]:
         """Raises `msgspec.DecodeError` if a line is no op."""
         ops = self._decode(lines)
+        if len(self._texts) > _SHARED_MAX:
+            self._texts.clear()
         share = self._texts.setdefault
         for op in ops:
             f, key, node = op.f, op.key, op.node

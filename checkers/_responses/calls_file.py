@@ -34,15 +34,16 @@ def line_of(completion: Op) -> bytes:
 
 
 def with_calls(ops: Iterable[Op], history: Path) -> Iterator[Op]:
-    """Yield the events of a history file, with the calls that are stored beside it.
+    """Yield events of a history file, with the calls that are stored beside it.
 
     Raises HistoryError for a damaged line, and OSError.
     """
     lines = _lines(history.with_name(CALLS))
     line = next(lines, None)
     for op in ops:
-        if line is not None and line.op == op.index:
-            force_setattr(op, "_calls", line.calls)
+        while line is not None and line.op <= op.index:
+            if line.op == op.index:
+                force_setattr(op, "_calls", line.calls)
             line = next(lines, None)
         yield op
 

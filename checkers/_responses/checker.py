@@ -64,8 +64,13 @@ class Responses(Supplement):
         """Check the calls of each key separately."""
         return self.check_portions([history], evidence)
 
-    def check_portions(self, portions: Iterable[History], evidence: Evidence) -> CheckResult:
-        """Check a history that comes in portions, each with all operations of some keys."""
+    def check_portions(
+        self, portions: Iterable[History], evidence: Evidence, total: int = 0
+    ) -> CheckResult:
+        """Check a history that comes in portions, each with all operations of some keys.
+
+        If keys that are already proven are left out, `total` is the number of all responses.
+        """
         report = _Report()
         for portion in portions:
             budget = Budget(evidence.limits)
@@ -76,6 +81,7 @@ class Responses(Supplement):
                     made = report.recorded(operations)
                 for group in _independent(made):
                     self._search(group, budget.part(evidence.limits.moves), report)
+        report.count = total or report.count
         return report.result("refusal" if self.of_registers else "call")
 
     def _of_register(self, operations: Sequence[Operation], report: "_Report") -> list[Made]:

@@ -115,12 +115,15 @@ class EventFile:
         file.more = more
         return file
 
-    def pieces(self) -> Iterator[bytes]:
+    def pieces(self, _start: int = 0) -> Iterator[bytes]:
         """Yield whole lines, many at a time. Half a line at the end is left out."""
         is_given = self.recorded_bytes is None
-        taken = 0
+        taken = _start
+        size_bytes = None if self.recorded_bytes is None else self.recorded_bytes - _start
         with _opened(self.path) if is_given else open_lines(self.path) as file:
-            for lines in _whole_lines(file, self.more, self.recorded_bytes):
+            if _start:
+                file.seek(_start)
+            for lines in _whole_lines(file, self.more, size_bytes):
                 taken += len(lines)
                 yield lines
             self.readings = {"torn": taken < file.tell()}

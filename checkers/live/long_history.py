@@ -3,7 +3,9 @@
 Figures take each operation once. What is judged as a whole gets portions that fit into memory.
 """
 
-from collections.abc import Collection, Iterable, Iterator
+import math
+from collections.abc import Callable, Collection, Iterable, Iterator
+from copy import copy
 from functools import partial
 from itertools import chain, islice
 from pathlib import Path
@@ -13,7 +15,7 @@ import msgspec
 
 from labrys.checkers._responses.calls_file import CALLS, read_with_calls, with_calls
 from labrys.checkers.formats._packed import open_lines, stored_path, text_size
-from labrys.checkers.formats.event_lines import EventFile
+from labrys.checkers.formats.event_lines import EventFile, _decode
 from labrys.checkers.formats.json_events import decode_event
 from labrys.checkers.history import (
     History,
@@ -21,8 +23,10 @@ from labrys.checkers.history import (
     Operation,
     Phases,
 )
-from labrys.checkers.live._large.pairing import in_order, numbered, pairs
+from labrys.checkers.live._large import search
+from labrys.checkers.live._large.pairing import numbered, operations_of
 from labrys.checkers.live._large.portions import portions
+from labrys.checkers.live.register import Unfit
 from labrys.checkers.op import Op, OpDecoder
 
 LONG_BYTES: Final = 64_000_000
@@ -75,8 +79,6 @@ class LongHistory:
         With `broken`, lines that are no events are left out and noted there, by their numbers.
         """
         self.path = path
-        self._size = text_size(path)
-        self.file = EventFile(path, recorded_bytes=self._size)
         self.broken = broken
         self.events = 0
         """How many lines there are."""
@@ -84,22 +86,32 @@ class LongHistory:
         """How much memory all events would take, about."""
         self.end_ns = -1
         """When the last event was."""
-        marks: list[Op] = []
-        number = 1
-        for lines in self.file.pieces():
+        self.phases = Phases(())
+        self._counted_bytes = 0
+        self._count()
+
+    def _grown(self) -> "LongHistory":
+        """Return the history with the whole lines that were added since, and read only those."""
+        grown = copy(self)
+        grown._count()
+        return grown
+
+    def _count(self) -> None:
+        self.file = EventFile(self.path, recorded_bytes=text_size(self.path))
+        marks, last = [*self.phases.marks], b""
+        for lines in self.file.pieces(self._counted_bytes):
             if b'"phase"' in lines:
                 named = b"".join(line for line in lines.splitlines(True) if b'"phase"' in line)
-                marks += self._one_by_one(named, number, {})
+                marks += self._one_by_one(named, 0, {})
             is_unended = not lines.endswith(b"\n")
             if is_unended and lines.isspace():
                 break
-            number += lines.count(b"\n") + is_unended
+            self.events += lines.count(b"\n") + is_unended
             self.memory_bytes += _bytes_in_memory(lines)
+            self._counted_bytes += len(lines)
             last = lines
-        self.events = number - 1
-        if self.events:
-            ends = self._one_by_one(b"\n".join(last.splitlines()[-_LAST_LINES:]), number, {})
-            self.end_ns = max((op.time for op in ends), default=-1)
+        ends = self._one_by_one(b"\n".join(last.splitlines()[-_LAST_LINES:]), 0, {})
+        self.end_ns = max((op.time for op in ends), default=self.end_ns)
         self.phases = Phases(marks)
 
     def __len__(self) -> int:
@@ -107,19 +119,22 @@ class LongHistory:
 
     def __iter__(self) -> Iterator[Op]:
         """Yield the events. Raises HistoryError for a line that is none."""
-        decode = OpDecoder().decode_lines
-        number = 1
+        return chain.from_iterable(self._batches(decode=OpDecoder().decode_lines))
 
-        def events_of(lines: bytes) -> list[Op]:
-            nonlocal number
+    def _batches(
+        self,
+        is_wanted: Callable[[bytes], bool] = bool,
+        decode: Callable[[bytes], list[Op]] = _decode,
+    ) -> Iterator[list[Op]]:
+        """Yield the events of each piece of text that is wanted. Raises HistoryError."""
+        number = 1
+        for lines in self.file.pieces():
             try:
-                ops = decode(lines)
+                ops = decode(lines) if is_wanted(lines) else []
             except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
                 ops = self._one_by_one(lines, number, self.broken)
+            yield ops
             number += lines.count(b"\n")
-            return ops
-
-        return chain.from_iterable(self.file.batches(events_of))
 
     @property
     def ops(self) -> Iterable[Op]:
@@ -136,13 +151,7 @@ class LongHistory:
 
     def named(self, indices: Collection[int]) -> History:
         """Return the operations with these events alone."""
-        wanted = set(indices)
-        found: list[Op] = []
-        for operation in self.operations() if wanted else ():
-            events = [op for op in (operation.invoke, operation.completion) if op is not None]
-            if any(op.index in wanted for op in events):
-                found += events
-        return History(sorted(found, key=lambda op: op.index))
+        return History(op for op in search.with_partners(self._batches, indices) if op.is_client)
 
     def portions(self, *, _with_calls: bool = False) -> Iterator[History]:
         """Yield all operations of some keys at a time.
@@ -152,7 +161,17 @@ class LongHistory:
         ops, size = numbered(self), self.memory_bytes
         if _with_calls:
             ops, size = with_calls(ops, self.path), size + _bytes_of_calls(self.path)
-        count = max(1, -(-size // _PORTION_BYTES))
+        return self._divided(ops, size)
+
+    def _portions_of(self, keys: Collection[str | None], share: float) -> Iterator[History]:
+        """Yield the same with calls, but for some keys, which have this share of all events."""
+        if any(op.index < 0 for op in islice(self, 1)):
+            raise Unfit("its events have no indices")
+        ops = with_calls(search.of_keys(self._batches, keys), self.path)
+        return self._divided(ops, self.memory_bytes + _bytes_of_calls(self.path), share)
+
+    def _divided(self, ops: Iterable[Op], size: int, share: float = 1) -> Iterator[History]:
+        count = max(1, math.ceil(share * size / _PORTION_BYTES))
         events_max = self.events * LONG_BYTES / max(1, size)
         return portions(ops, count, events_max=events_max, folder=self.path.parent)
 
@@ -175,4 +194,4 @@ def paired(ops: Iterable[Op]) -> Iterator[Operation]:
     One is held back until all earlier ones have ended. Raises HistoryError for what no run can have
     produced.
     """
-    return in_order(pairs(ops), Operation)
+    return operations_of(ops)

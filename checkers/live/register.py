@@ -171,6 +171,13 @@ class LiveRegister:
         """The open read of a process says nothing."""
         del self._open[process]
 
+    def _refused(self, process: int, at: int, found: Any) -> None:
+        """The open operation of a process had no effect, but read a value. Raises Violated."""
+        call = self._open[process][0]
+        self.failed(process)
+        self.read(process, call)
+        self.succeeded(process, at, found)
+
     def _is_known(self, value: Any) -> bool:
         return value in self._values or value in self._late_writes or value in self._late_cas
 
@@ -188,6 +195,9 @@ class LiveRegister:
 
     def _place(self, value: _Value, at: int) -> None:
         """Somebody saw `at` first that a write took effect: then so did the cas below it."""
+        if value.expects is _ANYTHING:
+            self._begin(value, at)
+            return
         path: list[_Value] = []
         while value.chain is None:
             path.append(value)
@@ -220,10 +230,12 @@ class LiveRegister:
 
     def _begin(self, value: _Value, at: int) -> None:
         chain = value.chain = _Chain(value, at)
-        for other in self._current:
+        earlier, self._current = self._current, []
+        for other in earlier:
             if other.first_return < value.call:
                 other.over_at = at
-        self._current = [other for other in self._current if other.over_at == FOREVER]
+            else:
+                self._current.append(other)
         self._current.append(chain)
         self._first_returns.append(at)
         self._chains.append(chain)
@@ -235,6 +247,9 @@ class LiveRegister:
                 f"{told(chain.values[-1].value)} had been replaced",
                 [call, chain.values[-1].call],
             )
+        if self._first_returns[-1] <= chain.last_call:  # no chain has begun since
+            chain.last_call = call
+            return
         start = bisect_right(self._first_returns, chain.last_call)
         end = bisect_left(self._first_returns, call)
         for other in self._chains[start:end]:
@@ -285,6 +300,9 @@ class LiveRegister:
         assert self.is_quiet, "an operation is open"
         self.sweep()
         states = tuple(chain.values[-1].value for chain in self._chains)
+        self._discard()
+        return Rest(states, tuple(self._late_writes), tuple(self._late_cas.items()))
+
+    def _discard(self) -> None:
         for value in self._values.values():
             value.forget()
-        return Rest(states, tuple(self._late_writes), tuple(self._late_cas.items()))

@@ -1,25 +1,26 @@
 """The registers of a history, judged while it is written or read, without keeping its events."""
 
-from array import array
-from bisect import bisect_left, insort
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from itertools import islice
 from typing import Any, Final, cast
 
 from labrys.checkers.catalogue import Kind
 from labrys.checkers.checker import DataChecker
 from labrys.checkers.formats._streaming.validation import as_happened
-from labrys.checkers.history import FOREVER, HistoryError
+from labrys.checkers.history import FOREVER, HistoryError, Operation
 from labrys.checkers.linearizability.checker import Linearizable
+from labrys.checkers.live._large.shelf import Shelf
 from labrys.checkers.live.register import LiveRegister, Rest, Unfit
 from labrys.checkers.models import MODELS
 from labrys.checkers.models.registers import CasRegister
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.text import as_key, told
+from labrys.checkers.text import as_key
 
-_TIDY_EVERY: Final = 50_000
+_TIDY_EVERY: Final = 5_000
 """After this number of events, put registers away that were not used since."""
-_RESTING_MAX: Final = 10_000
-"""So many of a run are kept. With more, its final reads are judged in another way."""
+_RESTING_MAX: Final = 1_000
+"""The number of a run's unused registers that are kept as objects."""
+_INVOKE, _OK, _INFO = OpType.INVOKE, OpType.OK, OpType.INFO
 
 
 class Stream:
@@ -40,8 +41,7 @@ class Stream:
         """`functions` says which `f` is a read, write, cas or delete. With `nil_any`, a read of
         null says nothing.
 
-        Of more registers than `resting_max` that are out of use, only a checksum of their keys is
-        kept. One that is used again all the same makes the history unfit.
+        If more registers than `resting_max` are out of use, the oldest are kept as text.
         """
         self._functions = functions
         self._nil_any = nil_any
@@ -50,8 +50,10 @@ class Stream:
         self._used: set[str | None] = set()
         self._resting: dict[str | None, Rest] = {}
         self._resting_max = resting_max
-        self._forgotten = array("q")
-        """The hashes of keys that nobody is expected to use again, in order."""
+        self._shelf = Shelf()
+        self._ignored: set[str | None] = set()
+        self._see_failure: Callable[[LiveRegister, int, int, Operation], None] | None = None
+        """Is called instead of `LiveRegister.failed`, with the process and the index."""
         self._open: dict[int, Op] = {}
         self._until_tidy = _TIDY_EVERY
         self.events = 0
@@ -66,7 +68,7 @@ class Stream:
     @property
     def keys(self) -> int:
         """The number of registers."""
-        return len(self._registers) + len(self._resting) + len(self._forgotten)
+        return len(self._registers) + len(self._resting) + self._shelf.count + len(self._ignored)
 
     def see(self, op: Op) -> None:
         """Judge one more event.
@@ -78,13 +80,12 @@ class Stream:
         if at >= FOREVER:
             raise Unfit("its indices are too large")
         self.events += 1
-        if not op.is_client:
+        if not isinstance(process := op.process, int):
             return
-        assert isinstance(op.process, int), "only clients have numbers"
-        if op.type is OpType.INVOKE:
-            self._invoke(op, op.process, at)
+        if op.type is _INVOKE:
+            self._invoke(op, process, at)
         else:
-            self._complete(op, op.process, at)
+            self._complete(op, process, at)
         self._until_tidy -= 1
         if self._until_tidy < 0:
             self.tidy()
@@ -95,7 +96,11 @@ class Stream:
                 f"op {at}: process {process} invokes {op.f} while its previous operation is in "
                 "flight"
             )
-        register = self._register(op.key, at)
+        key = self.key = op.key
+        self._used.add(key)
+        register = self._registers.get(key) or self._wake(key, at)
+        self._open[process] = op
+        self.operations += 1
         match self._functions.get(op.f):
             case "read":
                 register.read(process, at)
@@ -104,12 +109,9 @@ class Stream:
             case "delete":
                 register.write(process, at, as_key(None))
             case "cas" if isinstance(op.value, list) and len(op.value) == 2:
-                expected, new = map(_plain, op.value)
-                register.write(process, at, new, expected)
+                register.write(process, at, _plain(op.value[1]), _plain(op.value[0]))
             case _:
                 raise Unfit(f"op {at} is not a read, write or cas of a known value")
-        self._open[process] = op
-        self.operations += 1
 
     def _complete(self, op: Op, process: int, at: int) -> None:
         invoke = self._open.pop(process, None)
@@ -117,12 +119,15 @@ class Stream:
             raise HistoryError(
                 f"op {at}: process {process} completes {op.f}, which it did not invoke"
             )
-        register = self._register(invoke.key, at)
-        f = self._functions[op.f]
-        if op.type is OpType.FAIL:
-            register.failed(process)
-        elif op.type is OpType.INFO:
-            register.crashed(process)
+        self.key = invoke.key
+        register, f = self._registers.get(invoke.key, _IGNORED), self._functions.get(op.f)
+        if op.type is not _OK:
+            if op.type is _INFO:
+                register.crashed(process)
+            elif self._see_failure is None:
+                register.failed(process)
+            else:
+                self._see_failure(register, process, at, Operation(invoke, op))
         elif f == "read" and op.value is None and self._nil_any:
             register.dropped(process)
         elif f == "read":
@@ -136,18 +141,18 @@ class Stream:
             register.succeeded(process, at)
             self.observed += f == "cas"
 
-    def _register(self, key: str | None, at: int) -> LiveRegister:
-        self.key = key
-        self._used.add(key)
-        register = self._registers.get(key)
-        if register is None:
-            if self._is_forgotten(key):
-                raise Unfit(
-                    f"key {told(key)} is used again after the streaming checker discarded its state"
-                )
-            rest = self._resting.pop(key, self._start)
-            register = self._registers[key] = LiveRegister(rest, at - 1)
+    def _wake(self, key: str | None, at: int) -> LiveRegister:
+        if key in self._ignored:
+            return _IGNORED
+        rest = self._resting.pop(key, None) or self._shelf.take(key) or self._start
+        register = self._registers[key] = LiveRegister(rest, at - 1)
         return register
+
+    def _ignore_key(self) -> None:
+        """Stop judging the key of the last event, which has raised an error."""
+        if self.key not in self._ignored:
+            self._registers.pop(self.key)._discard()
+            self._ignored.add(self.key)
 
     def tidy(self) -> None:
         """Keep only the values of registers that are not in use."""
@@ -156,14 +161,9 @@ class Stream:
             if self._registers[key].is_quiet:
                 self._resting[key] = self._registers.pop(key).put_away()
         self._used.clear()
-        while self._resting_max is not None and len(self._resting) > self._resting_max:
-            key = next(iter(self._resting))
-            del self._resting[key]
-            insort(self._forgotten, hash(key))
-
-    def _is_forgotten(self, key: str | None) -> bool:
-        place = bisect_left(self._forgotten, hash(key))
-        return place < len(self._forgotten) and self._forgotten[place] == hash(key)
+        if self._resting_max is not None:
+            for key in [*islice(self._resting, max(0, len(self._resting) - self._resting_max))]:
+                self._shelf.put(key, self._resting.pop(key))
 
 
 def stream_for(
@@ -185,7 +185,7 @@ def stream_for(
 def stream_of(checker: DataChecker, *, of_run: bool = False) -> Stream:
     """Return the same in place of a checker. Raises Unfit for most.
 
-    That `of_run` needs no more memory however long it takes: a workload leaves old keys alone.
+    With `of_run`, an old key takes only a few bytes: a workload hardly uses it again.
     """
     if not isinstance(checker, Linearizable) or type(checker.model) not in MODELS.values():
         raise Unfit("only registers can be checked incrementally")
@@ -196,8 +196,22 @@ def stream_of(checker: DataChecker, *, of_run: bool = False) -> Stream:
     )
 
 
+class _Ignored(LiveRegister):
+    """A register that accepts every event."""
+
+    def _accept(self, *arguments: Any, **named: Any) -> None:
+        pass
+
+    read = write = succeeded = failed = crashed = dropped = _refused = _accept
+
+
+_IGNORED: Final = _Ignored(Rest((), (), ()))
+
+
 def _plain(value: Any) -> Any:
     """Return a value as it is compared. A list may be a key with its value, or a version."""
+    if type(value) is int:
+        return value
     if isinstance(value, list):
         raise Unfit("its values are lists")
     return as_key(value)

@@ -6,7 +6,7 @@ from typing import TypeVar
 
 import msgspec
 
-from labrys.checkers.history import HistoryError
+from labrys.checkers.history import HistoryError, Operation
 from labrys.checkers.op import Op, OpType
 
 T = TypeVar("T")
@@ -31,7 +31,7 @@ def pairs(
     open_: dict[int | str, Pair] = {}
     invoke = OpType.INVOKE
     for op in ops:
-        if not op.is_client:
+        if not isinstance(op.process, int):
             continue
         pair = open_.pop(op.process, None)
         if op.type is invoke:
@@ -59,6 +59,30 @@ def in_order(events: Iterable[tuple[Op, Pair]], make: Callable[[Op, Op | None], 
             yield make(first.invoke, first.completion)
     for pair in waiting:
         yield make(pair.invoke, pair.completion)
+
+
+def operations_of(ops: Iterable[Op]) -> Iterator[Operation]:
+    """Yield the same as `in_order(pairs(ops), Operation)`, in a single loop for speed."""
+    open_: dict[int, Pair] = {}
+    waiting: deque[Pair] = deque()
+    invoke = OpType.INVOKE
+    for op in ops:
+        if type(process := op.process) is not int:
+            continue
+        if op.type is invoke:
+            if process in open_:
+                _mismatch(op, f"invokes {op.f} while busy", None)
+            open_[process] = begun = Pair(op)
+            waiting.append(begun)
+        elif (pair := open_.pop(process, None)) is None or pair.invoke.f != op.f:
+            _mismatch(op, f"completes {op.f} without having invoked it", None)
+        else:
+            pair.completion = op
+            while waiting and waiting[0].completion is not None:
+                first = waiting.popleft()
+                yield Operation(first.invoke, first.completion)
+    for pair in waiting:
+        yield Operation(pair.invoke, pair.completion)
 
 
 def numbered(ops: Iterable[Op]) -> Iterator[Op]:
