@@ -12,7 +12,7 @@ import json
 import os
 import re
 from collections.abc import Callable, Iterator, Mapping
-from functools import cache
+from functools import cache, lru_cache
 from typing import IO, Any, Final
 from urllib.parse import quote
 
@@ -63,6 +63,7 @@ _HEAD_CHARS: Final = 6
 """How much of a known credential has to precede an ellipsis to be masked."""
 _LONG_HEAD_CHARS: Final = 16
 """How much of it is masked whatever follows."""
+_SHAPE_BYTES_MAX: Final = 500
 
 _labels: dict[str, str] = {}
 """By each spelling of a known credential."""
@@ -198,10 +199,16 @@ def without(text: str, labels: Mapping[str, str]) -> str:
 
 def may_have_credential(text: str) -> bool:
     """Whether masking could change a text. This is much faster than masking it."""
-    lower = text.lower()
-    if any(sign in lower for sign in _SIGNS):
+    return _has_sign(text) or _has_known_head(text)
+
+
+def line_may_have_credential(line: bytes) -> bool:
+    """The same for a line of a history. These differ mostly in digits, which no sign has."""
+    if len(line) > _SHAPE_BYTES_MAX:
+        return may_have_credential(line.decode(errors="replace"))
+    if _shape_has_sign(line.translate(None, b"0123456789")):
         return True
-    return any(value[:_HEAD_CHARS] in text for value in [*_labels])
+    return bool(_labels) and _has_known_head(line.decode(errors="replace"))
 
 
 def may_change(log: str) -> bool:
@@ -324,6 +331,19 @@ def with_strings(data: Any, change: Callable[[str], str]) -> Any:
     if isinstance(data, list):
         return [with_strings(each, change) for each in data]
     return tuple(with_strings(each, change) for each in data) if type(data) is tuple else data
+
+
+def _has_sign(text: str) -> bool:
+    return any(map(text.lower().__contains__, _SIGNS))
+
+
+@lru_cache(maxsize=2048)
+def _shape_has_sign(shape: bytes) -> bool:
+    return _has_sign(shape.decode(errors="replace"))
+
+
+def _has_known_head(text: str) -> bool:
+    return any(value[:_HEAD_CHARS] in text for value in [*_labels])
 
 
 def _spellings(value: str) -> Iterator[str]:

@@ -98,14 +98,18 @@ class Onlooker:
 
     def see(self, op: Op) -> None:
         """Take one more event."""
+        if op.error is not None:
+            self._see_error(op)
+        if self._monitor is not None:
+            self._judge(self._monitor.see, op)
+
+    def _see_error(self, op: Op) -> None:
         if self._checks_form and self.violation is None and is_wrong_answer(op):
             self._calls_for_reads, self._monitor = False, None
             self._convict(f"Wrong answer: {op.error[-1]}")
         if self._is_open and is_failed_assert(op):
             self._monitor = None
             self._convict(assertion_headline(op))
-        if self._monitor is not None:
-            self._judge(self._monitor.see, op)
 
     @property
     def _is_open(self) -> bool:

@@ -34,6 +34,7 @@ class LiveChecks:
     ) -> None:
         """`recorded` returns the history so far."""
         self._scenario = scenario = deployment.scenario
+        self._deployment = deployment
         self._journal = journal
         self._stop = stop
         self._crashes = EarlyCrashes(deployment, directory, recorded)
@@ -73,7 +74,8 @@ class LiveChecks:
         onlooker.see(op)
         if op.process == NEMESIS and isinstance(self._scenario.workload, PromiseWorkload):
             onlooker._look_now()  # Each episode has its own objects, so this costs little.
-        if onlooker._is_open and op.is_client and (crash := self._crashes.look()):
+        has_restarts = self._deployment.supervisor.restarts
+        if has_restarts and onlooker._is_open and op.is_client and (crash := self._crashes.look()):
             onlooker._convict_crash(crash)
         if starts_expiry(self._scenario, op):
             onlooker.close()

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from labrys.checkers.history import PHASE, History
+from labrys.checkers.history import _FAIL, _INFO, _OK, PHASE, History
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.judging._rules.remarks import LOG, Remark
@@ -50,11 +50,11 @@ class Recording:
         recorded = self._append(op, is_write=is_write)
         if (leader := self._system._observed_leader) is not None:
             leader.see(recorded, is_write=is_write)
-        if op.is_client and op.type is not OpType.INVOKE:
+        if op.type in (_OK, _FAIL, _INFO) and op.is_client:
             if is_write:
-                self._stage._note_write(has_succeeded=op.type is OpType.OK)
+                self._stage._note_write(has_succeeded=op.type is _OK)
             elif self._promise and self._promise.is_condition(op.f):
-                self._stage._note_job(is_done=op.type is OpType.OK)
+                self._stage._note_job(is_done=op.type is _OK)
         return recorded
 
     def flush(self) -> None:
@@ -106,7 +106,7 @@ class Recording:
         if self._recorder.failure is not None or (not is_client and self._stage.is_real):
             self.flush()
         if is_client:
-            self.failed_count += op.type in (OpType.FAIL, OpType.INFO)
+            self.failed_count += op.type in (_FAIL, _INFO)
             self._nemesis._see(recorded, is_write=is_write)
         self._watch(recorded)
         return recorded

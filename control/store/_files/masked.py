@@ -34,7 +34,7 @@ def masked_line(line: bytes, masker: masking.Masker, *, is_sent: bool = False) -
 
     `is_sent` says that the line has what the test sends, not what it has received.
     """
-    if not masking.may_have_credential(line.decode(errors="replace")):
+    if not masking.line_may_have_credential(line):
         return line
     fields = msgspec.json.decode(line)
     of_data = masker.sent if is_sent else masker.value

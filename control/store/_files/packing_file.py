@@ -27,6 +27,7 @@ class PackingFile:
         self._blocks: LineFile | None = None
         self._packed_bytes = 0
         self._tail_start = 0
+        self._newest_bytes = 0
         self._plain = _locked(path)
         self.plain_path = path
         """The file that gets new lines: the original one, and later the tail."""
@@ -35,13 +36,15 @@ class PackingFile:
 
     def append(self, lines: list[bytes]) -> None:
         """Write the lines and empty the list, or else leave both as they were."""
-        self.size_bytes += self._plain.append(lines)
+        self._newest_bytes = self._plain.append(lines)
+        self.size_bytes += self._newest_bytes
 
     def pack(self) -> None:
-        """Compress one block if there is enough text. A backlog thus causes no long pause."""
-        if self.size_bytes - self._packed_bytes < BLOCK_BYTES:
+        """Compress a little more than was last appended, so a backlog causes no long pause."""
+        if not (due := (self.size_bytes - self._packed_bytes) // BLOCK_BYTES):
             return
-        self._add_block()
+        for _ in range(min(due, 1 + 2 * self._newest_bytes // BLOCK_BYTES)):
+            self._add_block()
         has_caught_up = self.size_bytes - self._packed_bytes < BLOCK_BYTES
         if has_caught_up and self._packed_bytes - self._tail_start >= _OVERLAP_BYTES:
             self._begin_tail()
