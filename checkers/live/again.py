@@ -25,9 +25,10 @@ class ChangedKeys:
     times. Only a violation that no later event can repair counts.
     """
 
-    def __init__(self, checker: DataChecker) -> None:
+    def __init__(self, checker: DataChecker, *, _events_max: int | None = None) -> None:
         """Judge by `checker`, without a clock: the result depends on the events alone."""
         self._checker = checker
+        self._events_max = _events_max or _EVENTS_MAX
         self._evidence = Evidence(limits=Limits(moves=_MOVES_MAX))
         self._events: dict[str | None, list[Op]] = {}
         """By key, the one used last at the end."""
@@ -65,7 +66,7 @@ class ChangedKeys:
             self._changed[key] = None
         elif op.value is None and op.f in ARGUED:
             self._give_up(key)  # only the completion will say what was written
-        while self._held > _EVENTS_MAX:
+        while self._held > self._events_max:
             self._give_up(next(iter(self._events)))
 
     def _see_transaction(self, part: Part, op: Op) -> None:

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -19,7 +19,7 @@ import msgspec
 from labrys.checkers import kinds
 from labrys.checkers.checker import DataChecker
 from labrys.checkers.formats.event_lines import EventFile
-from labrys.checkers.history import HistoryError
+from labrys.checkers.history import CHECKPOINT, HistoryError
 from labrys.checkers.live.again import ChangedKeys
 from labrys.checkers.live.register import Unfit, Violated
 from labrys.checkers.live.stream import Stream, stream_of
@@ -38,6 +38,10 @@ from labrys.workloads.workload import Workload
 _PAUSE_S: Final = 0.5
 """How long to wait for more operations."""
 _NICENESS: Final = 10
+_UNJUDGED_MAX: Final = 40_000
+"""A process that is behind judges after this number of events."""
+_FLAT_OUT_EVENTS_MAX: Final = 60_000
+"""The events that it holds at `--rate max`, where a key is soon replaced."""
 
 
 class Monitor(Protocol):
@@ -223,17 +227,34 @@ class Beside:
 
 def print_first_violation(run: RunDirectory) -> None:
     """Follow the history of a run that goes on, until there is a violation."""
-    keys = ChangedKeys(main_checker(run.spec()))
-    for batch in EventFile(run.history, more=_wait).batches():
-        while MARK.encode() in msgspec.json.encode(batch):
-            signal.pause()  # Labels prove nothing. The check at the end has the real values.
-        for op in batch:
-            keys.see(op)
+    spec = run.spec()
+    events_max = _FLAT_OUT_EVENTS_MAX if spec._is_flat_out else None
+    keys = ChangedKeys(main_checker(spec), _events_max=events_max)
+    finding: Finding | None = None
+    unjudged = 0
+
+    def is_well(*, rests: bool = False) -> bool:
+        """Judge the new events, together with the earlier events of their keys."""
+        nonlocal finding, unjudged
         began = time.monotonic()
-        if finding := keys.judge():
-            print(finding.message.partition("\n")[0])
-            return
-        time.sleep(time.monotonic() - began)  # it never uses more than half a core
+        finding, unjudged = finding or keys.judge(), 0
+        if rests and finding is None:
+            time.sleep(time.monotonic() - began)  # it uses half a core, unless it is behind
+        return finding is None
+
+    def events() -> Iterator[Op]:
+        for batch in EventFile(run.history, more=lambda: is_well(rests=True) and _wait()).batches():
+            while MARK.encode() in msgspec.json.encode(batch) and is_well():
+                signal.pause()  # Labels prove nothing. The check at the end has the real values.
+            yield from batch
+
+    for op in events():
+        if finding or ((op.f == CHECKPOINT or unjudged >= _UNJUDGED_MAX) and not is_well()):
+            break
+        keys.see(op)
+        unjudged += 1
+    if finding is not None:
+        print(finding.message.partition("\n")[0])
 
 
 def _wait() -> bool:
