@@ -1,27 +1,29 @@
 """`labrys runs`, `show` and `history`: show stored runs."""
 
 import shlex
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import click
 import msgspec
 
-from labrys.checkers.history import History, encode_op
-from labrys.checkers.op import Op, OpType
+from labrys.checkers.formats._streaming.spool import in_batches
+from labrys.checkers.history import History, HistoryError, encode_op, read_history
+from labrys.checkers.live.long_history import LongHistory, is_long
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.report import text
 from labrys.control.report.anomaly_text import as_json as anomaly_json
 from labrys.control.report.data.build import report_data
 from labrys.control.report.from_here import from_here
+from labrys.control.run._history_filter import event_count, filtered, with_partner
 from labrys.control.spec._project.tested import read_tested
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import SPEC, RunDirectory, all_runs, find_run
 from labrys.control.store.run_files import RunFiles, _read_spec
 
-_AROUND_NS = 500_000_000
+_ALIGNED_EVENTS = 20_000
+"""This many events are printed at a time, with the same column widths."""
 
 
 def list_runs(runs_dir: Path, *, limit: int, as_json: bool) -> None:
@@ -105,80 +107,44 @@ def _commands(run: RunDirectory) -> dict[str, str]:
 def print_history(reference: str, runs_dir: Path, *, as_json: bool, **filters: Any) -> None:
     """Print the ops of a run that pass all filters, one line each."""
     run = find_run(reference, runs_dir)
-    print_ops(run.read_history(), run.history, as_json=as_json, **filters)
+    history = run._read(lambda path: LongHistory(path) if is_long(path) else read_history(path))
+    try:
+        print_ops(history, run.history, as_json=as_json, **filters)
+    except HistoryError as error:
+        raise UsageError(str(error)) from error
 
 
 def print_ops(
-    history: History, path: Path | str, *, as_json: bool, digits: int = 6, **filters: Any
+    history: History | LongHistory,
+    path: Path | str,
+    *,
+    as_json: bool,
+    digits: int = 6,
+    **filters: Any,
 ) -> None:
     """Print the ops of the history from `path` that pass all filters, one line each."""
-    if not history.ops:
+    if not (count := event_count(history)):
         click.echo(f"{path} contains no operations", err=True)
         return
-    numbers = history.readings.get("clients", {})
-    filters["process"] = str(numbers.get(filters["process"], "")) or filters["process"]
-    ops = list(_filtered(history.ops, **filters))
-    if not ops:
-        click.echo(f"none of the {len(history.ops)} events in {path} matches", err=True)
-        return
-    if as_json:
-        for op in ops:
-            click.echo(encode_op(op))
-        return
-    named = _with_partner(history.ops, filters["around"])
+    numbers = history.readings.get("clients", {}) if isinstance(history, History) else {}
     names = {number: name for name, number in numbers.items()}
-    as_written = [
-        msgspec.structs.replace(op, process=names.get(op.process, op.process)) for op in ops
-    ]
-    header, *lines = text.op_lines(as_written, digits=digits)
-    click.echo(header)
-    for op, line in zip(ops, lines, strict=True):
-        click.echo(f">{line[1:]}" if op.index in named else line)
-
-
-def _with_partner(ops: tuple[Op, ...], index: int | None) -> set[int]:
-    """Return the indices of an op's invocation and completion; empty for None."""
-    one = next((op for op in ops if op.index == index), None)
-    if one is None:
-        return set()
-    of_process = [op for op in ops if op.process == one.process]
-    place = of_process.index(one)
-    if one.type is OpType.INVOKE:
-        return {op.index for op in of_process[place : place + 2]}
-    # Ops of the nemesis have no invocation.
-    return {
-        op.index for op in of_process[max(0, place - 1) : place] if op.type is OpType.INVOKE
-    } | {one.index}
-
-
-def _filtered(
-    ops: tuple[Op, ...],
-    *,
-    key: str | None,
-    process: str | None,
-    f: str | None,
-    op_type: str | None,
-    node: str | None,
-    from_s: float | None,
-    to_s: float | None,
-    around: int | None,
-) -> Iterator[Op]:
-    middle = None
-    if around is not None:
-        middle = next((op.time for op in ops if op.index == around), None)
-        if middle is None:
-            raise UsageError(
-                f"--around {around}: no such operation; the last one is {len(ops) - 1}"
+    filters["process"] = str(numbers.get(filters["process"], "")) or filters["process"]
+    named = {} if filters["around"] is None else with_partner(history, filters["around"])
+    filters["around"] = named.get(filters["around"])
+    has_printed = False
+    for ops in in_batches(filtered(history, **filters), _ALIGNED_EVENTS):
+        if as_json:
+            click.echo(b"\n".join(map(encode_op, ops)))
+        else:
+            as_written = (
+                msgspec.structs.replace(op, process=names.get(op.process, op.process)) for op in ops
             )
-    for op in ops:
-        if (
-            (key is None or op.key == key)
-            and (process is None or str(op.process) == process)
-            and (f is None or op.f == f)
-            and (op_type is None or op.type == op_type)
-            and (node is None or op.node == node)
-            and (from_s is None or op.time >= from_s * 1e9)
-            and (to_s is None or op.time <= to_s * 1e9)
-            and (middle is None or abs(op.time - middle) <= _AROUND_NS)
-        ):
-            yield op
+            header, *lines = text.op_lines(as_written, digits=digits)
+            marked = [
+                f">{line[1:]}" if op.index in named else line
+                for op, line in zip(ops, lines, strict=True)
+            ]
+            click.echo("\n".join(marked if has_printed else [header, *marked]))
+        has_printed = True
+    if not has_printed:
+        click.echo(f"none of the {count} events in {path} matches", err=True)
