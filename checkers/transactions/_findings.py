@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from itertools import count
+from itertools import chain, count
 from typing import Final
 
 import msgspec
@@ -31,8 +31,9 @@ def _findings(
     findings = [*_direct(graph.direct), *_cycles(graph, cycles, reason, budget)]
     if not findings:
         return []
-    operations = dict(zip(graph.txns.call, graph.txns.operations, strict=True))
-    operations |= {txn.call: txn for txn in graph.txns.failed}
+    named = {op for finding in findings for op in finding.ops}
+    txns = chain(graph.txns.operations, graph.txns.failed)
+    operations = {txn.call: txn for txn in txns if txn.call in named}
     return [_placed(finding, operations) for finding in findings]
 
 

@@ -1,6 +1,8 @@
 """What the reads of one list show to be wrong, without any cycle."""
 
+from array import array
 from collections import Counter
+from collections.abc import Iterator
 from typing import Any, Final
 
 from labrys.checkers.text import as_key, told
@@ -8,6 +10,38 @@ from labrys.checkers.transactions.dependencies import Direct, Graph
 
 _LISTED_MAX: Final = 8
 """Elements of a list that stand in a reason."""
+
+
+class _Reads:
+    """Each transaction with what it read of others. Nearly all reads are prefixes of one list."""
+
+    __slots__ = ("_common", "_others", "_readers", "_sizes")
+
+    def __init__(self) -> None:
+        self._common: list[Any] = []
+        self._readers, self._sizes = array("I"), array("I")
+        self._others: dict[int, list[Any]] = {}
+        """By place: the reads that are not such a prefix."""
+
+    def add(self, reader: int, read: list[Any]) -> None:
+        common, size = self._common, len(read)
+        if size > len(common) and read[: len(common)] == common:
+            self._common = read
+        elif common[:size] != read:
+            self._others[len(self._readers)] = read
+        self._readers.append(reader)
+        self._sizes.append(size)
+
+    def __iter__(self) -> Iterator[tuple[int, list[Any]]]:
+        for place, size in enumerate(self._sizes):
+            yield self._readers[place], self._others.get(place) or self._common[:size]
+
+    def agreeing_with(self, order: list[Any]) -> "_Reads":
+        agreeing = _Reads()
+        for reader, read in self:
+            if order[: len(read)] == read:
+                agreeing.add(reader, read)
+        return agreeing
 
 
 class _Key:
@@ -24,8 +58,7 @@ class _Key:
         """By such another one: the element before it."""
         self.longest: list[Any] = []
         self.reader = -1
-        self.reads: list[tuple[int, list[Any]]] = []
-        """(transaction, what it read of others)"""
+        self.reads = _Reads()
 
 
 def _see_internal(graph: Graph, number: int, key: Any, expected: Any, value: Any) -> None:

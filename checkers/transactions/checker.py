@@ -1,7 +1,7 @@
 """The checker for transactions: which anomalies there are, and which levels survive them."""
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 from typing import Any, Final, NamedTuple
 
@@ -50,7 +50,7 @@ _Collected = tuple[Graph, Callable[[Budget], None]]
 
 
 class _Data(NamedTuple):
-    collect: Callable[[Iterable[Operation], Budget], _Collected]
+    collect: Callable[..., _Collected]
     reason: Reason
 
 
@@ -134,6 +134,32 @@ class Transactions:
             committed = sum(operation.is_ok for operation in history.operations)
             return self._undecided(spent, committed)
         is_timed = history.readings.get(ORDER) != UNTIMED
+        return self._judge_keys(keys, budget, evidence, is_timed=is_timed)
+
+    def _check_packed(self, operations: Iterable[Operation], evidence: Evidence) -> CheckResult:
+        """Judge transactions without a key, and hold them compressed. Raises `HistoryError`."""
+        budget, committed = Budget(evidence.limits), 0
+
+        def counting() -> Iterator[Operation]:
+            nonlocal committed
+            for operation in operations:
+                committed += operation.is_ok
+                yield operation
+
+        try:
+            collected = self._collect(counting(), budget, packs=True)
+        except BudgetSpent as spent:
+            return self._undecided(spent, committed)
+        return self._judge_keys({None: collected}, budget, evidence, is_timed=True)
+
+    def _judge_keys(
+        self,
+        keys: Mapping[str | None, _Collected],
+        budget: Budget,
+        evidence: Evidence,
+        *,
+        is_timed: bool,
+    ) -> CheckResult:
         results: dict[str | None, CheckResult] = {}
         try:
             for key, (graph, connect) in keys.items():
@@ -293,7 +319,7 @@ def _longest_prefix(graph: Graph, budget: Budget) -> dict[str, Any]:
         for number, at in enumerate(call)
     ):
         return {}
-    (subject,) = subjects(Txn(), {None: graph.txns.operations})
+    (subject,) = subjects(Txn(), {None: [*graph.txns.operations]})
     part = budget.part(_SEARCH_MOVES)
     outcome = decide(subject.search(part), part)
     if not isinstance(outcome, Stuck):

@@ -4,13 +4,16 @@ Adya (1999): *ww*, one overwrote what the other wrote; *wr*, one read it; *rw*, 
 other then overwrote (an anti-dependency: the reader came first).
 """
 
+from array import array
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, MutableSequence, Sequence
+from functools import cached_property
 from typing import Any, Final, NamedTuple
 
 from labrys.checkers._support.pace import polled, unlimited
 from labrys.checkers.budget import Budget
 from labrys.checkers.history import FOREVER
+from labrys.checkers.transactions._packed_list import PackedList
 from labrys.checkers.transactions.txn import Txns
 
 WW, WR, RW, PROCESS, REALTIME, SAME = range(6)
@@ -74,7 +77,10 @@ class Graph:
     def __init__(self, txns: Txns) -> None:
         self.txns = txns
         self.size = len(txns.call)
-        self.successors: list[list[int]] = [[] for _ in range(self.size)]
+        is_packed = isinstance(txns.micros, PackedList)
+        self.successors: list[MutableSequence[int]] = [
+            array("I") if is_packed else [] for _ in range(self.size)
+        ]
         """Encoded: `target << 3 | kind`."""
         self.call = list(txns.call)
         self.ret = list(txns.ret)
@@ -122,18 +128,20 @@ class Graph:
 
         Of `members`, if given, which are named by their places.
         """
-        operations = self.txns.operations
-        if members is not None:
-            operations = [operations[member] for member in members]
+        processes = self._processes
         last: dict[int | str, int] = {}
         edges = []
-        for number, operation in enumerate(operations):
-            before = last.get(operation.process)
+        for number, member in enumerate(range(self.size) if members is None else members):
+            before = last.get(processes[member])
             if before is not None:
                 edges.append((before, number))
-            if operation.is_ok:  # one without an answer can still happen after the next one
-                last[operation.process] = number
+            if self.txns.ret[member] != FOREVER:  # otherwise it can happen after the next one
+                last[processes[member]] = number
         return edges
+
+    @cached_property
+    def _processes(self) -> list[int | str]:
+        return [operation.process for operation in self.txns.operations]
 
 
 def realtime_edges(call: Sequence[int], ret: Sequence[int]) -> list[tuple[int, int]]:

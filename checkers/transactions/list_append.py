@@ -20,6 +20,7 @@ from labrys.checkers.transactions._list_anomalies import (
     _ending,
     _Key,
     _note_update,
+    _Reads,
     _see_dirty,
     _see_elements,
     _see_incompatible,
@@ -57,10 +58,10 @@ def dependencies(operations: Iterable[Operation]) -> Graph:
 
 
 def _collected(
-    operations: Iterable[Operation], budget: Budget
+    operations: Iterable[Operation], budget: Budget, *, packs: bool = False
 ) -> tuple[Graph, Callable[[Budget], None]]:
     """Return the graph without its edges, and what adds them. Only this raises `HistoryError`."""
-    txns = collect(polled(operations, budget), _UPDATES)
+    txns = collect(polled(operations, budget), _UPDATES, _packs=packs)
     graph = Graph(txns)
     graph._is_cumulative = True
     keys: dict[Any, _Key] = {}
@@ -183,7 +184,7 @@ def _collect_reads(graph: Graph, number: int, micros: Any, keys: dict[Any, _Key]
                 _see_twice(graph, key, number, whole)
         if len(value) > len(known.longest):
             known.longest, known.reader = value, number
-        known.reads.append((number, value))
+        known.reads.add(number, value)
 
 
 def _without_own(read: list[Any], own: list[Any]) -> list[Any]:
@@ -205,7 +206,7 @@ def _connect(
     graph.orders[key] = order
     add = graph.add
     if order and not _see_elements(graph, key, known, known.reader, order, aborted):
-        known.longest, known.reads = [], []
+        known.longest, known.reads = [], _Reads()
         return  # with an element in two places there is no order of versions
     before = -1
     for place, element in enumerate(order):
@@ -238,15 +239,14 @@ def _connect(
     appenders = set(writers.values())
     updated: dict[int, int] = {}
     updaters: set[int] = set()
-    agreeing = []
-    for one in polled(known.reads, budget):
-        reader, read = one
+    do_all_agree = True
+    for reader, read in polled(known.reads, budget):
         size = len(read)
         if order[:size] != read:
             _see_elements(graph, key, known, reader, read, aborted)
             _see_incompatible(graph, key, known, reader, read)
+            do_all_agree = False
             continue
-        agreeing.append(one)
         if size:
             last = read[-1]
             writer = writers.get(last, -1)
@@ -271,7 +271,8 @@ def _connect(
                 updaters.add(reader)
                 for writer in unread:
                     add(reader, RW, writer)
-    known.reads = agreeing
+    if not do_all_agree:
+        known.reads = known.reads.agreeing_with(order)
 
 
 def reason(graph: Graph, edge: Edge, one: str, other: str) -> Why:

@@ -5,6 +5,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 from labrys.checkers.history import FOREVER, HistoryError, Operation
 from labrys.checkers.text import as_key, json_text
+from labrys.checkers.transactions._packed_list import PackedList
 
 Micro: TypeAlias = Sequence[Any]
 """`["r", key, value]`, `["w", key, value]` or `["append", key, element]`."""
@@ -15,22 +16,28 @@ READS: Final = frozenset({"r", "read"})
 class Txns(NamedTuple):
     """Transactions of a history, by number in order of invocation, as columns."""
 
-    operations: list[Operation]
-    micros: list[list[Micro]]
+    operations: list[Operation] | PackedList[Operation]
+    micros: list[list[Micro]] | PackedList[list[Micro]]
     """What was done and seen; of an unknown outcome only what was asked."""
     call: list[int]
     ret: list[int]
-    failed: list[Operation]
+    failed: list[Operation] | PackedList[Operation]
     """Those that certainly did not happen."""
 
 
-def collect(operations: Iterable[Operation], updates: frozenset[str]) -> Txns:
+def collect(
+    operations: Iterable[Operation], updates: frozenset[str], *, _packs: bool = False
+) -> Txns:
     """Return the transactions of `operations`, whose micro-operations read or are `updates`.
 
     As in Elle, the `f` of an operation does not matter, and `["r", key]` is a read of null. Raises
-    `HistoryError` for anything else.
+    `HistoryError` for anything else. With `_packs` they are held compressed.
     """
     txns = Txns([], [], [], [], [])
+    if _packs:
+        txns = Txns(
+            PackedList(list[Operation]), PackedList(list), [], [], PackedList(list[Operation])
+        )
     known = READS | updates
     for operation in operations:
         completion = operation.completion

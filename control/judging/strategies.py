@@ -7,6 +7,7 @@ formats/_streaming/normal.py), or refuses what is not in that form.
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -39,6 +40,8 @@ from labrys.control.judging._large.in_pieces import _Growing, _InPieces
 _HELD_MIB_MAX: Final = 100
 """Events that take more are not held at a time if there is another way. To judge them takes about
 half as much again."""
+_PACKED_MIB: Final = 8
+"""Transactions whose events take at least this much are held compressed."""
 _PORTIONS_HELD: Final = 5
 """The usual portion is so much smaller than that."""
 
@@ -69,7 +72,17 @@ def strategies(
     ways: list[Strategy] = [_Whole(checker), _Normalised(checker, held_mib)]
     if events._kept is None and memory._least_mib(events.path) > held_mib:
         ways.reverse()
-    return [_Limited(way) for way in (_InColumns(checker), *ways)]
+    return [_Limited(way) for way in (_InColumns(checker), *_packing(checker, events), *ways)]
+
+
+def _packing(checker: Checker, events: EventFile) -> Sequence[Strategy]:
+    """Return the way for many transactions, if this file has them. Raises OSError."""
+    if checker.name != "transactions" or memory._least_mib(events.path) < _PACKED_MIB:
+        return []
+    from labrys.checkers.transactions.checker import Transactions
+    from labrys.control.judging._large.packed_transactions import PackedTransactions
+
+    return [PackedTransactions(checker)] if type(checker) is Transactions else []
 
 
 def judge_events(checker: DataChecker, events: EventFile, evidence: Evidence) -> CheckResult:
@@ -219,6 +232,10 @@ def _judge_apart(checker: Checker, path: Path, evidence: Evidence) -> CheckResul
     def judge_here() -> CheckResult:
         try:
             with memory.limited(evidence.limits.memory_mib):
+                events = EventFile(path, keyed=False)
+                for way in _packing(checker, events):
+                    with suppress(Unfit):
+                        return way.judge(events, alone)
                 memory.assert_fits(path)
                 return run_checker(checker, read_with_calls(path), alone)
         except memory.OutOfMemory as error:
