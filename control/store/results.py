@@ -65,6 +65,8 @@ class Results(msgspec.Struct, frozen=True):
     and logs, for which these results stand."""
     load: Load | None = None
     """The rate that the main phase reached, and what limited it."""
+    ended_early: str | None = None
+    """Why the main phase was cut short, if disk space or memory was running out."""
 
     def __post_init__(self) -> None:
         checkers = {name: migrated(result, name) for name, result in self.checkers.items()}

@@ -2,6 +2,7 @@
 
 import heapq
 import os
+import zlib
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from itertools import chain, islice
@@ -65,19 +66,22 @@ def append(file: IO[bytes], data: bytes) -> Place:
 class Spool(Generic[T]):
     """Lists of values in a scratch file."""
 
-    def __init__(self, file: IO[bytes], kind: Any) -> None:
+    def __init__(self, file: IO[bytes], kind: Any, *, compresses: bool = False) -> None:
         """`kind` is the type of such a list."""
         self._file = file
+        self._compresses = compresses
         self._decode = msgspec.json.Decoder(kind).decode
 
     def put(self, values: list[T]) -> Place:
         """Write a list. Raises Unfit if there is no room."""
-        return append(self._file, msgspec.json.encode(values))
+        data = msgspec.json.encode(values)
+        return append(self._file, zlib.compress(data, 1) if self._compresses else data)
 
     def get(self, place: Place) -> list[T]:
         """Read a list again."""
         start, size = place
-        values: list[T] = self._decode(os.pread(self._file.fileno(), size, start))
+        data = os.pread(self._file.fileno(), size, start)
+        values: list[T] = self._decode(zlib.decompress(data) if self._compresses else data)
         return values
 
     def keep(self, values: Iterable[T]) -> "Kept[T]":

@@ -28,11 +28,11 @@ def portions(
 ) -> Iterator[History]:
     """Yield up to `count` histories, of events that have their indices.
 
-    They wait in a file, in `folder` if possible. Raises Unfit before the first one if any has more
-    than `events_max`, and HistoryError.
+    They wait in a file, which is compressed in a run's `folder`. Raises Unfit before the first one
+    if any has more than `events_max`, and HistoryError.
     """
     with scratch_file(folder) as file:
-        spool: Spool[Op] = Spool(file, list[Op])
+        spool: Spool[Op] = Spool(file, list[Op], compresses=folder is not None)
         for places in _divided(ops, count, events_max, spool):
             events = chain.from_iterable(map(spool.get, places))
             history = History(events, monotonic=False, clients=clients)

@@ -10,6 +10,7 @@ from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.judging._rules.remarks import LOG, Remark
 from labrys.control.run._deployment.deployment import Deployment
+from labrys.control.run._lifecycle.capacity import Capacity
 from labrys.control.run._lifecycle.journal import Journal
 from labrys.control.run._lifecycle.stop import Reason, Stop
 from labrys.control.store.run_directory import Recorder
@@ -38,6 +39,13 @@ class Recording:
         self._watch = watch
         may_pack = deployment.scenario.spec._is_flat_out
         self._recorder = Recorder(path, is_prompt=False, _may_pack=may_pack)
+        self._capacity = (
+            Capacity(
+                deployment.scenario, path.parent, self._recorder._text_bytes, journal.say, stop
+            )
+            if self._stage.is_real
+            else None
+        )
         self.failed_count = 0
         """The number of client operations that have not succeeded."""
 
@@ -108,6 +116,8 @@ class Recording:
         if is_client:
             self.failed_count += op.type in (_FAIL, _INFO)
             self._nemesis._see(recorded, is_write=is_write)
+        if self._capacity is not None:
+            self._capacity.see(recorded)
         self._watch(recorded)
         return recorded
 

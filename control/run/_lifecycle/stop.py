@@ -16,6 +16,8 @@ class Reason(Enum):
     """The simulator has seen a broken invariant, or the nodes flood their output."""
     FULL_DISK = auto()
     """No more operations can be recorded."""
+    NO_ROOM = auto()
+    """A longer main phase would leave too little disk space or memory to judge the run."""
     OUT_OF_TIME = auto()
     """The shortened final phase of an experiment is over."""
 
