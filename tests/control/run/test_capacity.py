@@ -1,0 +1,48 @@
+"""A run that would outgrow the disk or the memory warns, and ends in time."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.control.interruption import Interruption
+from labrys.control.judging import memory
+from labrys.control.run._lifecycle import capacity
+from labrys.control.run._lifecycle.stop import Reason, Stop
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import resolve
+
+WEAK = {"workload": "list-append", "workload_options": {"level": "serializable"}}
+
+
+@pytest.mark.parametrize(
+    ("fields", "disk_mib", "memory_mib", "lack"),
+    [
+        ({}, (9_000, 1), (9_000, 1), None),
+        ({}, (10, 0.001), (100, 0), None),
+        ({}, (500, 1), (9_000, 0), "disk space"),
+        ({}, (9_000, 0), (500, 1), "memory"),
+        ({"workload": "list-append"}, (9_000, 0), (90_000, 0), None),
+        (WEAK, (9_000, 0), (90_000, 0), "memory for the check"),
+    ],
+)
+def test_it_warns_once_and_ends_in_time(tmp_path, monkeypatch, fields, disk_mib, memory_mib, lack):
+    def free(at_first, used_per_s):
+        return at_first - used_per_s * second
+
+    def disk_usage(path):
+        return SimpleNamespace(free=free(*disk_mib) * memory.MIB)
+
+    monkeypatch.setattr(capacity.shutil, "disk_usage", disk_usage)
+    monkeypatch.setattr(memory, "_free_mib", lambda: free(*memory_mib))
+    scenario = Scenario.of(resolve({"env": "sim", "time_limit": 1000.0} | fields))
+    said, stop = [], Stop(Interruption())
+    watch = capacity.Capacity(scenario, tmp_path, lambda: 0, said.append, stop)
+    watch.see(Op(OpType.INFO, NEMESIS, "phase", 0, 0, value="main"))
+    for second in range(1000):
+        watch.see(Op(OpType.OK, 0, "read", index=second * 8_000, time=second * 10**9))
+        if stop.is_set():
+            break
+    assert min(free(*disk_mib), free(*memory_mib)) > 0
+    assert [f"for lack of {lack};" in line for line in said] == ([True, True] if lack else [])
+    assert stop.detail(Reason.NO_ROOM) == (said[-1] if lack else None)
