@@ -199,6 +199,7 @@ def verdict_tree(results: Mapping[str, Any], *, color: bool = False) -> list[str
     run = msgspec.convert(dict(results), Results)
     return [
         f"verdict {_styled(run.verdict, color)}{'  (interrupted)' * run.interrupted}",
+        *([f"  note: {one_line(run.ended_early)}"] if run.ended_early else []),
         *rig_error_lines(run.errors),
         *checker_lines(worth_showing(run.checkers, run.errors), color=color),
     ]
