@@ -88,6 +88,8 @@ class LongHistory:
         """When the last event was."""
         self.phases = Phases(())
         self._counted_bytes = 0
+        self._places = [(0, 0)]
+        """Where reading can begin: the number of earlier lines, and their size."""
         self._count()
 
     def _grown(self) -> "LongHistory":
@@ -99,9 +101,11 @@ class LongHistory:
     def _count(self) -> None:
         self.file = EventFile(self.path, recorded_bytes=text_size(self.path))
         marks, last = [*self.phases.marks], b""
+        self._places = [*self._places]
         for lines in self.file.pieces(self._counted_bytes):
             if b'"phase"' in lines:
                 named = b"".join(line for line in lines.splitlines(True) if b'"phase"' in line)
+                self._places.append((self.events, self._counted_bytes))
                 marks += self._one_by_one(named, 0, {})
             is_unended = not lines.endswith(b"\n")
             if is_unended and lines.isspace():
@@ -125,10 +129,11 @@ class LongHistory:
         self,
         is_wanted: Callable[[bytes], bool] = bool,
         decode: Callable[[bytes], list[Op]] = _decode,
+        place: tuple[int, int] = (0, 0),
     ) -> Iterator[list[Op]]:
         """Yield the events of each piece of text that is wanted. Raises HistoryError."""
-        number = 1
-        for lines in self.file.pieces():
+        number = place[0] + 1
+        for lines in self.file.pieces(place[1]):
             try:
                 ops = decode(lines) if is_wanted(lines) else []
             except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -186,6 +191,14 @@ class LongHistory:
                     raise HistoryError(f"{self.path}:{place}: {error}") from None
                 broken[place] = str(error)
         return ops
+
+
+def _events_from(history: History | LongHistory, position: int) -> Iterator[Op]:
+    """Yield the events of a run from this position on, without reading its earlier phases."""
+    if isinstance(history, History):
+        return islice(history.ops, position, None)
+    place = max(each for each in history._places if each[0] <= position)
+    return islice(chain.from_iterable(history._batches(place=place)), position - place[0], None)
 
 
 def paired(ops: Iterable[Op]) -> Iterator[Operation]:

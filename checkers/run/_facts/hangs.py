@@ -81,6 +81,16 @@ def find_hang(
     return None
 
 
+def may_have_hang(final_events: Iterable[Op], promise: Promise | None) -> bool:
+    """Whether a request of the final phases has failed often enough for `find_hang` to name it."""
+    failures = Counter(
+        (op.node, op.key, op.f)
+        for op in final_events
+        if op.is_client and op.type is not OpType.INVOKE and not is_response(op, promise)
+    )
+    return any(count >= _TRIES_MIN for count in failures.values())
+
+
 def is_response(completion: Op, promise: Promise | None) -> bool:
     """Whether the service looked at the object, even if it then refused the operation."""
     is_judged = promise is not None and promise.is_answer(completion)

@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterable
 from typing import Final, NamedTuple
 
 from labrys.checkers._promises.promise import call_text
-from labrys.checkers.history import History
-from labrys.checkers.live.long_history import LongHistory, paired
+from labrys.checkers.history import FINAL, History
+from labrys.checkers.live.long_history import LongHistory, _events_from, paired
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run._facts.hangs import Hang, find_hang, is_response
+from labrys.checkers.run._facts.hangs import Hang, find_hang, is_response, may_have_hang
 from labrys.checkers.text import counted
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.run._diagnostics.waiters import Place, Waiter
@@ -46,6 +46,10 @@ def find_deadlock(
 ) -> dict[str, str]:
     """Return what is wrong with each deadlocked node. Call it after the last recorded operation."""
     workload = scenario.workload
+    if isinstance(history, LongHistory):
+        final = next((mark.index for mark in history.phases.marks if mark.value == FINAL), 0)
+        if not may_have_hang(_events_from(history, final), scenario.declared.promise):
+            return {}
     hang = find_hang(
         ((each, history.phases.of(each.call)) for each in paired(history.ops)),
         workload.has_no_effect,

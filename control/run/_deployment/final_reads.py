@@ -8,7 +8,7 @@ from functools import partial
 from typing import Final
 
 from labrys.checkers.history import FINAL, History
-from labrys.checkers.live.long_history import LongHistory, paired
+from labrys.checkers.live.long_history import LongHistory, _events_from, paired
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.after_heal import AfterHeal
 from labrys.control.clients.interpreter import Interpreter
@@ -70,6 +70,8 @@ class FinalReads:
         self._clock_ns = clock_ns
         self._is_scripted = is_scripted
         self._aside = aside
+        self._seen: tuple[AfterHeal, int] | None = None
+        """For a long run: what the clients have learned, and from how many events."""
 
     def read(
         self, within_s: float, without: Collection[str] = (), router: Router | None = None
@@ -207,8 +209,11 @@ class FinalReads:
             is_scripted=self._is_scripted,
         )
         history = self._recorded() if history is None else history
-        for operation in paired(history.ops):
-            after.see(operation, history.phases.of(operation.call))
+        after, position = self._seen or (after, 0)
+        for operation in paired(_events_from(history, position)):
+            after.see(operation, history.phases.of(operation.invoke.index))
+        if isinstance(history, LongHistory) and not self._is_scripted:
+            self._seen = after, len(history)  # Between two plays, no operation is in flight.
         return after
 
 

@@ -4,6 +4,7 @@ import os
 import random
 import re
 import signal
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ import pytest
 from tests.control.judging.flags import reading
 
 from labrys.checkers.checker import Limits
+from labrys.checkers.formats._packed import read_text
 from labrys.checkers.history import HistoryError
 from labrys.checkers.live import checkpoints, long_history
 from labrys.checkers.live.long_history import LongHistory
@@ -26,6 +28,7 @@ from labrys.control.judging.check import check_paths
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
+from labrys.control.store._files import history_files
 from labrys.control.store.run_directory import RunDirectory
 
 STORED = Path(__file__).parents[2] / "released" / "stored" / "2209df6" / "results"
@@ -173,3 +176,21 @@ def test_what_does_not_fit_into_memory_is_unknown(
     assert result.verdict is Verdict.UNKNOWN
     assert "memory" in result.summary
     assert "--check-memory" in (result.hint or "")
+
+
+@pytest.mark.integration
+def test_a_compressed_long_run_ends_as_a_short_one_does(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    spec = resolve(
+        {"env": "sim", "seed": 1, "nodes": 3, "rate": "max", "concurrency": 4}
+        | {"faults": ["kill"], "fault_interval": 0.5, "time_limit": 2.0}
+    )
+    run = partial(run_test, spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+    short = run()
+    monkeypatch.setattr(long_history, "LONG_BYTES", 10_000)
+    monkeypatch.setattr(history_files, "PLAIN_BYTES_MAX", 10_000)
+    long = run()
+    assert long.run.history.name == "history.jsonl.gz"
+    assert read_text(long.run.history) == short.run.history.read_bytes()
+    assert long.results["checkers"] == short.results["checkers"]
