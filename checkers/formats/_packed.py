@@ -147,6 +147,8 @@ class _Blocks:
     def __init__(self, path: Path, fd: int) -> None:
         self._path = path
         self._fd = fd
+        self._text: bytes
+        """The text of the current block, once it has been read."""
         self._rewind()
 
     def read(self, position: int, size: int) -> bytes:

@@ -99,6 +99,8 @@ class _Watch:
             signal.signal(signal.SIGPROF, before)
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
+        if isinstance(sys.exception(), GeneratorExit):
+            return  # Python would only print an error in the clean-up of a generator.
         size_bytes = _statm(_DATA)
         if size_bytes > self._ceiling_bytes:
             self._ceiling_bytes = size_bytes + 2 * MIB  # so that cleaning up is left alone

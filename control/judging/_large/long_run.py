@@ -34,8 +34,9 @@ from labrys.checkers.live.stream import stream_of
 from labrys.checkers.op import Op
 from labrys.checkers.run.measure import Measuring
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control._host.cores import usable_cores
 from labrys.control.errors import MachineError
-from labrys.control.forking import Died, forked_map, usable_cores
+from labrys.control.forking import Died, forked_map
 from labrys.control.interruption import Interrupted
 from labrys.control.judging._rules.facts import Results
 from labrys.control.judging.strategies import _judge_apart, judge_events
