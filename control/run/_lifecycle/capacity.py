@@ -95,8 +95,10 @@ class Capacity:
         free = {
             self._disk: shutil.disk_usage(self._folder).free - text_bytes * _SCRATCH_SHARE,
             self._memory: memory._free_mib() * memory.MIB - check_bytes,
-            self._limit: spec.check_memory * memory.MIB - check_bytes,
         }
+        if check_bytes:  # The limit is for the whole process.
+            left_mib = spec.check_memory - memory.resident_mib()
+            free[self._limit] = left_mib * memory.MIB - check_bytes
         for forecast, free_bytes in free.items():
             if (left_s := forecast.seconds_left(now_s, spec.time_limit, free_bytes)) is None:
                 continue

@@ -35,6 +35,7 @@ def test_it_warns_once_and_ends_in_time(tmp_path, monkeypatch, fields, disk_mib,
 
     monkeypatch.setattr(capacity.shutil, "disk_usage", disk_usage)
     monkeypatch.setattr(memory, "_free_mib", lambda: free(*memory_mib))
+    monkeypatch.setattr(memory, "resident_mib", lambda: 50)
     scenario = Scenario.of(resolve({"env": "sim", "time_limit": 1000.0} | fields))
     said, stop = [], Stop(Interruption())
     watch = capacity.Capacity(scenario, tmp_path, lambda: 0, said.append, stop)
