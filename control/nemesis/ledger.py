@@ -51,6 +51,8 @@ class Ledger:
         events, whole_bytes = _parse(path)
         self._last_id = max((event.id for event in events), default=0)
         self._is_new = not events
+        self._active: tuple[FaultEvent, ...] = ()
+        """The faults that were planned here and not undone yet. Any thread may read it."""
         if path.is_symlink():
             raise MachineError(
                 f"{path}: labrys refuses to write to a link inside a run directory; replace the "
@@ -116,6 +118,10 @@ class Ledger:
             )
             self._append(msgspec.json.encode(event) + b"\n")
             self._is_new = False
+            if stage is FaultStage.PLANNED:
+                self._active += (event,)
+            elif stage is FaultStage.UNDONE:
+                self._active = tuple(each for each in self._active if each.id != fault_id)
         return event
 
     def _note_losses(self, fault_id: int, losses: Sequence[PowerLoss]) -> None:
