@@ -32,6 +32,7 @@ from labrys.control.run._diagnostics.data import DataCopies
 from labrys.control.run._diagnostics.leaders import LeaderWatch
 from labrys.control.run._diagnostics.log_files import LogFiles
 from labrys.control.run._diagnostics.packets import PacketCapture
+from labrys.control.run._diagnostics.resource_watch import ResourceWatch
 from labrys.control.run._diagnostics.tested import files_read_by, record_tested
 from labrys.control.run.stage import make_stage
 from labrys.control.spec._project.secret_options import with_secrets
@@ -85,6 +86,7 @@ class Deployment:
         self._log_files = LogFiles(scenario.backend, stage.system, self._tell)
         self.crashes = CrashWatch(stage, directory, self._log_files.local_copies, self._tell)
         self._capture = PacketCapture(scenario.backend, stage.system, self._tell)
+        self._resources = ResourceWatch(stage, directory.path, lambda: self._ledger._active)
         self._is_harmed_by_text = False
         self._has_booted = False
         self._began_at = time.time()
@@ -205,6 +207,8 @@ class Deployment:
             return False
         if self.stage.is_real and not scenario.spec.no_invariants:
             self.crashes.begin()
+        if self.stage.is_real and scenario.backend.has_network:
+            self._resources.begin()
         return True
 
     def pause(self, paused: Paused | None) -> None:
@@ -282,6 +286,7 @@ class Deployment:
         env, leave_running = self.stage.env, leave_running and self.has_nodes
         self.leaders.end()
         self.crashes.end()
+        self._resources.end()
         self.supervisor.end()
         # The system stops before the faults are removed, because its data may be on a faulty disk.
         if leave_running:
