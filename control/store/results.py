@@ -10,6 +10,7 @@ from labrys.checkers._support.ranking import in_ranked_order
 from labrys.checkers.verdict import CheckResult, Verdict, conclude_verdict
 from labrys.control.store._earlier import migrated, migrated_outage
 from labrys.control.store._files.masked_results import masked_results
+from labrys.control.store._files.samples import Amount
 from labrys.control.store._load import Load
 
 if TYPE_CHECKING:
@@ -67,6 +68,8 @@ class Results(msgspec.Struct, frozen=True):
     """The rate that the main phase reached, and what limited it."""
     ended_early: str | None = None
     """Why the main phase was cut short, if disk space or memory was running out."""
+    peak_memory_bytes: dict[str, Amount] = {}
+    """The peak memory of each node that was sampled."""
 
     def __post_init__(self) -> None:
         checkers = {name: migrated(result, name) for name, result in self.checkers.items()}

@@ -1,5 +1,6 @@
 """The cells of the matrix; see `table`. pytest prints what they ended in."""
 
+import json
 import re
 from itertools import combinations
 from operator import itemgetter
@@ -40,6 +41,10 @@ def assert_cell(row, place, start, store_fields, tmp_path, request):
         assert ended.outcome == expected, ended.said
         assert refusal is None or refusal in ended.said
         starts.assert_data_is_kept(tmp_path, ended, "n1")
+        if expected == table.VALID:
+            for file in tmp_path.rglob("results.json"):
+                is_sampled = bool(json.loads(file.read_text())["peak_memory_bytes"])
+                assert is_sampled == (place not in table.SIMULATED)
         if refusal is None and row in table.EVIDENCE:
             assert re.search(table.EVIDENCE[row], said := starts.evidence(tmp_path)), said
 
