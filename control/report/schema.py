@@ -212,6 +212,19 @@ class LogData(msgspec.Struct, frozen=True):
     text: list[str]
 
 
+class _Resources(msgspec.Struct, frozen=True):
+    """The samples of one node, as columns of one length. None means unknown or down."""
+
+    node: str
+    at: list[int]
+    pid: list[int | None]
+    memory_bytes: list[int | None]
+    cpu_percent: list[int | None]
+    """The share of one core that it has used since the previous sample."""
+    open_files: list[int | None]
+    data_bytes: list[int | None]
+
+
 class ReportData(msgspec.Struct, frozen=True):
     """Everything the page shows."""
 
@@ -274,3 +287,4 @@ class ReportData(msgspec.Struct, frozen=True):
     """Where the time axis begins: most of the set-up lies before it."""
     set_up: int = 0
     """How long the set-up took, which all times include."""
+    _resources: list[_Resources] = msgspec.field(default_factory=list, name="resources")

@@ -91,27 +91,37 @@ def run_page(run_dir: Path, *, color: bool = False) -> str:
 
     Missing and damaged files become notices; nothing is raised for them.
     """
-    from labrys.control.report.data.build import report_data
     from labrys.control.report.from_here import from_here
     from labrys.control.store.run_files import read_run
 
     run = from_here(read_run(run_dir))
-    return page_text(run, report_data(run), color=color) + "\n"
+    return page_text(run, _data_for_text(run), color=color) + "\n"
 
 
 def run_json(run_dir: Path) -> dict[str, Any]:
     """Return what `labrys show --json` adds to the results: the anomalies, explained."""
     from labrys.control.report.anomaly_text import as_json
-    from labrys.control.report.data.build import report_data
     from labrys.control.store.run_files import read_run
 
-    data = report_data(read_run(run_dir))
+    data = _data_for_text(read_run(run_dir))
     return {"anomalies": [as_json(data, anomaly) for anomaly in data.anomalies]}
+
+
+def _data_for_text(run: "RunFiles") -> "ReportData":
+    """Return the report's data. A long history is read only if it has findings to explain."""
+    from labrys.control.report.data._resources import with_resources
+    from labrys.control.report.data.build import report_data
+    from labrys.control.store._files.resources import read_usage
+
+    if run.results.verdict is Verdict.VALID and not isinstance(run.ops, Sequence):
+        run = msgspec.structs.replace(run, ops=())
+    return with_resources(report_data(run), read_usage(run.path))
 
 
 def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> str:
     """Return the page of a run in words: notices, the windows of its anomalies, the verdict."""
     from labrys.control.report.anomaly_text import _explanations, stories
+    from labrys.control.report.data._resources import peaks_text
 
     results: dict[str, Any] = msgspec.to_builtins(run.results)
     if run.read_as is not None:
@@ -127,6 +137,8 @@ def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> st
         return "\n".join([*lines, f"re-check   {one_line(run.results.recheck or '')}"])
     lines = [first_line({**results, **run.spec})]
     lines += [f"tested     {one_line(each)}" for each in run.what_was_tested]
+    if peaks := peaks_text(run.results.peak_memory_bytes):
+        lines.append(f"memory     peak: {one_line(peaks)}")
     lines += [f"notice: {one_line(notice)}" for notice in data.notices]
     in_tree = [
         finding

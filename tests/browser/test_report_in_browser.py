@@ -10,6 +10,8 @@ from tests.browser.reading import colours, opened, picture, place, settle, timel
 from tests.control.report.report_runs import HOSTILE, RECHECK, RERUN, make_run
 
 from labrys.control.report.page import write_report
+from labrys.control.store._files.resources import RESOURCES, Usage
+from labrys.control.store._files.samples import append_sample
 
 STALE_READ = 2409
 """Index of the read that fits nowhere, in the run of 1,200 operations and five more."""
@@ -457,6 +459,34 @@ def test_a_hundred_thousand_operations_are_drawn(page: Page, large: Path) -> Non
     page.locator("#lanes canvas").hover()
     page.mouse.wheel(0, -400)
     assert picture(page) != whole
+
+
+def test_zoomed_out_totals_replace_the_bars(page: Page, large: Path) -> None:
+    def rows() -> float:
+        settle(page)
+        return float(page.locator("#lanes").evaluate("box => box.clientHeight / LANE_HEIGHT"))
+
+    opened(page, f"{large.as_uri()}#t=10-12")
+    assert rows() >= 10
+    timeline(page)
+    page.keyboard.press("0")
+    assert rows() == 1
+    for strip in ("head", "raft", "latency", "rate"):
+        assert colours(page, strip) > 4, strip
+    page.keyboard.press("n")
+    assert rows() >= 10
+
+
+def test_resources_are_drawn_and_read_out(page: Page, tmp_path: Path) -> None:
+    run = make_run(tmp_path / "run", invalid=False)
+    for second in range(6):
+        usage = Usage(1, second * 10**9, HOSTILE, 7, second << 20, cpu_ms=second * 250)
+        append_sample(run / RESOURCES, usage)
+    opened(page, f"{write_report(run).as_uri()}#at=3.5")
+    assert colours(page, "memory_bytes") > 4
+    expect(page.locator("#data_bytes")).to_have_count(0)
+    for fact in (f"{HOSTILE} 3.0 MiB", f"{HOSTILE} 25 %"):
+        expect(page.locator("#readout")).to_contain_text(fact)
 
 
 def test_a_crowd_looks_from_afar_as_its_operations_do_one_by_one(page: Page, large: Path) -> None:

@@ -13,7 +13,7 @@ function readTheme() {
   const style = getComputedStyle(document.documentElement);
   for (const name of ["card", "ink", "soft", "faint", "line", "grid", "hover", "accent", "ok", "ok-read", "ok-ink", "ok-read-ink",
     "fail", "info", "mark", "step", "brush", "leader", "leader-ink", "follower", "follower-ink", "candidate",
-    "fault-1", "fault-2", "fault-3", "fault-4", "fault-5"])
+    "fault-1", "fault-2", "fault-3", "fault-4", "fault-5", "node-1", "node-2", "node-3", "node-4", "node-5"])
     theme[name] = style.getPropertyValue("--" + name).trim();
   theme.hatch = hatch(theme.info);
   theme.candidateHatch = hatch(theme.candidate);
@@ -128,7 +128,7 @@ function paintGrid(ctx, width, height) {
 function paintBands(ctx, width, height) {
   const x = scale(width);
   clipToPlot(ctx, width, height);
-  for (const fault of app.data.faults) {
+  for (const fault of shadedFaults(app.view.from, app.view.to)) {
     const [start, end] = faultSpan(fault);
     ctx.globalAlpha = 0.12;
     ctx.fillStyle = faultColor(fault.kind);

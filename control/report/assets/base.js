@@ -5,6 +5,7 @@
 const OUTCOMES = ["ok", "fail", "info", "open"];
 const VERDICT_SIGN = { valid: "✓", invalid: "✗", unknown: "?", error: "!", running: "…", none: "–" };
 const SPAN_LEAST_US = 50;
+const BARS_MAX = 20000;
 
 /** Make an element; strings among the children become text nodes, null is left out. */
 function el(tag, props, ...children) {
@@ -93,6 +94,19 @@ function showWholeRun() {
 
 function isWholeRun(share = 0.999) {
   return app.view.to - app.view.from >= (fullSpan() - axisStart()) * share;
+}
+
+/** About how many of the run's operations are in view, including any that the page leaves out. */
+function operationsInView() {
+  const { from, to } = app.view;
+  const { bucket, invoked } = app.data.seconds;
+  const share = (i) => Math.max(0, Math.min(to, (i + 1) * bucket) - Math.max(from, i * bucket)) / bucket;
+  return (app.view.operations ??= invoked.reduce((sum, count, i) => sum + count * share(i), 0));
+}
+
+/** Whether the view has too many operations to tell apart, so that it shows their totals. */
+function isZoomedOut() {
+  return app.match === null && app.view.to - app.view.from > 5 * app.data.seconds.bucket && operationsInView() > BARS_MAX;
 }
 
 function opKey(row) {

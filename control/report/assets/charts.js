@@ -5,6 +5,7 @@ function latencyReach() {
   if (latencyReach.known) return latencyReach.known;
   let low = Infinity, high = 0;
   for (const took of app.ops.took) if (took >= 0) { low = Math.min(low, took); high = Math.max(high, took); }
+  for (const took of app.data.seconds.p99) high = Math.max(high, took); // a sample may lack the slowest
   low = Math.floor(Math.log10(Math.max(100, Math.min(low, 1e6))));
   high = Math.max(low + 2, Math.ceil(Math.log10(Math.max(high, 1))));
   return (latencyReach.known = { low, high });
@@ -22,7 +23,7 @@ function paintLatency(ctx, width, height) {
     if (y(10 ** power) > 14) gutterValue(ctx, powerText(power), y(10 ** power));
   }
   clipToPlot(ctx, width, height);
-  paintDots(ctx, width, height, y);
+  if (!isZoomedOut()) paintDots(ctx, width, height, y);
   paintQuantiles(ctx, width, y);
   ctx.restore();
 }
@@ -84,6 +85,7 @@ function paintCells(ctx, taken, columns) {
 }
 
 const QUANTILES = [["p50", [], 1], ["p95", [6, 3], 0.75], ["p99", [2, 2], 0.5]]; // with dash and strength
+const QUANTILE_COLORS = { p50: "ok", p95: "faint", p99: "info" }; // when there are no dots
 const DASHED_MAX = 250; // seconds: dashes in a line of more corners cannot be seen, and cost much
 
 function paintQuantiles(ctx, width, y) {
@@ -91,9 +93,10 @@ function paintQuantiles(ctx, width, y) {
   const { bucket } = app.data.seconds;
   const labels = [];
   const isDashed = (app.view.to - app.view.from) / bucket <= DASHED_MAX;
-  for (const [name, dash, strength] of QUANTILES) {
+  const color = (name) => theme[isZoomedOut() ? QUANTILE_COLORS[name] : "ink"];
+  for (const [name, dash, strength] of [...QUANTILES].reverse()) {
     const line = app.data.seconds[name];
-    ctx.strokeStyle = theme.ink;
+    ctx.strokeStyle = color(name);
     ctx.setLineDash(isDashed ? dash : []);
     ctx.globalAlpha = isDashed ? 1 : strength;
     ctx.lineWidth = 1.3;
@@ -109,7 +112,7 @@ function paintQuantiles(ctx, width, y) {
       end = Math.min(width, x((i + 1) * bucket));
     }
     ctx.stroke();
-    if (last !== null) labels.push([name, last, end]);
+    if (last !== null) labels.unshift([name, last, end]);
   }
   ctx.setLineDash([]);
   ctx.globalAlpha = 1;
@@ -124,7 +127,7 @@ function paintQuantiles(ctx, width, y) {
     ctx.globalAlpha = 0.8;
     ctx.fillRect(end - 8 - size, above - 5, size + 4, 10);
     ctx.globalAlpha = 1;
-    ctx.fillStyle = theme.ink;
+    ctx.fillStyle = color(name);
     ctx.fillText(name, end - 6, above);
   }
   ctx.font = FONT;
@@ -157,10 +160,10 @@ function paintAvailability(ctx, width, height) {
   paintFrontLines(ctx, width, height);
 }
 
-/** Left edge and width of a bar; only wide ones have gaps between them. */
+/** Left edge and width of a bar; only wide ones have gaps between them. Thin ones fill whole pixels. */
 function barPlace(x, i, bucket) {
   const left = x(i * bucket), size = x((i + 1) * bucket) - left;
-  return [left, size > 5 ? size - 0.7 : size + 0.3];
+  return size > 5 ? [left, size - 0.7] : [Math.round(left), Math.max(1, Math.round(left + size) - Math.round(left))];
 }
 
 function ratePeak() {
@@ -203,7 +206,7 @@ function paintOverview(ctx, width, height) {
   const x = overviewScale(width);
   gutterText(ctx, "whole run", height / 2, theme.ink);
   clipToPlot(ctx, width, height);
-  for (const fault of app.data.faults) {
+  for (const fault of shadedFaults(0, fullSpan())) {
     const [start, end] = faultSpan(fault);
     ctx.globalAlpha = 0.18;
     ctx.fillStyle = faultColor(fault.kind);

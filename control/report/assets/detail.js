@@ -17,6 +17,7 @@ function readout(box) {
       ["p50 / p95 / p99", QUANTILES.map(([name]) => duration(data.seconds[name][second])).join(" / ")],
       ["roles", data.tracks.map((track) => trackText(track, at)).filter(Boolean).join(", ") || null],
       ["two leaders", clash && clash.nodes.map((node, i) => withTerm(node, clash.terms[i], "term ")).join(" and ")],
+      ...resourceFacts(at),
     ];
     const state = facts.join("|");
     if (state === painted) return;

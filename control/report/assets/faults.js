@@ -2,9 +2,10 @@
 
 const FAULT_HEIGHT = 20;
 const RULER_HEIGHT = 22;
+const SHADED_MAX = 100;
 
 function faultKinds() {
-  return [...new Set(app.data.faults.map((fault) => fault.kind))];
+  return (faultKinds.known ??= [...new Set(app.data.faults.map((fault) => fault.kind))]);
 }
 
 function faultShade(kind) {
@@ -17,6 +18,12 @@ function faultColor(kind) {
 
 function faultSpan(fault) {
   return [fault.applied ?? fault.planned ?? 0, fault.undone ?? app.data.end];
+}
+
+/** The faults to shade behind a picture of this period: none if they would hide the picture. */
+function shadedFaults(from, to) {
+  const faults = app.data.faults.filter((fault) => faultSpan(fault)[0] <= to && faultSpan(fault)[1] >= from);
+  return faults.length > SHADED_MAX ? [] : faults;
 }
 
 /** Faults of a kind that overlap get rows of their own. */
@@ -70,12 +77,12 @@ function paintFaultRow(ctx, width, height, row, y) {
     const [start, end] = faultSpan(fault);
     if (end < from || start > to) continue;
     const left = Math.max(GUTTER, x(start));
-    const size = Math.max(3, Math.min(width, x(end)) - left);
+    const size = Math.max(isZoomedOut() ? 1 : 3, Math.min(width, x(end)) - left);
     ctx.fillStyle = faultColor(fault.kind);
     ctx.globalAlpha = fault.bit === false ? 0.18 : 0.42;
     ctx.fillRect(left, y + 2, size, FAULT_HEIGHT - 4);
     ctx.globalAlpha = 1;
-    ctx.fillRect(left, y + 2, 2.5, FAULT_HEIGHT - 4);
+    ctx.fillRect(left, y + 2, isZoomedOut() ? Math.min(2.5, size / 4) : 2.5, FAULT_HEIGHT - 4);
     ctx.fillStyle = theme.ink;
     ctx.textAlign = "left";
     if (size > 24) ctx.fillText(fit(ctx, faultWords(fault), size - 10), left + 7, y + FAULT_HEIGHT / 2 + 0.5);

@@ -146,6 +146,7 @@ function stepOp(direction) {
   if (row < 0 || row >= n) return;
   const { from, to } = app.view;
   const call = app.ops.call[row];
+  if (isZoomedOut()) return goTo(row);
   if (call < from || call > to) setView(call - (to - from) / 2, call + (to - from) / 2);
   pin(row);
   reveal(row);
@@ -164,9 +165,11 @@ function timelinePanel() {
   const head = new Strip(box, "head", headHeight, `time, ${app.data.faults.length} faults and phases`, paintHead);
   const area = lanesStrip(box);
   if (app.data.tracks.length) add(box, "raft", tracksHeight, tracksLabel(), paintTracks, "pointer");
-  add(box, "latency", 104, "latency of each operation, logarithmic, with p50, p95 and p99 for each second", paintLatency);
+  add(box, "latency", () => (isZoomedOut() ? 140 : 104), "latency of each operation, logarithmic, with p50, p95 and p99 for each second", paintLatency);
   add(box, "availability", 26, "share of operations that succeeded in each second", paintAvailability, "pointer");
-  add(box, "rate", 56, "operations completed per second by outcome", paintRate);
+  add(box, "rate", () => (isZoomedOut() ? 110 : 56), "operations completed per second by outcome", paintRate);
+  for (const resource of sampledResources())
+    add(box, resource.column, () => (isZoomedOut() ? 64 : 44), `${resource.name} of each node`, (...canvas) => paintResource(resource, ...canvas));
   brushes(overview.canvas);
   for (const strip of [head, area, ...strips]) wheelZooms(strip.canvas);
   dragMoves(head.canvas, { selects: true, clicked: click });

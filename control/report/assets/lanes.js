@@ -44,7 +44,13 @@ function layoutLanes() {
 }
 
 function lanesHeight() {
-  return Math.max(LANE_HEIGHT, lanes.rows.length * LANE_HEIGHT);
+  return isZoomedOut() ? LANE_HEIGHT : Math.max(LANE_HEIGHT, lanes.rows.length * LANE_HEIGHT);
+}
+
+function paintFoldedLanes(ctx) {
+  const count = Number(operationsInView().toPrecision(2)).toLocaleString("en");
+  gutterText(ctx, "operations", LANE_HEIGHT / 2);
+  ctx.fillText(`About ${count} in view. Zoom in or filter to see single operations.`, GUTTER + 5, LANE_HEIGHT / 2);
 }
 
 function paintLanes(ctx, width, height, scrollTop) {
@@ -163,7 +169,7 @@ function paintTails(ctx, r, y, x, width) {
 function opAt(px, py, width, scrollTop) {
   const row = Math.floor((py + scrollTop) / LANE_HEIGHT);
   const list = lanes.rows[row];
-  if (!list || px < GUTTER) return -1;
+  if (!list || px < GUTTER || isZoomedOut()) return -1;
   const ops = app.ops;
   const { from, to } = app.view;
   const slack = ((to - from) / (width - GUTTER)) * 3;
@@ -178,6 +184,7 @@ function opAt(px, py, width, scrollTop) {
 function reveal(row) {
   const box = document.getElementById("lanes");
   const y = lanes.rowOf[row] * LANE_HEIGHT;
+  if (box) box.firstChild.style.height = lanesHeight() + "px"; // the lanes may have just unfolded
   if (box && y >= 0 && (y < box.scrollTop || y > box.scrollTop + box.clientHeight - LANE_HEIGHT)) box.scrollTop = y - box.clientHeight / 2;
 }
 
@@ -187,7 +194,8 @@ function lanesStrip(box) {
   const area = new Strip(box, "lanes", () => Math.min(lanesRoom(area.box), lanesHeight()), "", (ctx, width, height) => {
     spacer.style.height = lanesHeight() + "px";
     area.canvas.setAttribute("aria-label", `operations by ${app.group}, ${matchingText()}, ${seconds(app.view.from)} to ${seconds(app.view.to)}`);
-    paintLanes(ctx, width, height, area.box.scrollTop);
+    if (isZoomedOut()) paintFoldedLanes(ctx);
+    else paintLanes(ctx, width, height, area.box.scrollTop);
   }, "hover");
   area.box.append(spacer);
   spacer.append(area.canvas);

@@ -64,7 +64,7 @@ function timelineCard(data) {
   const isEmpty = data.verdict === "error" && data.end === 0;
   return el("section", { class: "card", id: "timeline", "aria-label": "timeline", hidden: isEmpty },
     el("header", {}, el("h2", {}, "Timeline"), el("div", { class: "row soft side legend" }, legend())),
-    filterControls(), timelinePanel(), readout(now), detailPanel(detail), keyHelp(),
+    filterControls(), timelinePanel(), nodesLegend(), readout(now), detailPanel(detail), keyHelp(),
     data.tracks.length ? el("div", { class: "row soft legend" }, el("span", {}, "roles"), tracksLegend()) : null,
     wordsPanel(data));
 }
@@ -119,7 +119,7 @@ function print(is) {
 
 /** For tests and the curious: what is looked at, and how fast it was drawn. Read only. */
 Object.defineProperty(window, "labrys", { value: Object.freeze({
-  get view() { return { ...app.view }; },
+  get view() { return { from: app.view.from, to: app.view.to }; },
   get matching() { return app.matching; },
   get operations() { return app.ops.index.length; },
   get selected() { return app.pinned < 0 ? null : app.ops.index[app.pinned]; },

@@ -3,6 +3,7 @@
 
 const FLAG_HEIGHT = 8;
 const BAND_HEIGHT = 14;
+const SIGNS_MAX = 40; // in one row of a zoomed-out view; more would hide the roles
 const ROLE_LETTER = { leader: "L", follower: "F", candidate: "C", "pre-candidate": "P" };
 const ROLE_ORDER = ["follower", "pre-candidate", "candidate", "leader"];
 
@@ -80,6 +81,10 @@ function trackText(track, at) {
   return `${track.node} ${role ? withTerm(role.role, role.term) : "down"}${track.at.length ? ` @${indexText(track, at)}` : ""}`;
 }
 
+function areCrowded(moments) {
+  return isZoomedOut() && moments.filter((at) => app.view.from <= at && at <= app.view.to).length > SIGNS_MAX;
+}
+
 function paintLeaders(ctx, width, height) {
   const x = scale(width);
   const room = new Room();
@@ -95,17 +100,19 @@ function paintLeaders(ctx, width, height) {
     const top = FLAG_HEIGHT + (isUpper ? 0 : BAND_HEIGHT + 1);
     const start = Math.max(left, GUTTER) + 5;
     const words = fit(ctx, withTerm(reign.node, reign.term, "term "), Math.min(right, width) - start - 3);
-    ctx.fillStyle = theme.leader;
+    ctx.fillStyle = isZoomedOut() ? theme["node-" + nodeShade(reign.node)] : theme.leader;
     ctx.fillRect(left, top, Math.max(2, right - left - 1), BAND_HEIGHT);
     ctx.fillStyle = theme["leader-ink"];
     ctx.textAlign = "left";
     if (room.take(start, top + BAND_HEIGHT / 2, ctx.measureText(words).width, BAND_HEIGHT)) ctx.fillText(words, start, top + BAND_HEIGHT / 2 + 0.5);
   }
+  const isCrowded = areCrowded(app.data.clashes.map((clash) => clash.start));
   for (const clash of app.data.clashes) {
     const left = x(clash.start), right = Math.max(left + 3, x(clash.end));
     if (right < GUTTER || left > width) continue;
     ctx.fillStyle = clash.is_one_term ? theme.mark : theme.info;
     ctx.fillRect(left, 1, right - left, 2);
+    if (isCrowded && !clash.is_one_term) continue;
     const middle = (Math.max(left, GUTTER) + Math.min(right, width)) / 2;
     ctx.beginPath(); ctx.moveTo(middle - 6, 1); ctx.lineTo(middle + 6, 1); ctx.lineTo(middle, FLAG_HEIGHT); ctx.fill();
     const words = clash.is_one_term ? "two leaders in one term" : "two leaders";
@@ -123,8 +130,9 @@ function paintLeaders(ctx, width, height) {
 function paintRoles(ctx, width, track, y) {
   const { from, to } = app.view;
   const x = scale(width);
-  // What is rare lies on top: a candidacy of a millisecond is seen at any zoom.
-  for (const wanted of [...ROLE_ORDER, null]) {
+  const isCrowded = areCrowded(track.roles.map((role) => role.start));
+  // What is rare lies on top: a candidacy of a millisecond is seen, unless there are very many.
+  for (const wanted of isCrowded ? ["follower", "leader"] : [...ROLE_ORDER, null]) {
     for (const role of track.roles) {
       if (wanted ? role.role !== wanted : ROLE_ORDER.includes(role.role)) continue;
       if (role.end < from || role.start > to) continue;
@@ -231,7 +239,9 @@ const MARK_WORDS = { boot: "started", stop: "stopped", fatal: "failed", snapshot
 
 function paintMarks(ctx, width, track, y) {
   const x = scale(width);
+  const isCrowded = areCrowded(track.marks.map((mark) => mark.at));
   for (const mark of track.marks) {
+    if (isCrowded && mark.kind !== "fatal") continue;
     const at = x(mark.at);
     if (at < GUTTER - 6 || at > width + 6) continue;
     ctx.fillStyle = ctx.strokeStyle = mark.kind === "fatal" ? theme.mark : theme.ink;

@@ -22,6 +22,8 @@ from labrys.control.environments._backends.table import backend_of
 from labrys.control.report._wording import failed_set_up
 from labrys.control.report._wording.survived_errors import survived_lines
 from labrys.control.report.data import _recorded_roles, thinning
+from labrys.control.report.data._batches import batches
+from labrys.control.report.data._resources import peaks_text
 from labrys.control.report.data.anomalies import Told, explained
 from labrys.control.report.data.cause import _deciding, _details, cause
 from labrys.control.report.data.faults import fault_lives
@@ -45,7 +47,7 @@ from labrys.control.report.schema import (
     ReportData,
 )
 from labrys.control.store._files.roles import RoleChange
-from labrys.control.store.run_files import RunFiles, broken_lines
+from labrys.control.store.run_files import NodeLog, RunFiles, broken_lines
 
 FINDINGS_MAX: Final = 50
 """Findings listed for one checker."""
@@ -59,10 +61,12 @@ _SET_UP_SHARE: Final = 0.04
 """Of the time axis, at most."""
 
 
-def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
+def report_data(
+    run: RunFiles, roles: Sequence[RoleChange] = (), *, _whole_logs: Iterable[NodeLog] | None = None
+) -> ReportData:
     """Compute what the report of `run` shows. Pure; missing parts are empty, never an error.
 
-    `roles` are those that the run recorded.
+    `roles` are those that the run recorded. `_whole_logs` replace its logs as the source of tracks.
     """
     shown = failed_set_up.worth_showing(run.results.checkers, run.results.errors)
     results = msgspec.structs.replace(run.results, checkers=shown)
@@ -100,7 +104,7 @@ def report_data(run: RunFiles, roles: Sequence[RoleChange] = ()) -> ReportData:
     if told.cut:
         notices.append(f"{told.cut} more findings are listed without a detailed explanation")
     checkers = _checkers(run, timeline, told)
-    of_nodes = tracks(run.logs, end)
+    of_nodes = tracks(run.logs if _whole_logs is None else _whole_logs, end)
     shadowing = {event.id for event in run.faults if event.shadows_built_in}
     known = [fault for fault in faults if fault.id not in shadowing]
     recorded = _recorded_roles.recorded_tracks(roles, nodes, known, end)
@@ -209,15 +213,16 @@ def _timeline(run: RunFiles, faults: Sequence[FaultData], totals: Totals) -> tup
     if not isinstance(run.ops, LongHistory):
         timeline = Timeline(run.ops)
         if len(timeline.operations) <= thinning.OPS_WHOLE_MAX:
-            for operation in timeline.operations:
-                totals.see(operation)
+            for batch in batches(timeline.operations):
+                totals._add(batch)
             return timeline, 1
     operations = Pairing(run.ops)
     sampled_max = thinning.OPS_SAMPLED
     if isinstance(run.ops, LongHistory):
         part = min(1.0, thinning.SAMPLED_BYTES / run.ops.memory_bytes)
         sampled_max = max(1, min(sampled_max, int(part * len(run.ops) / 2)))
-    held = thinning.thinned(operations, run.results.checkers, faults, totals, sampled_max)
+    stride = max(1, len(run.ops) // 2 // sampled_max)
+    held = thinning._in_one_pass(operations._pairs(), run.results.checkers, faults, totals, stride)
     timeline = Timeline([op for operation in held.operations for op in operation.events])
     timeline.unmatched = operations.unmatched
     return timeline, held.stride
@@ -407,6 +412,7 @@ def _facts(
         ("phases", ", ".join(took) or None),
         ("times", "count from the start of the run, and include the set-up"),
         ("operations", operations),
+        ("peak memory", peaks_text(results.peak_memory_bytes) or None),
         (
             "faults injected",
             f"{len(faults)} ({bit} took effect)" if faults else "none" if planned else None,

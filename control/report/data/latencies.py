@@ -1,11 +1,12 @@
 """How long the operations of a run took."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable
 
 from labrys.checkers.run.quantiles import SHARES, Sample
-from labrys.control.report.data.operations import OUTCOME_NAMES, Operation
-from labrys.control.report.schema import OK, Latency
+from labrys.control.report.data._batches import Batch
+from labrys.control.report.data.operations import Operation
+from labrys.control.report.schema import Latency
 
 
 def latencies(operations: Iterable[Operation]) -> list[Latency]:
@@ -20,23 +21,28 @@ class Latencies:
     """Takes operations one by one."""
 
     def __init__(self) -> None:
-        self._took: dict[str, Sample] = {}
-        self._counts: dict[str, Counter[str]] = {}
+        self._took: defaultdict[str, Sample] = defaultdict(Sample)
+        self._others: Counter[tuple[str, str]] = Counter()
+        """The operations that did not succeed, by function and outcome."""
 
     def see(self, operation: Operation) -> None:
-        f = operation.invoke.f
-        if f not in self._counts:
-            self._counts[f], self._took[f] = Counter(), Sample()
-        self._counts[f][OUTCOME_NAMES[operation.outcome]] += 1
-        if operation.outcome == OK and operation.ret_us is not None:
-            self._took[f].add(operation.ret_us - operation.call_us)
+        self._add(Batch([operation]))
+
+    def _add(self, batch: Batch) -> None:
+        samples = self._took
+        for operation, took in zip(batch.operations, batch.latencies, strict=True):
+            sample = samples[operation.invoke.f]
+            if took is not None:
+                sample.add(took)
+            else:
+                end = operation.completion
+                self._others[operation.invoke.f, "info" if end is None else end.type] += 1
 
     def told(self) -> list[Latency]:
         rows = []
-        for f, count in self._counts.items():
-            took = self._took[f].quantiles()
+        for f, sample in self._took.items():
+            took = sample.quantiles()
             quantiles = {name: took.get(name) for name in SHARES}
-            rows.append(
-                Latency(f=f, ok=count["ok"], fail=count["fail"], info=count["info"], **quantiles)
-            )
+            fail, info = self._others[f, "fail"], self._others[f, "info"]
+            rows.append(Latency(f=f, ok=sample.count, fail=fail, info=info, **quantiles))
         return rows

@@ -1,11 +1,13 @@
 """How the run fared second by second: the share of calls that succeeded, and how long they took."""
 
+from bisect import bisect_left
 from collections.abc import Iterable
 from typing import Final
 
 from labrys.checkers.run.quantiles import SHARES, quantile
+from labrys.control.report.data._batches import Batch
 from labrys.control.report.data.operations import Operation
-from labrys.control.report.schema import OK, Seconds
+from labrys.control.report.schema import Seconds
 
 SECONDS_MAX: Final = 1_200
 """Longer runs are told in buckets of several seconds."""
@@ -34,13 +36,19 @@ class BySecond:
         """Of the ok operations that were invoked in the present bucket."""
 
     def see(self, operation: Operation) -> None:
-        place = min(max(0, operation.call_us) // self._bucket, len(self._ok) - 1)
-        if place != self._place:
-            self._close()
-            self._place = place
-        self._invoked[place] += 1
-        if operation.outcome == OK and operation.ret_us is not None:
-            self._took.append(operation.ret_us - operation.call_us)
+        self._add(Batch([operation]))
+
+    def _add(self, batch: Batch) -> None:
+        calls, first = batch.calls, 0
+        while first < len(calls):
+            place = min(calls[first] // self._bucket, len(self._ok) - 1)
+            if place > self._place:
+                self._close()
+                self._place = place
+            end = bisect_left(calls, (self._place + 1) * self._bucket, first + 1)
+            self._invoked[self._place] += end - first
+            self._took += [took for took in batch.latencies[first:end] if took is not None]
+            first = end
 
     def _close(self) -> None:
         self._took.sort()

@@ -4,13 +4,15 @@ A sample alone would be useless where it matters. So whatever a finding names is
 operation around the findings and around the beginning and the end of faults.
 """
 
-from collections import deque
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Final, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from heapq import heappop, heappush
+from typing import Final
 
 import msgspec
 
 from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.control.report.data._batches import Batch, Paired, batches
+from labrys.control.report.data._windows import Moment, Windows
 from labrys.control.report.data.anomalies import named_indices
 from labrys.control.report.data.operations import Operation, Timeline
 from labrys.control.report.data.totals import Totals
@@ -42,16 +44,6 @@ class Kept(msgspec.Struct, frozen=True):
     """One in so many is kept where nothing asks for more; 1: nothing is left out."""
 
 
-class _Moment(NamedTuple):
-    """A time around which operations are kept."""
-
-    at: int
-    start: int
-    end: int
-    count_max: int
-    """How many are kept before it, and how many after it."""
-
-
 def kept(timeline: Timeline, checkers: Mapping[str, CheckResult]) -> Kept:
     """Choose the operations that a page holds, without regard to faults."""
     operations = timeline.operations
@@ -71,73 +63,104 @@ def thinned(
 
     About `sampled_max` are left where nothing asks for more.
     """
-    named = {
-        index
-        for check in checkers.values()
-        for finding in check.findings[:FINDINGS_KEPT]
-        for index in named_indices(finding)
-    }
-    chosen: dict[int, Operation] = {}
-    """By index of the invocation."""
-    for operation in operations:
-        totals.see(operation)
-        if any(op.index in named for op in operation.events):
-            chosen[operation.invoke.index] = operation
-    moments = [
-        *_of_findings(checkers, Timeline([op for one in chosen.values() for op in one.events])),
-        *_of_faults(faults, totals),
-    ]
-    stride = max(1, totals.count // sampled_max)
-    for operation in _sampled(operations, moments, stride):
-        chosen[operation.invoke.index] = operation
-    return Kept([operation for _, operation in sorted(chosen.items())], stride)
+    stride = max(1, sum(1 for _ in operations) // sampled_max)
+    return _in_one_pass(operations, checkers, faults, totals, stride)
 
 
-def _of_findings(checkers: Mapping[str, CheckResult], named: Timeline) -> Iterator[_Moment]:
-    for check in checkers.values():
-        for number, finding in enumerate(check.findings[:FINDINGS_KEPT]):
-            if (span := named.span(named_indices(finding))) is None:
-                continue
-            is_violation = check.verdict is Verdict.INVALID and number < _VIOLATIONS_KEPT
-            count_max = WINDOW_OPS_MAX if is_violation else _AROUND
-            yield _Moment(span[1], span[0] - _MARGIN_US, span[1] + _MARGIN_US, count_max)
+def _in_one_pass(
+    operations: Iterable[Paired],
+    checkers: Mapping[str, CheckResult],
+    faults: Sequence[FaultData],
+    totals: Totals,
+    stride: int,
+) -> Kept:
+    """Keep one operation in `stride` and the ones that matter, and let `totals` see all."""
+    is_invalid = any(check.verdict is Verdict.INVALID for check in checkers.values())
+    windows = Windows(WINDOW_OPS_MAX if is_invalid else _AROUND)
+    findings, worst = _Findings(checkers, windows), _WorstFaults(faults, totals, windows)
+    chosen: list[Paired] = []
+    for batch in batches(operations):
+        chosen += batch.operations[-totals.count % stride :: stride]
+        totals._add(batch)
+        chosen += findings.named_in(batch)
+        worst.update()
+        windows.see(batch)
+    worst.finish()
+    by_index = {each.invoke.index: each for each in (*chosen, *windows.finish())}
+    in_order = (by_index[index] for index in sorted(by_index))
+    return Kept([Operation(each.invoke, each.completion) for each in in_order], stride)
 
 
-def _of_faults(faults: Sequence[FaultData], totals: Totals) -> Iterator[_Moment]:
-    """Yield the beginning of the worst faults, and when the cluster had recovered from them."""
+class _Findings:
+    """Moves the window of each finding to the last of its operations so far."""
 
-    def recovery_us(fault: FaultData) -> int:
-        recovered = totals.recovered.after(fault.undone)
-        return 0 if recovered is None or fault.undone is None else recovered - fault.undone
+    def __init__(self, checkers: Mapping[str, CheckResult], windows: Windows) -> None:
+        self._windows = windows
+        self._findings: list[tuple[set[int], int]] = []
+        """The events that each finding names, and the size of its window."""
+        for check in checkers.values():
+            for number, finding in enumerate(check.findings[:FINDINGS_KEPT]):
+                is_violation = check.verdict is Verdict.INVALID and number < _VIOLATIONS_KEPT
+                count_max = WINDOW_OPS_MAX if is_violation else _AROUND
+                self._findings.append(({*named_indices(finding)}, count_max))
+        self._named = {index for indices, _ in self._findings for index in indices}
+        self._spans: dict[int, tuple[int, int]] = {}
 
-    for fault in sorted(faults, key=recovery_us, reverse=True)[:FAULTS_KEPT]:
-        for at in (fault.applied, fault.undone, totals.recovered.after(fault.undone)):
-            if at is not None:
-                yield _Moment(at, at - _MARGIN_US, at + _MARGIN_US, _AROUND)
+    def named_in(self, batch: Batch) -> list[Operation]:
+        """Return the operations of the next batch that a finding names."""
+        named = self._named
+        found = [
+            Operation(each.invoke, each.completion)
+            for each in (batch.operations if named else ())
+            if each.invoke.index in named or (each.completion and each.completion.index in named)
+        ]
+        timeline = Timeline([op for each in found for op in each.events])
+        for number, (indices, count_max) in enumerate(self._findings if found else ()):
+            if span := timeline.span(indices):
+                times = (*span, *self._spans.get(number, ()))
+                start, end = self._spans[number] = min(times), max(times)
+                moment = Moment(end, start - _MARGIN_US, end + _MARGIN_US, count_max)
+                self._windows.add(number, moment)
+        return found
 
 
-def _sampled(
-    operations: Iterable[Operation], moments: Iterable[_Moment], stride: int
-) -> Iterator[Operation]:
-    """Yield one in `stride` operations, and those around the `moments`; some more than once."""
-    coming = sorted(moments, reverse=True)
-    recent: deque[Operation] = deque(maxlen=WINDOW_OPS_MAX)
-    after: list[tuple[int, int]] = []
-    """Until when, and until which place, every operation is kept."""
-    for place, operation in enumerate(operations):
-        while coming and coming[-1].at < operation.call_us:
-            moment = coming.pop()
-            yield from _before(moment, recent)
-            after.append((moment.end, place + moment.count_max))
-        after = [(end, last) for end, last in after if operation.call_us <= end and place < last]
-        if after or place % stride == 0:
-            yield operation
-        recent.append(operation)
-    for moment in coming:
-        yield from _before(moment, recent)
+class _WorstFaults:
+    """Keeps windows at the start, the undo and the recovery of the faults that were worst."""
 
+    def __init__(self, faults: Sequence[FaultData], totals: Totals, windows: Windows) -> None:
+        self._recoveries = totals.recovered
+        self._windows = windows
+        self._unranked: dict[int | None, list[FaultData]] = {}
+        """By the time of their undo."""
+        self._worst: list[tuple[int, int]] = []
+        """A heap of recovery times, each with the negated id of its fault."""
+        for fault in faults:
+            self._unranked.setdefault(fault.undone, []).append(fault)
+            self._add(fault, "applied", fault.applied)
+            self._add(fault, "undone", fault.undone)
 
-def _before(moment: _Moment, recent: Sequence[Operation]) -> Iterator[Operation]:
-    for operation in list(recent)[-moment.count_max :]:
-        if operation.call_us >= moment.start:
-            yield operation
+    def update(self) -> None:
+        """Rank the faults whose recovery has become known."""
+        while self._recoveries.settled:
+            self._rank(self._recoveries.settled.pop())
+
+    def finish(self) -> None:
+        """Rank the remaining faults."""
+        for undone in [*self._unranked]:
+            self._rank(undone)
+
+    def _rank(self, undone: int | None) -> None:
+        recovered = self._recoveries.after(undone)
+        recovery_us = 0 if recovered is None or undone is None else recovered - undone
+        for fault in self._unranked.pop(undone, ()):
+            self._add(fault, "recovered", recovered)
+            heappush(self._worst, (recovery_us, -fault.id))
+            if len(self._worst) > FAULTS_KEPT:
+                mildest = -heappop(self._worst)[1]
+                for stage in ("applied", "undone", "recovered"):
+                    self._windows.drop((mildest, stage))
+
+    def _add(self, fault: FaultData, stage: str, at: int | None) -> None:
+        if at is not None:
+            moment = Moment(at, at - _MARGIN_US, at + _MARGIN_US, _AROUND)
+            self._windows.add((fault.id, stage), moment)

@@ -1,13 +1,16 @@
 """What a page says of all operations of a run, even if it draws only some of them."""
 
+import math
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
+from labrys.control.report.data._batches import Batch
 from labrys.control.report.data.latencies import Latencies
-from labrys.control.report.data.operations import OUTCOME_NAMES, Operation
+from labrys.control.report.data.operations import Operation
 from labrys.control.report.data.seconds import BySecond
-from labrys.control.report.schema import OK, Rate
+from labrys.control.report.schema import Rate
 
 RATE_BUCKETS_MAX: Final = 1_200
 RECOVERY_OPS_MAX: Final = 10_000
@@ -29,12 +32,15 @@ class Totals:
 
     def see(self, operation: Operation) -> None:
         """Take one more operation."""
-        self.count += 1
-        self.outcomes[OUTCOME_NAMES[operation.outcome]] += 1
-        self.rate.see(operation)
-        self.seconds.see(operation)
-        self.latencies.see(operation)
-        self.recovered.see(operation)
+        self._add(Batch([operation]))
+
+    def _add(self, batch: Batch) -> None:
+        self.count += len(batch.calls)
+        self.outcomes.update(["info" if end is None else end.type for end in batch.completions])
+        self.rate.add(batch)
+        self.seconds._add(batch)
+        self.latencies._add(batch)
+        self.recovered.add(batch)
 
 
 class _Rates:
@@ -46,10 +52,13 @@ class _Rates:
         count = end_us // self._bucket + 1
         self._columns = {name: [0] * count for name in ("ok", "fail", "info")}
 
-    def see(self, operation: Operation) -> None:
-        if (ret_us := operation.ret_us) is not None:
-            column = self._columns[OUTCOME_NAMES[operation.outcome]]
-            column[min(max(0, ret_us) // self._bucket, len(column) - 1)] += 1
+    def add(self, batch: Batch) -> None:
+        columns, bucket_ns = self._columns, self._bucket * 1000
+        last = len(columns["ok"]) - 1
+        for end in batch.completions:
+            if end is not None:
+                place = end.time // bucket_ns
+                columns[end.type][0 if place < 0 else last if place > last else place] += 1
 
     def told(self) -> Rate:
         return Rate(bucket=self._bucket, **self._columns)
@@ -63,19 +72,25 @@ class _Recoveries:
         self._open: dict[int, int] = {}
         """By time of an undo: how many operations came since."""
         self._ends: dict[int, int] = {}
+        self.settled: list[int] = []
+        """The undos whose recovery no later operation can change."""
 
-    def see(self, operation: Operation) -> None:
-        call_us, ret_us = operation.call_us, operation.ret_us
-        while self._coming and self._coming[-1] <= call_us:
+    def add(self, batch: Batch) -> None:
+        while self._coming and self._coming[-1] <= batch.calls[-1]:
             self._open[self._coming.pop()] = 0
-        for undone_us, count in list(self._open.items()):
-            end_us = self._ends.get(undone_us)
-            if count == RECOVERY_OPS_MAX or (end_us is not None and call_us >= end_us):
+        for undone_us in [*self._open]:
+            self._follow(undone_us, batch)
+
+    def _follow(self, undone_us: int, batch: Batch) -> None:
+        for place in range(bisect_left(batch.calls, undone_us), len(batch.calls)):
+            call_us, end_us = batch.calls[place], self._ends.get(undone_us, math.inf)
+            if self._open[undone_us] == RECOVERY_OPS_MAX or call_us >= end_us:
                 del self._open[undone_us]  # Nor does any later one end before.
-                continue
-            self._open[undone_us] = count + 1
-            if operation.outcome == OK and ret_us is not None:
-                self._ends[undone_us] = ret_us if end_us is None else min(end_us, ret_us)
+                self.settled.append(undone_us)
+                return
+            self._open[undone_us] += 1
+            if (took := batch.latencies[place]) is not None and call_us + took < end_us:
+                self._ends[undone_us] = call_us + took
 
     def after(self, undone_us: int | None) -> int | None:
         """Return that end; None if there is none."""

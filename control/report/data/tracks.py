@@ -6,7 +6,7 @@ of its successor yet.
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 import msgspec
@@ -24,7 +24,7 @@ UNTOLD: Final = -1
 """An index or term that is not known: the node does not run, or has not said it."""
 
 
-def tracks(logs: Sequence[NodeLog], end_us: int) -> list[Track]:
+def tracks(logs: Iterable[NodeLog], end_us: int) -> list[Track]:
     """Return a track for each log that tells of roles, in the order of the logs."""
     told = (_track(log, end_us) for log in logs)
     return [track for track in told if track.roles]
