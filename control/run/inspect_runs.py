@@ -13,6 +13,7 @@ from labrys.checkers.live.long_history import LongHistory, is_long
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.report import text
+from labrys.control.report._status import status_facts, status_of
 from labrys.control.report.anomaly_text import as_json as anomaly_json
 from labrys.control.report.data.build import report_data
 from labrys.control.report.from_here import from_here
@@ -64,18 +65,23 @@ def _facts(number: int, run: RunDirectory) -> dict[str, Any]:
 
 
 def show_run(reference: str, runs_dir: Path, *, as_json: bool) -> None:
-    """Print how a run ended and why."""
+    """Print how a run ended and why, or how far it has come."""
     run = find_run(reference, runs_dir)
+    status = status_of(run.path)  # first, because the run may end at any moment
     results = run.read_results()
     if as_json:
         told: dict[str, Any] = {"verdict": None}
         if results is not None:
             told = {**results, **_commands(run), **text.run_json(run.path)}
+        elif status is not None:
+            told["progress"] = status
         click.echo(msgspec.json.encode({**told, "tested": read_tested(run.path)}))
         return
     if results is None:
-        if run.goes_on():
+        if status is not None:
             click.echo(f"{run.path}: no results yet: the run is still in progress")
+            for name, value in status_facts(status):
+                click.echo(f"{name:<10} {value}")
         else:
             click.echo(
                 f"{run.path}: no results: the run died. 'labrys heal' cleans up after it; "
