@@ -132,12 +132,13 @@ function paintRoles(ctx, width, track, y) {
   const x = scale(width);
   const isCrowded = areCrowded(track.roles.map((role) => role.start));
   // What is rare lies on top: a candidacy of a millisecond is seen, unless there are very many.
-  for (const wanted of isCrowded ? ["follower", "leader"] : [...ROLE_ORDER, null]) {
+  for (const wanted of [...ROLE_ORDER, null]) {
     for (const role of track.roles) {
       if (wanted ? role.role !== wanted : ROLE_ORDER.includes(role.role)) continue;
       if (role.end < from || role.start > to) continue;
       const left = Math.max(x(role.start), GUTTER - 2);
       const size = Math.max(1.5, Math.min(x(role.end), width + 2) - left);
+      if (isCrowded && size < 2 && role.role.endsWith("candidate")) continue;
       paintRole(ctx, role, left, y, size, size > 14 ? indentPastMarks(track, x, Math.max(left, GUTTER)) : 0);
     }
   }
