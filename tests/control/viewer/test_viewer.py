@@ -28,6 +28,7 @@ from tests.control.viewer.viewer_runs import (
     edit,
 )
 
+from labrys.checkers.formats._packed import OPENING, block_of
 from labrys.control.viewer import app as viewer
 from labrys.control.viewer.app import make_app
 from labrys.control.viewer.command import is_loopback
@@ -48,6 +49,16 @@ def test_the_list_has_every_folder_with_its_verdict_and_reason(client: TestClien
     for told in ("INVALID", "2026-03-04 05:06:07", "register stale-read", "kill, partition",
                  "netns, 5 nodes", "8817", "key k15: read→201 cannot"):  # fmt: skip
         assert told in row, told
+
+
+def test_a_compressed_history_counts_with_its_full_size(
+    runs: Runs, client: TestClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (runs.root / DIED / "history.jsonl").unlink()
+    blocks = (OPENING + block_of(text) for text in (b"\n" * 2000, b""))
+    (runs.root / DIED / "history.jsonl.gz").write_bytes(b"".join(blocks))
+    monkeypatch.setattr(viewer, "HISTORY_BYTES_MAX", 1000)
+    assert client.get(f"/compare?run={DIED}&run={DIED}").status_code == 413
 
 
 def test_values_are_never_markup(client: TestClient) -> None:
