@@ -7,6 +7,7 @@ is encoded as JSON and embedded into the page; so tests look at numbers, not at 
 import shlex
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 from typing import Final
 
 import msgspec
@@ -216,11 +217,13 @@ def _timeline(run: RunFiles, faults: Sequence[FaultData], totals: Totals) -> tup
             for batch in batches(timeline.operations):
                 totals._add(batch)
             return timeline, 1
-    operations = Pairing(run.ops)
+    events: Iterable[Op] = run.ops
     sampled_max = thinning.OPS_SAMPLED
     if isinstance(run.ops, LongHistory):
+        events = chain.from_iterable(run.ops._batches())
         part = min(1.0, thinning.SAMPLED_BYTES / run.ops.memory_bytes)
         sampled_max = max(1, min(sampled_max, int(part * len(run.ops) / 2)))
+    operations = Pairing(events)
     stride = max(1, len(run.ops) // 2 // sampled_max)
     held = thinning._in_one_pass(operations._pairs(), run.results.checkers, faults, totals, stride)
     timeline = Timeline([op for operation in held.operations for op in operation.events])
