@@ -198,7 +198,7 @@ def verdict_block(
 
 def _load_in_words(run: Results) -> str | None:
     """Return how hard a run pushed. For a simulated run, only a slow store is worth a line."""
-    if run.load is None or (backend_of(run.environment).is_simulated and not run.load.waited_for):
+    if run.load is None or (backend_of(run.environment).is_simulated and not run.load.is_far_off):
         return None
     return run.load.in_words()
 

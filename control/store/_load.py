@@ -39,6 +39,12 @@ class Load(msgspec.Struct, frozen=True):
                 waited_for = "store"
         return cls(asked, round(reached, 2), waited_for, round(busy, 2))
 
+    @property
+    def is_far_off(self) -> bool:
+        """Whether the clients were held to under half their rate, which short outages do not do."""
+        asked = self.asked_per_s
+        return self.waited_for is not None and (asked == "max" or self.reached_per_s < asked / 2)
+
     def in_words(self) -> str:
         """Return the line of a summary."""
         asked = self.asked_per_s if self.asked_per_s == "max" else f"{self.asked_per_s:g}"

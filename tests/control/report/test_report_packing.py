@@ -66,4 +66,4 @@ def test_a_hundred_thousand_operations_fit_into_a_megabyte_and_a_half(tmp_path: 
 
 def test_the_shell_of_the_page_is_small(tmp_path: Path) -> None:
     page = render_page(report_data(read_run(tmp_path)), "")
-    assert len(page.encode()) < 155_000
+    assert len(page.encode()) < 150_000

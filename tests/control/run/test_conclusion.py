@@ -30,9 +30,9 @@ def printed(folder: Path, command: str) -> list[str]:
     return done.stdout.splitlines()
 
 
-def test_a_valid_run_takes_at_most_eleven_lines(tmp_path: Path) -> None:
+def test_a_valid_run_takes_at_most_ten_lines(tmp_path: Path) -> None:
     lines = printed(tmp_path, f"{SMALL} --faults kill --fault-interval 0.5")
-    assert len(lines) <= 11, lines
+    assert len(lines) <= 10, lines
     assert lines[0].startswith("labrys: seed 3 ")
     assert [line.startswith("re-run") for line in lines].count(True) == 1
     assert lines[1].startswith("re-run")
