@@ -11,6 +11,8 @@ SHARES: Final = {"p50": 0.5, "p95": 0.95, "p99": 0.99, "max": 1.0}
 EXACT_MAX: Final = 100_000
 """Of more values a sample keeps only about three digits."""
 _KEPT_BITS: Final = 10
+_MASKS: Final = tuple(-1 << max(0, bits - _KEPT_BITS) for bits in range(65))
+"""The bits that are kept of a value, by its length."""
 
 
 def quantile(ordered: Sequence[Number], share: float) -> Number:
@@ -64,7 +66,5 @@ class Sample:
 
     def _round(self) -> None:
         self._max = max(self._max, *self._values) if self._values else self._max
-        for value in self._values:
-            digits = max(0, value.bit_length() - _KEPT_BITS)
-            self._rounded[value >> digits << digits] += 1
+        self._rounded.update([value & _MASKS[value.bit_length()] for value in self._values])
         del self._values[:]
