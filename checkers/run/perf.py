@@ -1,12 +1,14 @@
 """The perf checker: how long operations took, and how many got through."""
 
+from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any, Final
 
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent
-from labrys.checkers.history import MAIN, Operation, Phases
+from labrys.checkers.history import _OK, MAIN, Operation, Phases
+from labrys.checkers.op import OpType
 from labrys.checkers.run._facts.calm import FaultPeriods
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.run.quantiles import Sample
@@ -42,7 +44,7 @@ class _Slowdown:
     def __init__(self, faults: Sequence[FaultEvent]) -> None:
         self._periods = FaultPeriods(faults)
         self._periods_over = 0
-        self._took: dict[str, Sample] = {}
+        self._took: dict[str, Sample] = defaultdict(Sample)
         """By function: the latencies since the last period of faults."""
         self._usual_ns: dict[str, int] = {}
         """By function: the median before the first fault."""
@@ -56,12 +58,10 @@ class _Slowdown:
         if count != self._periods_over:
             self._compare()
             self._periods_over = count
-        if operation.f not in self._took:
-            self._took[operation.f] = Sample()
-        self._took[operation.f].add(took_ns)
+        self._took[operation.invoke.f].add(took_ns)
 
     def _compare(self) -> None:
-        took, self._took = self._took, {}
+        took, self._took = self._took, defaultdict(Sample)
         medians = {f: its.quantiles()["p50"] for f, its in took.items() if its.count >= _TIMED_MIN}
         if not self._periods_over:
             self._usual_ns |= medians
@@ -92,7 +92,7 @@ class _Slowdown:
 class _Latencies:
     def __init__(self, faults: Sequence[FaultEvent]) -> None:
         self._slowdown = _Slowdown(faults)
-        self._took: dict[str, dict[str, Sample]] = {}
+        self._took: dict[str, dict[OpType, Sample]] = defaultdict(lambda: defaultdict(Sample))
         self._first_ns: int | None = None
         self._last_ns = 0
         self._succeeded = 0
@@ -101,18 +101,17 @@ class _Latencies:
         completion, began = operation.completion, operation.invoke.time
         if completion is None or began < 0:
             return
-        if operation.is_ok:
-            self._slowdown.see(operation, completion.time - began)
+        took_ns, is_ok = completion.time - began, completion.type is _OK
+        if is_ok:
+            self._slowdown.see(operation, took_ns)
         if phase != MAIN:
             return
-        of_function = self._took.setdefault(operation.f, {})
-        outcome = completion.type.value
-        if outcome not in of_function:
-            of_function[outcome] = Sample()
-        of_function[outcome].add(completion.time - began)
-        self._first_ns = began if self._first_ns is None else min(self._first_ns, began)
-        self._last_ns = max(self._last_ns, completion.time)
-        self._succeeded += operation.is_ok
+        self._took[operation.invoke.f][completion.type].add(took_ns)
+        if self._first_ns is None or began < self._first_ns:
+            self._first_ns = began
+        if completion.time > self._last_ns:
+            self._last_ns = completion.time
+        self._succeeded += is_ok
 
     def result(self) -> CheckResult:
         if self._first_ns is None:
@@ -120,7 +119,7 @@ class _Latencies:
         seconds = (self._last_ns - self._first_ns) / _SECOND_NS
         figures: dict[str, Any] = {
             f: {
-                outcome: {"count": took.count, **_in_ms(took)}
+                outcome.value: {"count": took.count, **_in_ms(took)}
                 for outcome, took in sorted(outcomes.items())
             }
             for f, outcomes in sorted(self._took.items())

@@ -196,15 +196,15 @@ class _Past:
     def read(self, recorded: Iterable[Op]) -> None:
         begun: dict[int | str, Op] = {}
         recent: deque[str | None] = deque(maxlen=_BEFORE_FAULT)
-        is_final = False
+        is_final, invoke = False, OpType.INVOKE
         for op in recorded:
-            if not op.is_client:
+            if not isinstance(op.process, int):
                 is_final |= op.f == PHASE and op.value == FINAL
                 if op.f == CHECKPOINT:  # the check of a long run has left the other keys behind
                     self.last = {key: self.last[key] for key in op.value if key in self.last}
                 elif op.f not in MARKS:
                     self._before_faults.extend(chain(*map(self._keys_of, begun.values()), recent))
-            elif op.type is OpType.INVOKE:
+            elif op.type is invoke:
                 self.used.add(op.key)
                 if not self._is_read(op):
                     begun[op.process] = op
@@ -212,10 +212,11 @@ class _Past:
                     self.highest = max(self.highest, *_numbers_in(op.value), 0)
                     self.used.update(self._keys_of(op))
             elif (write := begun.pop(op.process, None)) and op.type is not OpType.FAIL:
+                keys = [] if is_final else self._keys_of(write)
                 if op.type is OpType.OK and not is_final:
                     self._see_success(write)
-                    recent.extend(self._keys_of(write))
-                for key in () if is_final else self._keys_of(write):
+                    recent.extend(keys)
+                for key in keys:
                     self.last.pop(key, None)
                     self.last[key] = write
 

@@ -20,6 +20,8 @@ class _Runner(msgspec.Struct, frozen=True):
     has_succeeded: bool = False
     due: int = 0
     failing_since: int = NEVER
+    done: int = 0
+    """How many of `ops` have succeeded. Removing each would copy all the keys of a long run."""
 
 
 class _Relay(Generator, frozen=True):
@@ -28,12 +30,15 @@ class _Relay(Generator, frozen=True):
     pause_ns: int
 
     def op(self, ctx: Context) -> Step | None:
-        left = [thread for thread, runner in enumerate(self.runners) if runner.ops]
+        left = [
+            thread for thread, runner in enumerate(self.runners) if runner.done < len(runner.ops)
+        ]
         free = [thread for thread in left if ctx.free & mask_of([thread])]
         due = [thread for thread in free if self.runners[thread].due <= ctx.time]
         if due:
             thread = ctx.rng.choice(due)
-            return assign(ctx.only(mask_of([thread])), self.runners[thread].ops[0]), self
+            runner = self.runners[thread]
+            return assign(ctx.only(mask_of([thread])), runner.ops[runner.done]), self
         if free:
             return Pending(min(self.runners[thread].due for thread in free)), self
         return (PENDING, self) if left else None
@@ -45,11 +50,11 @@ class _Relay(Generator, frozen=True):
         runners = list(self.runners)
         before = runners[thread]
         if event.type is OpType.OK:
-            runners[thread] = _Runner(before.ops[1:], has_succeeded=True)
+            runners[thread] = _Runner(before.ops, has_succeeded=True, done=before.done + 1)
         else:
             since = min(before.failing_since, event.time)
             due = event.time + self.pause_ns
-            runners[thread] = _Runner(before.ops, before.has_succeeded, due, since)
+            runners[thread] = _Runner(before.ops[before.done :], before.has_succeeded, due, since)
             if event.time - since >= PATIENCE_NS:
                 self._hand_on(thread, runners)
         return _Relay(tuple(runners), self.by_all, self.pause_ns)

@@ -28,7 +28,7 @@ from labrys.workloads._promises.final_phase import FinalPhase
 from labrys.workloads._promises.planner import Planning
 from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.generator import Generator, Source
-from labrys.workloads.keyed_workload import FINAL_RETRY_S
+from labrys.workloads.keyed_workload import FINAL_RETRY_S, final_reads
 from labrys.workloads.registry import WORKLOADS
 
 _LAST_TRY_S: Final = 0.5
@@ -152,7 +152,7 @@ class FinalReads:
         after = self._after_heal(history)
         if after.unread() or after.silent():
             return None
-        writes = Writes(self._workload, self._scenario.options, history.ops)
+        writes = Writes(self._workload, self._scenario.options, _events_from(history, 0))
         final = FinalWrites(
             self._scenario,
             self._interpreter,
@@ -168,7 +168,10 @@ class FinalReads:
     def _reads(self, keys: Collection[str | None] = ()) -> Source:
         """Return the final reads. Reading all keys again could use up a rate limit every time."""
         readers = self._scenario.final_readers
-        recorded: Iterable[Op] = self._recorded().ops
+        history = self._recorded()
+        recorded: Iterable[Op] = history.ops
+        if self._workload.final_generator is final_reads:  # It looks at each event only once.
+            recorded = _events_from(history, 0)
         wanted = {*keys}
         if wanted and None not in wanted and WORKLOADS.get(self._spec.workload) is self._workload:
             recorded = [op for op in recorded if op.key in wanted]
