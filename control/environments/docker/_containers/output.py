@@ -8,6 +8,7 @@ import struct
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
+from itertools import chain, takewhile
 from pathlib import Path
 from typing import IO, Any, Final
 
@@ -92,6 +93,8 @@ class Output:
         self._log = MarkedLog()
         self._last: bytes | None = None
         """The last line that was copied or left out, with its time."""
+        self._repeats = 1
+        """How often it came in a row. The parts of a long line share a time, and may be equal."""
         self._tail = _TAIL_LINES
         self._lock = threading.Lock()
         self._ended = threading.Event()
@@ -145,8 +148,8 @@ class Output:
         batches = self._lines(**which)
         for batch in batches:
             if self._last in batch:
-                count = self._copy(file, [batch[batch.index(self._last) + 1 :]])
-                count += self._copy(file, batches)
+                from_last = chain([batch[batch.index(self._last) :]], batches)
+                count = self._copy(file, _without_leading(from_last, self._last, self._repeats))
                 self._tail = min(_TAIL_LINES + 2 * count, _TAIL_LINES_MAX)
                 return True
         return False
@@ -159,6 +162,9 @@ class Output:
                 new = [one for one in batch if _time_ns(one.partition(b" ")[0]) > after_ns]
                 after_ns = 0 if new else after_ns
             self._log.write(file, new, self._lives.endings(0) or ())
+            repeats = len([*takewhile(batch[-1].__eq__, reversed(batch))])
+            is_continued = repeats == len(batch) and batch[-1] == self._last
+            self._repeats = repeats + self._repeats * is_continued
             self._last, count = batch[-1], count + len(new)
         return count
 
@@ -178,6 +184,16 @@ class Output:
             except (urllib3.exceptions.HTTPError, EOFError) as error:
                 raise ClusterError(f"{self._container.name}: its log broke off: {error}") from error
             yield [rest] if rest and split is _split_lines else []
+
+
+def _without_leading(
+    batches: Iterable[list[bytes]], line: bytes, count: int
+) -> Iterator[list[bytes]]:
+    """Yield the batches without up to `count` copies of a line at their beginning."""
+    for batch in batches:
+        skipped = len([*takewhile(line.__eq__, batch[:count])])
+        count = count - skipped if skipped == len(batch) else 0
+        yield batch[skipped:]
 
 
 def _split_frames(data: bytes) -> tuple[list[bytes], bytes]:
