@@ -1,9 +1,9 @@
 """Operations in batches with columns, because a long run cannot afford function calls for each."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
 from typing import Final, Protocol
 
+from labrys.checkers.formats._streaming.spool import in_batches
 from labrys.checkers.op import Op, OpType
 
 BATCH_SIZE: Final = 500
@@ -35,7 +35,5 @@ class Batch:
 
 
 def batches(operations: Iterable[Paired]) -> Iterator[Batch]:
-    """Yield the operations in batches."""
-    rest = iter(operations)
-    while some := [*islice(rest, BATCH_SIZE)]:
-        yield Batch(some)
+    """Return the operations in batches."""
+    return map(Batch, in_batches(operations, BATCH_SIZE))
