@@ -49,7 +49,7 @@ def tail_path(packed: Path) -> Path:
 
 
 def stored_path(path: Path) -> Path:
-    """Return the path itself, or that of the compressed file which has replaced it."""
+    """Return the path itself, or the compressed file that has replaced it."""
     if path.suffix != ".jsonl" or os.path.exists(path):
         return path
     return packed_path(path) if os.path.isfile(packed_path(path)) else path

@@ -15,7 +15,7 @@ _AROUND_NS: Final = 500_000_000
 
 
 def event_count(history: History | LongHistory) -> int:
-    """Return the number of events, including those of the nemesis."""
+    """Return the number of events, including nemesis events."""
     return len(history.ops) if isinstance(history, History) else history.events
 
 

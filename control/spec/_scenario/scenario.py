@@ -101,7 +101,7 @@ class Scenario:
 
     @property
     def can_preload(self) -> bool:
-        """Whether labrys can write keys of its own, beside those of the workload."""
+        """Whether labrys can write its own keys in addition to the workload's."""
         is_marked = isinstance(self.workload, PromiseWorkload)
         return READ_WRITE.needs <= {*self.system.offers} and not is_marked
 
