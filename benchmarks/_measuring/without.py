@@ -46,7 +46,7 @@ PARTS: Final[Mapping[str, tuple[object, str, object]]] = {
         row.strategy.name: (
             table,
             "TABLE",
-            [other for other in table.TABLE if other.strategy is not row.strategy],
+            [other for other in table.TABLE if other.strategy.name != row.strategy.name],
         )
         for row in table.TABLE
     },

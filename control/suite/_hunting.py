@@ -15,7 +15,7 @@ import yaml
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
 from labrys.control.environments._backends.table import backend_of
-from labrys.control.hunt._strategies.table import LAP
+from labrys.control.hunt._strategies.draw import LAP
 from labrys.control.hunt.trial import Hunted
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.causes import stored_causes

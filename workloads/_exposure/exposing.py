@@ -22,7 +22,8 @@ from msgspec.structs import replace
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _is_answer
-from labrys.workloads._exposure.unusual import LARGE_TEXTS, Script, Unusual, scripts_for
+from labrys.workloads._exposure.unusual import LARGE_TEXTS, TEXTS, Script, Unusual, scripts_for
+from labrys.workloads._promises.steering import Steering
 from labrys.workloads.generator import Generator, Pending, Source, Step, assign, template
 from labrys.workloads.generator.context import CLIENTS_MASK, Context, Mask
 from labrys.workloads.generator.independent import _Keys
@@ -79,6 +80,8 @@ class Exposing(Generator, frozen=True):
     succeeding: frozenset[tuple[Mask, str]] = frozenset()
     """Each worker with the functions that were answered when it last tried them."""
     fault_steps: int = 0
+    steering: Steering | None = None
+    """It asks for large values when a fault is about to interrupt the writes."""
 
     @classmethod
     def of(cls, keyed_ops: Source, accepted: Collection[Unusual] | None = ()) -> "Exposing":
@@ -101,6 +104,9 @@ class Exposing(Generator, frozen=True):
             return state._scripted(ctx.only(running.thread), running)
         if ctx.free & CLIENTS_MASK and state.keys.begun:
             draw, has_spare = ctx.rng.random(), state.spare_left > _KEPT_FOR_HOLDS
+            if self.steering and has_spare and (large := self._large_texts(self.steering)):
+                key, state = state._spare_key()
+                return assign(ctx, template("write", ctx.rng.choice(large), key=key)), state
             if draw < _WRITE_ONCE_SHARE and has_spare:
                 return state._write_once(ctx)
             share = state._script_share()
@@ -109,6 +115,10 @@ class Exposing(Generator, frozen=True):
             if 1 - draw < share and running is not None and not running.thread:
                 return state._scripted(ctx, running)
         return state._ordinary(ctx)
+
+    def _large_texts(self, steering: Steering) -> list[str]:
+        wanted = LARGE_TEXTS if steering.is_extreme else ()
+        return [TEXTS[kind] for kind in wanted if kind in self.accepted]
 
     def _script_share(self) -> float:
         if self.turn <= len(self.scripts):

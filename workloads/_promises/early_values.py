@@ -5,6 +5,7 @@ once, because a user may count on a long range never giving the same value twice
 strategy gives its examples in its own order, which begins with the simplest.
 """
 
+import itertools
 import random
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -15,6 +16,8 @@ from labrys.workloads._promises.marks import Mark
 
 _LONG: Final = 8
 """The ends of a list with more values than this are not left to chance."""
+_REPEATING: Final = 1000
+"""A range of up to this many values soon repeats one anyway, so its ends may be sent again."""
 
 
 class EarlyValues:
@@ -26,6 +29,18 @@ class EarlyValues:
             for method, mark in marks.items()
             for name, values in mark.values.items()
         }
+        self._steps = itertools.count(1)
+
+    def extreme(self, mark: Mark, rng: random.Random) -> dict[str, Any]:
+        """Return one argument from an end of its range, or from close to the end of a long one."""
+        ranges = [(name, its) for name, its in mark.values.items() if isinstance(its, range)]
+        if not ranges:
+            return {}
+        name, values = rng.choice(ranges)
+        inward = next(self._steps) if values[_REPEATING:] else 0
+        if not values[2 * inward :]:
+            return {}
+        return {name: values[rng.choice((inward, -1 - inward))]}
 
     def take(self, mark: Mark, rng: random.Random) -> dict[str, Any]:
         """Return the arguments of the next call that replace drawn ones."""

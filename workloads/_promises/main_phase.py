@@ -50,6 +50,7 @@ _SUBSET_SHARE: Final = 0.4
 _CHECKED_MAX: Final = 3
 """A check reads at most this many objects. The final phase reads all."""
 _CHECK_TRIES: Final = 8
+_RETRIES_MAX: Final = 12
 
 
 class _Object(Known):
@@ -120,6 +121,10 @@ class MainPhase(Steering):
         """The conditions of the last `check_job` that have not held, each with its key."""
         self._growth = Growth(self._writes, grow_to)
         self._large: _Object | None = None
+        self._unanswered: dict[tuple[str, _Object], bool] = {}
+        """The methods and objects whose last call had no answer, and whether it was repeated."""
+        self._waiting: set[str] | None = None
+        """The methods that had no answer even before the first episode, such as long polls."""
 
     # ---- `Steering` ----
 
@@ -152,6 +157,29 @@ class MainPhase(Steering):
     def has_reads(self) -> bool:
         """See `Steering`."""
         return bool(self._reads)
+
+    @property
+    def has_unanswered(self) -> bool:
+        """See `Steering`."""
+        return self._waiting is not None and bool(self._unanswered)
+
+    def begin_episode(self, *, is_extreme: bool) -> None:
+        """See `Steering`."""
+        super().begin_episode(is_extreme=is_extreme)
+        if self._waiting is None:
+            self._waiting = {name for name, _ in self._unanswered}
+            self._unanswered.clear()
+
+    def retry(self) -> None:
+        """See `Steering`. A write that has hung stays unanswered if its object is full."""
+        self._checks.clear()
+        for (name, target), has_hung in [*self._unanswered.items()]:
+            mark = self._marks[name]
+            if self._can_write(mark, target) if mark in self._writes else target.allows(mark):
+                self._checks.append(_Check(mark, target, _CHECK_TRIES))
+                self._unanswered[name, target] = True
+            elif not has_hung:
+                del self._unanswered[name, target]
 
     def renew(self) -> None:
         """See `Steering`."""
@@ -221,6 +249,7 @@ class MainPhase(Steering):
             self._early.give_back(mark, call.early)
         if call.check and not is_answer and call.check.tries < _CHECK_TRIES:
             self._checks.append(call.check._replace(tries=call.check.tries + 1))
+        self._note_answer(mark, target, is_answer=is_answer)
         if call.is_growth:
             self._growth.ended(is_ok=is_ok)
         if kind in WRITES:
@@ -239,6 +268,13 @@ class MainPhase(Steering):
         if kind is Kind.OPERATION and not is_unserved and (target.is_written or not is_answer):
             self._unchecked.append(target)
         self._retire(target)
+
+    def _note_answer(self, mark: Mark, target: _Object, *, is_answer: bool) -> None:
+        name = mark.method.name
+        if is_answer or mark.method.kind in (Kind.CREATES, Kind.EVENTUALLY):
+            self._unanswered.pop((name, target), None)
+        elif name not in (self._waiting or ()) and len(self._unanswered) < _RETRIES_MAX:
+            self._unanswered.setdefault((name, target), False)
 
     # ---- objects ----
 
@@ -354,7 +390,8 @@ class MainPhase(Steering):
         is_growth: bool = False,
     ) -> Op | Pending:
         early = self._early.take(mark, ctx.rng)
-        arguments = target.arguments(mark, ctx.rng, self._numbers) | early
+        extreme = self._early.extreme(mark, ctx.rng) if self.is_extreme else {}
+        arguments = target.arguments(mark, ctx.rng, self._numbers) | extreme | early
         op = assign(ctx, template(mark.method.name, arguments, key=target.key))
         assert type(op) is Op, "a worker is free"
         factor = 1

@@ -23,6 +23,13 @@ class Steering:
     """Without one, the usual mix and the growth share the workers."""
     workers: int | None = None
     """How many workers are in use, if some are kept in reserve."""
+    is_extreme = False
+    """Whether the next writes have large values, or arguments from the ends of their ranges."""
+
+    @property
+    def has_unanswered(self) -> bool:
+        """Whether `retry` has calls to repeat."""
+        return False
 
     @property
     def is_checking(self) -> bool:
@@ -53,6 +60,13 @@ class Steering:
     def has_reads(self) -> bool:
         """Whether the workload reads at all before its final phase."""
         return True
+
+    def begin_episode(self, *, is_extreme: bool) -> None:
+        """Learn that a fault is about to interrupt the next calls."""
+        self.is_extreme = is_extreme
+
+    def retry(self) -> None:
+        """Let the next calls repeat those that a fault has left without an answer."""
 
     def renew(self) -> None:
         """Let the next calls go to new objects."""

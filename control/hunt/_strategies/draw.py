@@ -8,7 +8,6 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
-from labrys.checkers._promises.promise import Kind
 from labrys.control.hunt._search import stated_promises
 from labrys.control.hunt._strategies.subject import Subject
 from labrys.control.nemesis.package import deal
@@ -23,6 +22,8 @@ Fields = dict[str, Any]
 Choices = Mapping[str, tuple[Any, ...]]
 """The values that each option is drawn from. None stands for the option's default."""
 
+LAP: Final = 100
+"""After this many seeds, a hunt begins again with the top of its list."""
 WORKLOAD_OPTIONS: Final[Choices] = {
     "ops_per_key": (None, 20, 400),
     "threads_per_key": (None, None, 1, 2, 10),
@@ -57,6 +58,7 @@ class Draw:
         self.spec = subject.spec
         self.lap = lap
         self.turn = turn
+        self.is_first = seed % LAP == 1
         self._seed = seed
         self._attempt = attempt
 
@@ -130,17 +132,6 @@ class Draw:
             "workload_options": self._chosen(options) | aimed | spec.workload_options,
             "system_options": of_system,
         }
-
-    def with_growth(self, fields: Fields, writes: int) -> Fields:
-        """Let one object of marked methods grow, unless the user has stated a size."""
-        workload = self.subject.scenario.workload
-        if not (writes and isinstance(workload, PromiseWorkload)):
-            return fields
-        if workload.stated_options.union(self.spec.workload_options) & {"ops_per_key", "grow_to"}:
-            return fields
-        can_grow = workload.promise.of_kind(Kind.OPERATION)
-        drawn = {"grow_to": writes} if can_grow else {}
-        return fields | {"workload_options": drawn | fields["workload_options"]}
 
     def _chosen(self, among: Choices) -> Fields:
         chosen = {name: self.rng(name).choice(values) for name, values in among.items()}

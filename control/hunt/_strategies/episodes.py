@@ -1,12 +1,12 @@
-"""The strategy `episodes`: one set-up, and then many short faults; see `_timing.application`.
+"""The strategy `episodes`: a few short faults with one purpose; see `_timing.application`.
 
-A real program may finish only a few seeds in a minute, so the first seed has every kind of fault on
-every role. Later seeds are much smaller. They have few rare kinds, and vary the load and the thread
-schedule.
+Some failures show only in the final phase, and a later crash can cure what an earlier fault has
+broken. So each purpose has a small seed of its own. `table` ranks them.
 """
 
-from collections.abc import Mapping
-from typing import Any, Final, NamedTuple
+import math
+from collections.abc import Callable, Collection, Mapping
+from typing import Final, NamedTuple
 
 from labrys.checkers._promises.promise import Kind
 from labrys.control.disks import fuse
@@ -16,63 +16,15 @@ from labrys.control.nemesis._timing.episode_load import OVERLOAD_CLIENTS, USUAL_
 from labrys.control.nemesis.nemesis import _KINDS
 from labrys.control.spec._scenario.timing import APPLICATION
 
-_CRASHES: Final = {"kill": 4, "power": 2, "restart": 2, "disk": 1}
-"""The number of episodes in a seed for the usual faults that cost a start of the program."""
-_CHEAP: Final = {"answers": 2, "pause": 2, "reset": 2, "partition": 1, "delay": 0.7}
-"""The same for the other usual faults, but for each role. A rare kind gets one episode, and in the
-first seed one for each role."""
-_OWN_EPISODES: Final = 4
-"""The same for a fault in the user's file."""
-_ONCE: Final = ("fragment", "corrupt", "leadership", "membership")
-"""These kinds do not choose a role."""
+_OWN, _RARE = "<own>", "<rare>"
+"""These stand for the system's own kinds of faults, and for those that no other purpose has."""
+_USUAL: Final = ("kill", "power", "restart", "disk", "pause", "answers", "fragment", AGE)
+_RARE_AT_ONCE: Final = 4
 _SURE: Final = ("kill", "pause", "restart")
 """These kinds always have an effect. The others need traffic between nodes, or writes to a disk."""
-_OPTIONS: Final[Mapping[str, Mapping[str, Any]]] = {
-    # The clients are part of the test, and need not cope with responses that arrive in pieces.
-    "fragment": {"to_clients": False},
-    "disk": {"modes": [fuse.ERROR, fuse.FULL, fuse.READONLY]},
-}
-
-
-class _Mix(NamedTuple):
-    """What a seed emphasizes."""
-
-    crashes: float
-    cheap: float
-    """How many times their usual number of episodes these two groups of faults get."""
-    rare_share: float
-    """The chance of each other kind to take part."""
-    rate: float
-    """It decides how many operations race."""
-    delays_threads: bool = False
-    overloads: bool = False
-    has_large_values: bool = False
-    crashes_first_start: bool = False
-    grow_to: int = 0
-    age_steps: int = 0
-    """If hours pass in the seed: the most steps that this may take."""
-
-
-_FIRST: Final = _Mix(1, 1, 1, 40, delays_threads=True, overloads=True, grow_to=130, age_steps=1500)
-_RACES: Final = _Mix(0, 0.5, 0, 300, delays_threads=True)
-_LARGE_VALUES: Final = _Mix(0.3, 2, 0.1, 10, has_large_values=True)
-_OVERLOAD: Final = _Mix(0.3, 1.5, 0.1, 10, overloads=True)
-_USUAL: Final = _Mix(0.3, 2, 0.15, 10)
-_FIRST_START: Final = _Mix(0.25, 1.5, 0.1, 10, crashes_first_start=True)
-_LATER: Final = (
-    *(_RACES, _LARGE_VALUES, _OVERLOAD, _FIRST_START),
-    *(_Mix(0.25, 0.5, 0.1, 10, grow_to=2100), _Mix(0.25, 0.5, 0.1, 10, age_steps=8000)),
-    *(_RACES, _USUAL, _OVERLOAD, _LARGE_VALUES, _FIRST_START, _USUAL),
-)
-"""They take turns. The large object passes the usual sizes of a page, and of a batch. It and the
-long passing of time cost several other seeds, so they are rare."""
-_OF_CLUSTERS: Final = (_USUAL, _FIRST)
-"""The first turns of a cluster that gets moves. Six seeds of those cost as much as `_FIRST`."""
-_RATE_MIN: Final = 10.0
+_ROUNDS_MIN: Final = 4
 _APPLICATION_COST: Final = 2
 """With roles or background jobs, an operation costs several times as much."""
-_ROUNDS_MIN: Final = 10
-"""With only a few kinds of faults, each gets more episodes."""
 _TIME_LIMIT_S: Final = 900.0
 """The rounds end the run long before, unless the system stops answering."""
 _OPERATIONS_MAX: Final = 1500
@@ -80,92 +32,146 @@ _STEADY_RATE_MAX: Final = 50.0
 """These limit the rate if a time limit or a promise of progress keeps clients from slowing down."""
 
 
-def workloads(turn: int) -> Mapping[str, int]:
-    """See `Strategy`. A lost write shows only if no other overwrites it."""
-    if _mix_of(turn).has_large_values:
-        return {"read-write": 1000, "register": 300, "append": 30}
-    return {} if turn % 4 == 3 else {"append": 300, "set": 30}
+class Purpose(NamedTuple):
+    """What one seed is for."""
+
+    episodes: Mapping[str, float]
+    """By kind of fault, for each role. A single role counts as two."""
+    roles: Callable[[Subject], Collection[str]] = lambda subject: ()
+    """The roles that the faults hit. If there are none, they hit all."""
+    options: Mapping[str, Fields] = {}
+    has_kill: bool = False
+    """Whether a kill is added, which can then interrupt or follow the other faults."""
+    needs_faults: bool = True
+    rate: float = 20
+    """It decides how many operations race."""
+    delays_threads: bool = False
+    overloads: bool = False
+    has_large_values: bool = False
+    is_fresh: bool = False
+    """Whether crashes can interrupt the first start, and lose what it has not flushed."""
+    grow_to: int = 0
+
+    def fits(self, subject: Subject) -> bool:
+        """See `Strategy`."""
+        if self.grow_to:
+            return subject.can_grow
+        if self.is_fresh:
+            return subject.can_crash_first_start or subject.can_lose_set_up
+        return not self.needs_faults or any(_kinds(subject, word) for word in self.episodes)
+
+    def workloads(self, turn: int) -> Mapping[str, int]:
+        """See `Strategy`. A lost write shows only if no other overwrites it."""
+        if self.has_large_values:
+            return {"read-write": 1000, "register": 300, "append": 30}
+        return {} if turn % 3 == 1 else {"append": 300, "set": 30}
+
+    def draw(self, seed: Draw) -> Fields:
+        """See `Strategy`."""
+        subject, episodes = seed.subject, self._episodes(seed)
+        faults = {kind: self._options(subject, kind, count) for kind, count in episodes.items()}
+        fields = seed.fields(self._sizes(seed, sum(episodes.values()))) | seed.faults(faults)
+        clients = fields["concurrency"]
+        options = {
+            "threads_per_key": (clients if clients % USUAL_CLIENTS else USUAL_CLIENTS,),
+            "ops_per_key": (None, 40),
+            "keys": (2,),
+            **(subject.large_values if self.has_large_values else {}),
+        }
+        fields |= seed.options({**WORKLOAD_OPTIONS, **options})
+        if self.grow_to:
+            fields["workload_options"]["grow_to"] = self.grow_to
+        return fields
+
+    def _episodes(self, seed: Draw) -> dict[str, int]:
+        """Return the number of episodes for each kind of fault."""
+        subject, allowed, found = seed.subject, seed.subject.kinds(), dict[str, int]()
+        # Larger seeds spend less of their time on the set-up and the final phase.
+        size = 1 if seed.turn == 0 and Has.SIMULATOR in subject.has else 2
+        size *= max(2, len(self.roles(subject) or seed.spec.roles))
+        for word, count in self.episodes.items():
+            kinds = _kinds(subject, word)
+            if word == _RARE and kinds:
+                first = (seed.lap + seed.turn) * _RARE_AT_ONCE
+                kinds = [kinds[(first + n) % len(kinds)] for n in range(_RARE_AT_ONCE)]
+            found |= {k: 1 if k == AGE else math.ceil(count * size / len({*kinds})) for k in kinds}
+        if self.has_kill and "kill" in allowed:
+            found["kill"] = 1
+        return found or dict.fromkeys(allowed[:1], _ROUNDS_MIN)
+
+    def _sizes(self, seed: Draw, rounds: int) -> Fields:
+        spec, subject = seed.spec, seed.subject
+        promise = subject.scenario.declared.promise
+        is_costly = len(spec.roles) > 1 or (promise and promise.of_kind(Kind.EVENTUALLY))
+        is_steady = not subject.flags.isdisjoint(("time_limit", "progress_within"))
+        can_overload = self.overloads and not is_steady and "availability" not in subject.flags
+        drawn: Fields = {
+            "fault_timing": APPLICATION,
+            "nodes": subject.nodes,
+            "rate": self.rate / _APPLICATION_COST if is_costly else self.rate,
+            "concurrency": seed.clients(USUAL_CLIENTS + OVERLOAD_CLIENTS * can_overload),
+            "fault_rounds": rounds or 2 * _ROUNDS_MIN,
+            "time_limit": _TIME_LIMIT_S,
+            "follow_leader": subject.scenario.system.followers_refuse,
+            **(seed.racing_threads() if self.delays_threads else {}),
+        }
+        if "time_limit" in subject.asked_for:
+            drawn["fault_rounds"] = None
+            drawn["rate"] = min(drawn["rate"], max(1.0, _OPERATIONS_MAX // spec.time_limit))
+        elif is_steady:
+            drawn["rate"] = min(drawn["rate"], _STEADY_RATE_MAX)
+        return drawn
+
+    def _options(self, subject: Subject, kind: str, episodes: int) -> Fields:
+        """Return the options of a kind. The user's own choice of faults has to have an effect."""
+        has_rounds = subject.asked_for.isdisjoint(("time_limit", "fault_rounds"))
+        options: Fields = {"weight": episodes} if has_rounds and episodes > 1 else {}
+        if kind not in _SURE and "faults" not in subject.asked_for:
+            options["optional"] = True
+        if roles := subject.targets_among(kind, self.roles(subject)):
+            options["targets"] = [word for role in roles for word in (f"{role}.one", role)]
+        if self.is_fresh and kind == "kill" and subject.can_crash_first_start:
+            options["first_start"] = True
+        if self.is_fresh and kind == "power" and subject.can_lose_set_up:
+            options["flush_set_up"] = False
+        is_named_age = kind == AGE and "faults" in subject.asked_for
+        return options if is_named_age else options | self.options.get(kind, {})
 
 
-def draw(seed: Draw) -> Fields:
-    """Return a test with the mix whose turn it is."""
-    spec, subject = seed.spec, seed.subject
-    mix = _mix_of(seed.turn)
-    if Has.STEPS in subject.has and seed.turn < len(_OF_CLUSTERS):
-        mix = _OF_CLUSTERS[seed.turn]
-    episodes = _episodes(seed, mix)
-    promise = subject.scenario.declared.promise
-    is_costly = len(spec.roles) > 1 or (promise is not None and promise.of_kind(Kind.EVENTUALLY))
-    is_steady = not subject.flags.isdisjoint(("time_limit", "progress_within"))
-    may_stall = not is_steady and "availability" not in subject.flags
-    can_overload = mix.overloads and may_stall and bool(episodes)
-    drawn: Fields = {
-        "fault_timing": APPLICATION,
-        "nodes": subject.nodes,
-        "rate": max(_RATE_MIN, mix.rate / _APPLICATION_COST) if is_costly else mix.rate,
-        "concurrency": seed.clients(USUAL_CLIENTS + OVERLOAD_CLIENTS * can_overload),
-        "fault_rounds": sum(episodes.values()) or _ROUNDS_MIN,
-        "time_limit": _TIME_LIMIT_S,
-        "follow_leader": subject.scenario.system.followers_refuse,
-        **(seed.racing_threads() if mix.delays_threads else {}),
-    }
-    if "time_limit" in subject.asked_for:
-        drawn["fault_rounds"] = None
-        drawn["rate"] = min(drawn["rate"], max(1.0, _OPERATIONS_MAX // spec.time_limit))
-    elif is_steady:
-        drawn["rate"] = min(drawn["rate"], _STEADY_RATE_MAX)
-    faults = {kind: _options(subject, kind, count) for kind, count in episodes.items()}
-    if AGE in faults and "faults" not in subject.asked_for and mix.age_steps:
-        faults[AGE]["steps_max"] = mix.age_steps
-    if "kill" in faults and mix.crashes_first_start and subject.can_crash_first_start:
-        faults["kill"]["first_start"] = True
-    fields = seed.fields(drawn) | seed.faults(faults)
-    clients = fields["concurrency"]
-    options = {
-        "threads_per_key": (clients if clients % USUAL_CLIENTS else USUAL_CLIENTS,),
-        "ops_per_key": (None, 40),
-        "keys": (2,),
-        **(subject.large_values if mix.has_large_values else {}),
-    }
-    fields |= seed.options({**WORKLOAD_OPTIONS, **options})
-    return seed.with_growth(fields, mix.grow_to)
+def _kinds(subject: Subject, word: str) -> list[str]:
+    """Return the allowed kinds of faults that a word stands for."""
+    if word == _RARE:
+        return [kind for kind in subject.kinds() if kind in _KINDS and kind not in _USUAL]
+    return [kind for kind in subject.kinds() if word == (kind if kind in _KINDS else _OWN)]
 
 
-def _mix_of(turn: int) -> _Mix:
-    return _LATER[(turn - 1) % len(_LATER)] if turn else _FIRST
-
-
-def _episodes(seed: Draw, mix: _Mix) -> dict[str, int]:
-    """Return the number of episodes for each kind of fault of a seed."""
-    subject, rng = seed.subject, seed.rng("kinds")
-    roles = max(1, len(seed.spec.roles))
-    # Without roles, there are few places for cheap faults, and only one program has to start.
-    cheap = mix.cheap * roles if roles > 1 else min(mix.cheap, 1)
-    crashes = mix.crashes * (1 if roles > 1 else 1.5)
-    found = {}
-    for kind in subject.kinds():
-        if kind in _CRASHES:
-            wanted = max(_CRASHES[kind], roles * (kind != "disk")) * crashes
-            found[kind] = int(wanted + rng.random() * (mix is not _FIRST))
-        elif kind in _CHEAP:
-            found[kind] = round(_CHEAP[kind] * cheap)
-        elif kind not in _KINDS:
-            found[kind] = round(_OWN_EPISODES * mix.crashes)
-        elif kind == AGE:
-            found[kind] = int(mix.age_steps > 0 or "faults" in subject.asked_for)
-        elif kind == "fragment" and mix.has_large_values:
-            found[kind] = 2
-        elif rng.random() < mix.rare_share or "faults" in subject.asked_for:
-            found[kind] = roles if mix is _FIRST and kind not in _ONCE else 1
-    found = {kind: n for kind, n in found.items() if n} or dict.fromkeys(subject.kinds(), 1)
-    times = max(1, _ROUNDS_MIN // max(1, sum(found.values())))
-    return {kind: count * (1 if kind == AGE else times) for kind, count in found.items()}
-
-
-def _options(subject: Subject, kind: str, episodes: int) -> Fields:
-    """Return the options of a kind. The user's own choice of faults has to have an effect."""
-    has_rounds = subject.asked_for.isdisjoint(("time_limit", "fault_rounds"))
-    options: Fields = {"weight": episodes} if has_rounds and episodes > 1 else {}
-    if kind not in _SURE and "faults" not in subject.asked_for:
-        options["optional"] = True
-    return options | {**_OPTIONS.get(kind, {})}
+RESETS: Final = Purpose({"reset": 3, "answers": 2, "pause": 1, "partition": 0.3})
+KILLS: Final = Purpose({"kill": 2})
+RACES: Final = Purpose(
+    {"pause": 1.5, "delay": 0.5}, needs_faults=False, rate=300, delays_threads=True
+)
+COMMANDS: Final = Purpose({_OWN: 6}, has_kill=True)
+BUSY_STOPS: Final = Purpose({"restart": 1.5}, Subject.workers)
+STOPS: Final = Purpose({"restart": 1.5}, has_kill=True)
+PAUSES: Final = Purpose({"pause": 3, "answers": 2, "partition": 1}, rate=40)
+POWER: Final = Purpose({"power": 2}, lambda subject: subject.roles_with_data, has_kill=True)
+RACING_CRASHES: Final = Purpose({"kill": 1, "power": 1.5}, rate=40, delays_threads=True)
+OVERLOAD: Final = Purpose({"pause": 1.5, "kill": 1}, Subject.dependencies, overloads=True)
+DISK_ERRORS: Final = POWER._replace(
+    episodes={"disk": 2},
+    options={"disk": {"modes": [fuse.ERROR, fuse.FULL, fuse.READONLY]}},
+    has_large_values=True,
+)
+# The clients are part of the test, and need not cope with responses that arrive in pieces.
+PIECES: Final = Purpose(
+    {"fragment": 1}, options={"fragment": {"to_clients": False}}, has_large_values=True
+)
+SILENCE: Final = Purpose({"silence": 1, "clock": 1})
+FIRST_START: Final = Purpose({"kill": 0.3, "power": 0.5}, is_fresh=True)
+HOURS: Final = Purpose({AGE: 1}, options={AGE: {"steps_max": 1500}}, has_kill=True)
+DAY: Final = HOURS._replace(options={AGE: {"steps_max": 8000}})
+PAGE: Final = Purpose({"kill": 0.5}, grow_to=130)
+BATCH: Final = PAGE._replace(grow_to=2100)
+"""Their objects pass the usual sizes of a page, and of a batch."""
+RARE_BEHIND: Final = Purpose({_RARE: 2}, lambda subject: subject.dependencies() + subject.workers())
+RARE: Final = Purpose({_RARE: 4})

@@ -70,12 +70,12 @@ def workloads(turn: int) -> Mapping[str, int]:
 def draw(seed: Draw) -> Fields:
     """Return a test whose moves isolate minorities, if the system has any, and crash nodes.
 
-    The first seed of a cluster also has the routine events, and the faults in the user's file.
+    A few seeds of a cluster also have the routine events, and the faults in the user's file.
     """
     subject, nodes = seed.subject, _NODES[seed.turn % len(_NODES)]
     if Has.PEERS not in subject.has:
         return crashes(seed)
-    if seed.turn % _ROUTINE_EVERY:
+    if (seed.turn + 1) % _ROUTINE_EVERY:
         return with_moves(seed, moves.KINDS, (), nodes, {})
     routine = [kind for kind in subject.kinds() if kind in ROUTINE or kind not in _KINDS]
     return with_moves(seed, moves.KINDS, routine, nodes, subject.large_values)

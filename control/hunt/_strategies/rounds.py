@@ -109,7 +109,11 @@ def draw(seed: Draw) -> Fields:
     has_moves = Has.STEPS in subject.has and moves.fits(subject)
     has_moves &= subject.flags.isdisjoint((*NOT_WITH_MOVES, "time_limit"))
     is_late = has_moves or seed.turn >= _EARLY_TURNS
-    return _of_sort(seed, _sort(seed, has_moves=has_moves), _WITH_ANOTHER[is_late], {})
+    fields = _of_sort(seed, _sort(seed, has_moves=has_moves), _WITH_ANOTHER[is_late], {})
+    # This may be the only seed for which a hunt on real nodes has the time.
+    if seed.is_first and Has.SIMULATOR not in subject.has and "partition" in subject.kinds():
+        fields["faults"] = seed.faults(["partition"])["faults"] | fields["faults"]
+    return fields
 
 
 def with_conditions(seed: Draw, kinds: Sequence[str], nodes: int, options: Choices) -> Fields:

@@ -5,6 +5,7 @@ from enum import Flag, auto
 from functools import cached_property
 from typing import Any, Final
 
+from labrys.checkers._promises.promise import Kind
 from labrys.control.environments._backends.table import AUTO, SIM, backend_for, backend_of
 from labrys.control.nemesis._connections.silence import Silence
 from labrys.control.nemesis._timing import events, pivots
@@ -19,10 +20,11 @@ from labrys.control.spec.spec import Spec, _native_fields
 from labrys.control.systems._hosting.system import KillProcess, host_of
 from labrys.control.systems._programs.fault_limits import acts_on_machines
 from labrys.control.systems._programs.start_command import starts_python
-from labrys.control.systems._roles.stack import classes_of, dependencies_of
+from labrys.control.systems._roles.stack import Stack, classes_of, dependencies_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import is_file
 from labrys.control.systems.registry import faults_in_file_of
+from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.register import REGISTER
 
@@ -49,8 +51,12 @@ class Has(Flag):
     SIMULATOR = auto()
     PEERS = auto()
     """A role has enough nodes for a majority to matter."""
+    ONLY_PEERS = auto()
+    """There is no other role."""
+    SEVERAL_NODES = auto()
+    WORKERS = auto()
     STEPS = auto()
-    """Such a role writes to disk and uses sockets in the simulator, so that protocol steps show."""
+    """Peers write to disk and use sockets in the simulator, so that protocol steps show."""
     DEPENDENCY = auto()
     """A role has a port but does not serve the clients, like the database of an application."""
     DISK = auto()
@@ -107,8 +113,11 @@ class Subject:
             Has.AIMS: system.aims(),
             Has.SIMULATOR: backend.is_simulated,
             Has.PEERS: replicated,
+            Has.ONLY_PEERS: replicated and len(sizes) == 1,
+            Has.SEVERAL_NODES: self.nodes > 1,
+            Has.WORKERS: self.workers(),
             Has.STEPS: backend.is_simulated and backend.has_network and shows_steps,
-            Has.DEPENDENCY: dependencies_of(system),
+            Has.DEPENDENCY: self.dependencies(),
             Has.DISK: with_data,
             Has.WATCHED_DISK: is_watched and with_data,
             Has.SINGLE_DISK: is_watched and with_data - replicated,
@@ -118,6 +127,24 @@ class Subject:
     def spared(self, kind: str) -> frozenset[str]:
         """Return the roles that a kind of fault has to leave alone."""
         return packages_for(self.spec.system)[kind]._spared(self.scenario.system)
+
+    def targets_among(self, kind: str, roles: Collection[str]) -> list[str]:
+        """Return those of the roles that a seed may name as the targets of a kind of fault."""
+        package = packages_for(self.spec.system)[kind]
+        if not (self.spec.roles and "targets" in package.options_type.__struct_fields__):
+            return []
+        left_out = self.spared(kind).union(package._out_of_reach(self.scenario.deployed_system))
+        return [role for role in roles if role in self.spec.roles and role not in left_out]
+
+    def dependencies(self) -> list[str]:
+        """Return the roles that have a port, but serve no clients."""
+        return dependencies_of(self.scenario.system)
+
+    def workers(self) -> list[str]:
+        """Return the roles that keep running, but have no port."""
+        system = self.scenario.system
+        without_port = system.without_port if issubclass(system, Stack) else ()
+        return [role for role in self.spec.roles if role in without_port]
 
     @cached_property
     def roles_with_data(self) -> list[str]:
@@ -138,6 +165,24 @@ class Subject:
         is_spared = any(role in self.spared("kill") for role in [*classes_of(system)][:1])
         is_free = "kill" in self.kinds() and "kill" not in self.fault_options and not is_spared
         return is_own and is_free and Has.PEERS not in self.has
+
+    @property
+    def can_lose_set_up(self) -> bool:
+        """Whether a power failure may take all that a user's program has never flushed.
+
+        The entry points of widely used images do not flush the files that they set up.
+        """
+        is_users = is_file(self.spec.system) and not self.scenario.backend.simulates_containers
+        return is_users and "power" in self.kinds()
+
+    @property
+    def can_grow(self) -> bool:
+        """Whether an object of marked methods can grow, and the user has stated no size."""
+        workload = self.scenario.workload
+        if not (isinstance(workload, PromiseWorkload) and workload.promise.of_kind(Kind.OPERATION)):
+            return False
+        stated = workload.stated_options.union(self.spec.workload_options)
+        return stated.isdisjoint(("ops_per_key", "grow_to"))
 
     @property
     def large_values(self) -> dict[str, tuple[str, ...]]:

@@ -1,16 +1,15 @@
-"""The table of strategies, and the strategy of each seed.
+"""The ranked list of seeds.
 
-Every system gets all the strategies whose needs it meets and that contradict none of the user's
-options. Seeds are grouped into laps of 100, which begin at the seeds 1, 101, 201 and so on. A lap
-opens with one seed of every strategy that finds much for its cost, and mixes in the others later.
-The strategy of a seed thus depends only on its number, and not on where a hunt began.
+Every system gets the seeds whose needs it meets and that contradict none of the user's options, in
+the order of the list and then again. Seeds are grouped into laps of 100, which begin with the top
+of the list at the seeds 1, 101, 201 and so on. The test of a seed thus depends only on its number,
+and not on where a hunt began.
 """
 
-import heapq
 import secrets
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
-from itertools import count, islice, repeat
+from itertools import cycle, islice
 from typing import Final, NamedTuple
 
 from labrys.control.hunt._strategies import (
@@ -22,7 +21,7 @@ from labrys.control.hunt._strategies import (
     rounds,
     steady,
 )
-from labrys.control.hunt._strategies.draw import Draw, Fields
+from labrys.control.hunt._strategies.draw import LAP, Draw, Fields
 from labrys.control.hunt._strategies.subject import UNDER_LOAD, Has, Subject
 from labrys.control.spec._scenario.timing import (
     APPLICATION,
@@ -31,10 +30,10 @@ from labrys.control.spec._scenario.timing import (
     NOT_WITH_MOVES,
 )
 
-LAP: Final = 100
 _LAPS: Final = 10_000
 _FEW_TURNS: Final = 6
-"""A strategy with fewer seeds in a lap continues in the next lap instead of starting again."""
+"""A strategy with fewer seeds in a lap continues in the next lap instead of starting again.
+Episodes always start again, since their first turns are the smallest."""
 
 
 class Strategy(NamedTuple):
@@ -51,12 +50,9 @@ class Strategy(NamedTuple):
 
 
 class Row(NamedTuple):
-    """When a strategy gets its seeds. A strategy can have several rows."""
+    """One seed of the list, and the systems that get it."""
 
     strategy: Strategy
-    first: float
-    every: float
-    """Its seeds are due at `first`, `first + every` and so on. Only the order matters."""
     needs: Has = Has.NOTHING
     unless: Has = Has.NOTHING
 
@@ -82,9 +78,6 @@ PAIRS: Final = Strategy("pairs", pairs.with_moves, pairs.fits_moves, _NOT_MOVES,
 REAL_PAIRS: Final = Strategy(
     PAIRS.name, pairs.with_pivots, pairs.fits_pivots, _NOT_ROUNDS, pairs.workloads
 )
-EPISODES: Final = Strategy(
-    "episodes", episodes.draw, lambda subject: True, _NOT_SHORT, episodes.workloads
-)
 MAINTENANCE: Final = Strategy(
     "maintenance", maintenance.draw, maintenance.kinds, _NOT_LOADED, maintenance.workloads
 )
@@ -92,26 +85,78 @@ ROUNDS: Final = Strategy("rounds", rounds.draw, Subject.kinds, _NOT_ROUNDS, roun
 STEADY: Final = Strategy("steady", steady.draw, lambda subject: True, (*_OWN_TIMING, APPLICATION))
 FULL: Final = Strategy("full", full.draw, full.fits, _NOT_FULL)
 
-_QUICK: Final = Has.QUICK_ANSWERS
-TABLE: Final = (
-    Row(MOVES, 0.0, 0.4, _QUICK | Has.STEPS),
-    Row(PAIRS, 0.5, 0.4, _QUICK | Has.STEPS),
-    Row(REAL_PAIRS, 1.0, 2.0, _QUICK | Has.PEERS, unless=Has.STEPS),
-    Row(MOVES, 3.0, 5.0, _QUICK | Has.SIMULATOR | Has.PEERS, unless=Has.STEPS),
-    Row(ROUNDS, 0.5, 2.0, _QUICK | Has.PEERS, unless=Has.STEPS),
-    Row(ROUNDS, 1.1, 1.6, _QUICK | Has.STEPS),
-    Row(ROUNDS, 9.0, 18.0, _QUICK, unless=Has.PEERS),
-    Row(EPISODES, 0.2, 1.0, _QUICK, unless=Has.AIMS | Has.STEPS),
-    Row(EPISODES, 1.5, 2.0, _QUICK | Has.STEPS, unless=Has.AIMS),
-    Row(MAINTENANCE, 1.5, 5.0, Has.SINGLE_DISK, unless=Has.DEPENDENCY),
-    Row(MAINTENANCE, 8.5, 12.0, Has.WATCHED_DISK, unless=Has.STEPS),
-    Row(MAINTENANCE, 6.5, 8.0, Has.WATCHED_DISK | Has.STEPS),
-    Row(CRASHES, 2.5, 3.5, _QUICK | Has.SINGLE_DISK, unless=Has.DEPENDENCY),
-    Row(STEADY, 9.2, 12.0),
-    Row(STEADY, 0.9, 1.2, Has.AIMS),
-    Row(FULL, 4.7, 20.0),
+EPISODES: Final = "episodes"
+_QUICK, _CLUSTER = Has.QUICK_ANSWERS, Has.ONLY_PEERS
+
+
+def _small(purpose: episodes.Purpose, needs: Has = _QUICK, unless: Has = Has.AIMS) -> Row:
+    strategy = Strategy(EPISODES, purpose.draw, purpose.fits, _NOT_SHORT, purpose.workloads)
+    return Row(strategy, needs | _QUICK, unless | Has.AIMS)
+
+
+_PROTOCOL: Final = (
+    Row(MOVES, _QUICK | Has.STEPS | _CLUSTER),
+    Row(PAIRS, _QUICK | Has.STEPS),
+    Row(MOVES, _QUICK | Has.STEPS),
+    Row(PAIRS, _QUICK | Has.STEPS | _CLUSTER),
+    Row(REAL_PAIRS, _QUICK | Has.PEERS, unless=Has.STEPS),
+    Row(STEADY, Has.AIMS),
+    Row(ROUNDS, _QUICK | _CLUSTER),
+    Row(MOVES, _QUICK | Has.STEPS | _CLUSTER),
 )
-"""A strategy comes later or less often where it costs more or mostly tests a dependency."""
+"""Most bugs of a replicated store are in its protocol, so these seeds come up again and again."""
+_STORAGE: Final = (
+    Row(MAINTENANCE, Has.SINGLE_DISK, unless=Has.DEPENDENCY),
+    Row(CRASHES, _QUICK | Has.SINGLE_DISK, unless=Has.DEPENDENCY),
+)
+"""With a dependency, these seeds would mostly test that."""
+_LIKELY: Final = (
+    _small(episodes.RESETS, Has.SEVERAL_NODES, unless=_CLUSTER),
+    _small(episodes.KILLS, unless=_CLUSTER),
+    _small(episodes.RACES, unless=_CLUSTER),
+    _small(episodes.BUSY_STOPS, Has.WORKERS),
+    Row(MOVES, _QUICK | Has.STEPS),
+    _small(episodes.COMMANDS),
+)
+TABLE: Final = (
+    Row(ROUNDS, _QUICK | Has.PEERS, unless=Has.SIMULATOR),
+    *_LIKELY,
+    _small(episodes.OVERLOAD, Has.DEPENDENCY),
+    _small(episodes.PAUSES, unless=_CLUSTER),
+    _small(episodes.POWER, unless=_CLUSTER),
+    *_PROTOCOL,
+    _small(episodes.PIECES),
+    _small(episodes.DISK_ERRORS),
+    _small(episodes.STOPS),
+    _small(episodes.PAGE),
+    _small(episodes.RACING_CRASHES, Has.SIMULATOR, unless=_CLUSTER | Has.DEPENDENCY),
+    *_STORAGE,
+    *_PROTOCOL,
+    Row(FULL),
+    _small(episodes.HOURS, unless=_CLUSTER),
+    _small(episodes.FIRST_START, unless=_CLUSTER),
+    _small(episodes.RACES),
+    _small(episodes.SILENCE),
+    *_PROTOCOL,
+    _small(episodes.OVERLOAD),
+    _small(episodes.KILLS, _CLUSTER),
+    *_STORAGE,
+    *_LIKELY,
+    Row(MOVES, _QUICK | Has.SIMULATOR | Has.PEERS, unless=Has.STEPS),
+    *_PROTOCOL,
+    _small(episodes.RACING_CRASHES),
+    _small(episodes.PAUSES),
+    _small(episodes.RARE_BEHIND, Has.DEPENDENCY),
+    Row(MAINTENANCE, Has.WATCHED_DISK),
+    *_PROTOCOL,
+    Row(ROUNDS, _QUICK, unless=_CLUSTER),
+    _small(episodes.BATCH),
+    _small(episodes.DAY),
+    *_PROTOCOL,
+    Row(STEADY),
+    _small(episodes.RARE),
+)
+"""What is cheap and likely to find a bug comes first."""
 
 
 def random_lap_start() -> int:
@@ -128,13 +173,10 @@ def turns(subject: Subject, seed: int) -> list[Turn]:
     """Return the turn of a seed, and then a turn of each other strategy, in case it fails."""
     lap, place = lap_and_place(seed)
     order = _lap(subject)
-    in_lap = Counter(each.name for each in order)
-    before = Counter(each.name for each in order[:place])
-    found = {each.name: each for each in [*order[place:], *order[:place]]}
-    return [
-        Turn(each, before[name] + lap * in_lap[name] * (in_lap[name] < _FEW_TURNS))
-        for name, each in found.items()
-    ]
+    before = Counter(order[:place])
+    for strategy, count in Counter(order).items():
+        before[strategy] += lap * count * (count < _FEW_TURNS and strategy.name != EPISODES)
+    return [Turn(each, before[each]) for each in dict.fromkeys([*order[place:], *order[:place]])]
 
 
 def seeds_until_each(subject: Subject, first_seed: int) -> dict[str, int]:
@@ -148,20 +190,10 @@ def seeds_until_each(subject: Subject, first_seed: int) -> dict[str, int]:
 
 def _lap(subject: Subject) -> list[Strategy]:
     """Return the strategy of each seed of a lap."""
-    due = (zip(count(row.first, row.every), repeat(row.strategy)) for row in _rows(subject))
-    return [each for _, each in islice(heapq.merge(*due, key=lambda pair: pair[0]), LAP)]
-
-
-def _rows(subject: Subject) -> list[Row]:
-    """Return the rows that apply to a system."""
-    if "moves" in subject.flags:
-        return [Row(MOVES, 0, 1)]
-    if UNDER_LOAD in subject.flags:
-        return [Row(MAINTENANCE, 0, 1)]
-    allowed = [
-        row
-        for row in TABLE
-        if subject.flags.isdisjoint(row.strategy.conflicts) and row.strategy.fits(subject)
-    ]
-    has = subject.has
-    return [row for row in allowed if row.needs in has and not row.unless & has] or allowed
+    if "moves" in subject.flags or UNDER_LOAD in subject.flags:
+        return [MOVES if "moves" in subject.flags else MAINTENANCE] * LAP
+    flags, has, listed = subject.flags, subject.has, {row.strategy for row in TABLE}
+    fitting = {each for each in listed if flags.isdisjoint(each.conflicts) and each.fits(subject)}
+    allowed = [row for row in TABLE if row.strategy in fitting]
+    rows = [row for row in allowed if row.needs in has and not row.unless & has] or allowed
+    return [row.strategy for row in islice(cycle(rows), LAP)]

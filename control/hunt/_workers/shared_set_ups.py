@@ -1,4 +1,4 @@
-"""Gives the seeds of an application the same set-up, so that they can continue from a snapshot.
+"""Gives the seeds of an application or a single server one set-up, which becomes a snapshot.
 
 The seeds of a cluster keep their own, because that decides who leads first. So do those of programs
 on the Python guest, which has no snapshots and usually starts at once. A system that reads its
@@ -16,7 +16,7 @@ from labrys.control.systems._programs.own_code import reads_attribute
 from labrys.control.systems._programs.start_command import starts_only_python
 from labrys.control.systems._roles.stack import Stack
 
-_SEEDS: Final = 10
+_SEEDS: Final = 20
 """This many seeds in a row have one set-up. Another one has other clocks, cores and hash seeds."""
 
 
@@ -25,7 +25,8 @@ def with_shared_set_up(spec: Spec) -> Spec:
     scenario = Scenario.of(spec)
     backend, system = scenario.backend, scenario.system
     is_of_programs = backend.is_simulated and backend.runs_programs and backend.has_network
-    if spec.setup_seed is not None or not (is_of_programs and scenario.is_application):
+    is_cluster = spec.nodes > 1 and not scenario.is_application
+    if spec.setup_seed is not None or is_cluster or not is_of_programs:
         return spec
     if requirements.obstacle() is not None or reads_attribute(system, "seed"):
         return spec

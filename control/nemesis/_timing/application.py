@@ -8,11 +8,9 @@ until the application serves again, and reads those objects.
 The activity is usually a request or the job that follows it. A fault can start another activity,
 such as a recovery, and then a second fault interrupts that; see `second_faults`. Episodes without a
 fault provoke races. A run without a number of rounds keeps its rate, and has only plain episodes.
-
-A run has a budget of work for its rounds. If slow recoveries use it up, the remaining rounds get
-neither long faults nor second faults, and `optional` kinds that have had a turn get no other.
 """
 
+import math
 from collections.abc import Collection, Generator, Iterator, Mapping, Sequence
 from typing import Final
 
@@ -25,7 +23,6 @@ from labrys.control.nemesis._timing.episode_load import BUSY_RATE, PROBE_RATE, T
 from labrys.control.nemesis._timing.pace import SECOND_NS, Pace, Steps
 from labrys.control.nemesis._timing.rounds import TakingTurns, loses_minority
 from labrys.control.nemesis._timing.second_faults import SecondFaults
-from labrys.control.nemesis._timing.work import work
 from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.package import FaultPackage, deal
 from labrys.control.nemesis.process.crash import CrashFault
@@ -72,8 +69,11 @@ _REQUESTS_AWAITED: Final = 15
 _REFUSALS: Final = 8
 """If this many operations are answered, the system serves again even if it accepts no write."""
 _WITHIN_MIN_S: Final = 0.2
-_ROUND_S, _ROUND_OPERATIONS, _ROUND_FAULTS = 12, 30, 2
-"""The budget for each round, which is about twice what an average one takes."""
+_FAULTS_PER_ROUND: Final = 4
+"""Once a run has had this many faults for each of its rounds, it gets no more second faults."""
+_EXTREME_SHARES: Final = {"disk": 0.75, "fragment": 0.75}
+_EXTREME_SHARE: Final = 0.25
+"""How often an episode sends large values and the ends of ranges: for these kinds, and others."""
 
 
 class ApplicationRounds(TakingTurns):
@@ -84,7 +84,7 @@ class ApplicationRounds(TakingTurns):
     ) -> None:
         super().__init__(packages, timetable, seed, pace)
         self._rng = pace.rng
-        self._began_ns = self._end_ns = 0
+        self._end_ns = 0
         self._aiming = Aiming(pace.rng, seed)
         self._load = Load(pace)
         has_rounds = timetable.rounds is not None
@@ -94,7 +94,7 @@ class ApplicationRounds(TakingTurns):
         self._dependencies = next((dependencies_of(each.system) for each in packages), [])
         self._stalled: set[str] = set()
         """The roles that have had a long fault."""
-        self._are_jobs_stuck = False
+        self._are_jobs_stuck = self._has_hung = False
         if isinstance(restart := self._packages.get(Restart.kind), Restart):
             pace.is_lull = restart.is_lingering
         if isinstance(age := self._packages.get(Age.kind), Age):
@@ -104,20 +104,22 @@ class ApplicationRounds(TakingTurns):
         """Yield the whole script. Without a number of rounds it never ends."""
         pace, load, rounds = self._pace, self._load, self._timetable.rounds or 0
         limit_ns = round(self._timetable.time_limit_s * SECOND_NS)
-        self._began_ns, self._end_ns = pace.now_ns, pace.now_ns + limit_ns
+        self._end_ns = pace.now_ns + limit_ns
         yield from load.as_usual(pace.begin(min(pace.long_wait_ns, limit_ns // 10)))
         yield from self._await_calls(self._workers(), 0, min(_WORKER_WAIT_NS // 2, limit_ns // 6))
         if self._packages:
             yield from load.await_first_job(pace.long_wait_ns)
         for number, package in enumerate(self._in_order() if self._packages else [None] * rounds):
-            if self._are_jobs_stuck and self._has_shown_enough():
-                break  # A later fault could restart the worker, and so hide its bug.
+            if isinstance(package, CrashFault) and not self._has_hung:
+                self._has_hung = not (yield from load.retry_unanswered())
+            if (self._are_jobs_stuck or self._has_hung) and self._has_shown_enough():
+                break  # A later fault could restart the program, and so hide its bug.
             if number % _RACE_EVERY == 0 and number < rounds:
                 share_s = _RACE_S * min(_RACE_EVERY, rounds - number) * self._rng.uniform(0.5, 1.5)
                 yield from load.race(pace.rate * share_s)
             if number == min(rounds // 2, 2 * _RACE_EVERY):
                 yield from load.grow()
-            if package is not None and not self._is_left_out(package):
+            if package is not None:
                 yield from self._episode(package)
         yield from load.as_usual(pace.end(writes=0))
 
@@ -126,25 +128,8 @@ class ApplicationRounds(TakingTurns):
         shown = {each: self._pace.has_shown(each) for each in self._packages.values()}
         return any(shown.values()) and all(shown[each] or each._is_optional for each in shown)
 
-    def _is_left_out(self, package: FaultPackage) -> bool:
-        return package._is_optional and self._turns[package.kind] > 0 and self._is_over_budget()
-
     def _is_over_budget(self) -> bool:
-        pace, rounds = self._pace, self._timetable.rounds
-        if rounds is None:
-            return False
-        nodes = len(next(iter(self._packages.values())).env.nodes)
-        return work(
-            nodes=nodes,
-            seconds=(pace.now_ns - self._began_ns) / SECOND_NS,
-            operations=pace.progress.ended - self._load.extra_operations,
-            faults=pace.faults,
-        ) > work(
-            nodes=nodes,
-            seconds=rounds * _ROUND_S,
-            operations=rounds * _ROUND_OPERATIONS,
-            faults=rounds * _ROUND_FAULTS,
-        )
+        return self._pace.faults >= _FAULTS_PER_ROUND * (self._timetable.rounds or math.inf)
 
     def _in_order(self) -> Iterator[FaultPackage]:
         """Yield the kind of fault of each round."""
@@ -162,13 +147,15 @@ class ApplicationRounds(TakingTurns):
         workers, began_ns = self._active_workers(), pace.now_ns
         self._turns[package.kind] += 1
         yield from load.new_objects(self._rng.randrange(4) > 0)
+        share = 0 if pace.keeps_rate else _EXTREME_SHARES.get(package.kind, _EXTREME_SHARE)
+        pace.steering.begin_episode(is_extreme=bool(share) and self._rng.random() < share)
         if isinstance(package, Age):
             yield from self._pass_time(package, plan)
         elif second.can_interrupt(package, plan) and not self._is_over_budget():
             yield from second.interrupt(package, plan)
         else:
             yield from self._plain_fault(package, plan)
-        outage_ns = pace.now_ns - began_ns
+        outage_ns, pace.steering.is_extreme = pace.now_ns - began_ns, False
         yield from self._recover(workers, outage_ns)
         yield from pace.undo(pace.in_force)
         if not (pace.keeps_rate or self._are_jobs_stuck or self._is_over_budget()):
@@ -238,7 +225,7 @@ class ApplicationRounds(TakingTurns):
     def _pass_time(self, age: Age, plan: Plan) -> Steps:
         """Let time pass: first to some timers and through a long outage, and then for hours."""
         pace, load, workers = self._pace, self._load, self._active_workers()
-        if self._turns[age.kind] == 1 and not self._is_over_budget():
+        if self._turns[age.kind] == 1:
             yield from self._with_recoveries(self._second.with_time(age, plan), workers)
         yield from load.as_usual(pace.strike(age, plan), PROBE_RATE)
         yield from pace.undo([age])
@@ -325,11 +312,11 @@ class ApplicationRounds(TakingTurns):
         """Return the length of a fault that is to outlast timeouts, if it is its turn."""
         is_free = self._timetable.rounds and not (package.hold_s or package.interval_s)
         has_hit_each = self._turns[package.kind] > len(by_role(package.env.nodes))
-        if not (is_free and has_hit_each and package.kind in _STALLING) or self._is_over_budget():
+        if not (is_free and package.kind in _STALLING):
             return None
         is_wanted = role in self._dependencies or not self._dependencies
         is_first = is_wanted and role not in self._stalled and self._load.can_overload
-        if not is_first and self._rng.randrange(_LONG_EVERY):
+        if not is_first and (not has_hit_each or self._rng.randrange(_LONG_EVERY)):
             return None
         self._stalled.add(role)
         hold_s = _STALLS_S[0] if is_first else self._rng.choice(_STALLS_S)

@@ -38,6 +38,8 @@ _GROWTH_WAIT_NS: Final = 120 * SECOND_NS
 _JOB_MIN_NS: Final = SECOND_NS // 10
 _JOB_PAUSE_MAX_NS: Final = 20 * SECOND_NS
 """The first and the longest pause before the conditions of an object are tried."""
+_RETRY_PAUSES: Final = (0, 0.02, 0.25, 0.75)
+"""The pauses before a call is repeated, as parts of the time that a system may take to recover."""
 
 
 class Load:
@@ -51,8 +53,6 @@ class Load:
         self._clients = USUAL_CLIENTS if self.can_overload else self._progress.clients
         self._job_ns: int | None = None
         """How long the next background job is expected to take. None: jobs are not awaited."""
-        self.extra_operations = 0
-        """How many operations the races and the growth have sent. The test's options fix that."""
 
     def rest(self) -> None:
         """Send nothing from now on."""
@@ -143,7 +143,6 @@ class Load:
         """
         operations, keeps_objects = max(2, round(wanted)), self._pace.rng.random() < 0.5
         self.rest()
-        self.extra_operations += operations
         self._steering.focus = None if self._pace.keeps_rate else Focus.RACES
         for sent in range(0, operations, self._clients):
             if not (sent and keeps_objects):
@@ -158,7 +157,6 @@ class Load:
             yield from self.new_objects(1)
             steering.focus, until_ns = Focus.GROWTH, pace.now_ns + _GROWTH_WAIT_NS
             while steering.can_grow and pace.now_ns < until_ns and not self._progress.failed_writes:
-                self.extra_operations += 1
                 yield from self.send(1)
             self.rest()
             yield from self.check(_BURST_WAIT_NS)
@@ -166,7 +164,22 @@ class Load:
     def check(self, patience_ns: int, rate: float = BUSY_RATE) -> Steps:
         """Read the objects that were written since the last check."""
         self._steering.check()
+        return self._await_check(patience_ns, rate)
+
+    def _await_check(self, patience_ns: int, rate: float) -> Steps:
         return self.wait(lambda: not self._steering.is_checking, patience_ns, rate)
+
+    def retry_unanswered(self) -> Generator[Op | Pending, None, bool]:
+        """Repeat the calls that faults have left without an answer. Return False if one hangs."""
+        pace, dead_after_s = self._pace, self._progress.dead_after_s
+        if pace.keeps_rate or dead_after_s is None:
+            return True
+        for share in _RETRY_PAUSES:
+            if self._steering.has_unanswered:
+                yield from pace.sleep(round(share * dead_after_s * SECOND_NS))
+                self._steering.retry()
+                yield from self._await_check(pace.long_wait_ns, BUSY_RATE)
+        return not self._steering.has_unanswered
 
     def await_first_job(self, patience_ns: int) -> Steps:
         """Await a background job without a fault. If it needs longer, no later one is awaited."""

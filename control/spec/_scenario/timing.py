@@ -431,7 +431,8 @@ def _in_rounds(
     load: Generator | None = None,
     steering: Steering | None = None,
 ) -> Generator:
-    spec, clients = scenario.spec, load or workload_operations(scenario)
+    spec, steering = scenario.spec, steering or Steering()
+    clients = load or workload_operations(scenario, steering)
     has_promise = bool(spec.progress_within or scenario.system.progress_within_s)
     keeps_rate = has_promise or (spec.fault_rounds is None and script is not MaintenanceRounds)
     return nemesis._in_rounds(
@@ -441,14 +442,15 @@ def _in_rounds(
         progress,
         spec._ops_per_s,
         keeps_rate=keeps_rate,
-        steering=steering or Steering(),
+        steering=steering,
     )
 
 
-def workload_operations(scenario: Scenario) -> Generator:
+def workload_operations(scenario: Scenario, steering: Steering | None = None) -> Generator:
     """Return the operations of the clients, without a rate and without an end."""
     if (exposing := scenario.exposing) is not None:
-        return generator.clients(exposing.sending(scenario.accepted))
+        sending = exposing.sending(scenario.accepted)
+        return generator.clients(msgspec.structs.replace(sending, steering=steering))
     return generator.clients(
         scenario.workload.generator(scenario.options, scenario.spec.concurrency)
     )
