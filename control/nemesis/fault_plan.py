@@ -17,6 +17,7 @@ from labrys.control.nemesis._targeting.target_words import roles_of
 from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.background import BACKGROUND
 from labrys.control.nemesis._timing.waiting import WaitingFault
+from labrys.control.nemesis.network.answers import _CUT, _FIELDS_OF_CUT, Answers, _asks_for_cut
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.targets import WITH_LEADER, WITHOUT_LEADER
 from labrys.control.systems._programs.fault_limits import READ_ONLY
@@ -104,6 +105,8 @@ def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
             options[fault.kind]["flush_set_up"] = False
         if as_boolean((fault.plan or fault.options).get(READ_ONLY)) is True:
             options[fault.kind][READ_ONLY] = True
+        if fault.kind == Answers.kind and _asks_for_cut(fault.plan or fault.options):
+            options[fault.kind]["modes"] = [_CUT]
         given = (fault.plan or fault.options) if fault.kind == "power" else {}
         options[fault.kind] |= {name: given[name] for name in _OF_DISKS if name in given}
         plan = _of_event(fault)
@@ -267,6 +270,8 @@ def _check_plan(number: int, kind: str, plan: Mapping[str, Any], package: FaultP
     fields, forms = plan.keys() - {*of_event, *_OPTIONAL}, [one.keys() - _OPTIONAL for one in drawn]
     if plan.get("targets") in (WITH_LEADER, WITHOUT_LEADER):  # these are not drawn by default
         forms = [form - {"fallback"} | {"order"} for form in forms if "fallback" in form]
+    if isinstance(package, Answers) and _asks_for_cut(plan):
+        forms = [form | _FIELDS_OF_CUT for form in forms]
     if fields not in forms:
         example = msgspec.json.encode(drawn[0]).decode()
         raise UsageError(f"{where}: this is not a valid plan for {kind}; for example: {example}")

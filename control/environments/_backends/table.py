@@ -63,6 +63,11 @@ class Backend(msgspec.Struct, frozen=True, kw_only=True):
         """Whether `labrys replay --diagram` can show the messages of a run."""
         return self.is_simulated or not self.has_network
 
+    @property
+    def can_cut_responses(self) -> bool:
+        """Whether the fault `answers` has the mode `cut`."""
+        return self.is_simulated and self.runs_programs and self.has_network
+
 
 _SIMULATED_EVENTS: Final = ("send", "unflushed", "stall", "maintenance", "call", "reply")
 _REAL: Final = Backend(

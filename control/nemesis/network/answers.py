@@ -1,12 +1,13 @@
 """Lost answers: requests arrive and are executed, but their clients never hear of it.
 
 This finds clients and databases that repeat a request, and so execute it twice. With roles the
-client may be a node: `db/app` are the answers of `db` to `app`.
+client may be a node: `db/app` are the answers of `db` to `app`. A response that is cut in the
+middle also finds callers that take its beginning for all of it.
 """
 
 import random
 from collections.abc import Mapping, Sequence
-from typing import Any, cast
+from typing import Any, Final, cast
 
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
@@ -17,11 +18,21 @@ from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
-from labrys.control.nemesis.package import Outcome, Planned
+from labrys.control.nemesis.package import Outcome, Planned, deal
 from labrys.control.nemesis.targets import TARGETS
 from labrys.control.node_names import role_of
 from labrys.control.systems._roles.stack import Stack
 from labrys.control.systems.base import HasEndpoint, System
+
+_DROP, _CUT = "drop", "cut"
+_FIELDS_OF_CUT: Final = frozenset({"mode", "seed", "to_clients"})
+"""A plan without these fields drops responses."""
+
+
+def _asks_for_cut(given: Mapping[str, Any] | None) -> bool:
+    """Whether a plan, or options that may not have been checked yet, have the mode `cut`."""
+    modes = given and given.get("modes", [given.get("mode")])
+    return isinstance(modes, list | tuple) and _CUT in modes
 
 
 class _AnswersOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -29,6 +40,19 @@ class _AnswersOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_
 
     targets: tuple[str | tuple[str, ...], ...] = TARGETS
     """The same targets as for `kill`. `db/app` drops only the responses from `db` to `app`."""
+    modes: tuple[str, ...] = (_DROP,)
+    """What happens to the responses; the modes take turns. `drop` holds them back. `cut` delivers
+    the beginning of each response and closes its connection, and needs `--env sim`."""
+    to_clients: bool = True
+    """Whether the mode `cut` also cuts the responses to labrys's clients. Turn this off if your
+    client cannot detect an incomplete response; those responses are then dropped."""
+
+    def check(self, nodes: Sequence[str] | None) -> None:
+        """Raise UsageError for invalid values."""
+        super().check(nodes)
+        self._check_words("modes", (_DROP, _CUT))
+        if not self.to_clients and _CUT not in self.modes:
+            raise UsageError(f"to_clients: has no effect without modes: [{_CUT}]")
 
     def _check_word(self, word: str, nodes: Sequence[str] | None) -> None:
         if BETWEEN not in word:
@@ -82,11 +106,25 @@ class Answers(EventFault, AimedRuleFault):
         system = cast(HasEndpoint, self.system)
         self._ports = {node: system.endpoint(node)[1] for node in self.env.nodes}
 
+    def plan(self, turn: int, seed: str) -> dict[str, Any]:
+        """Return the targets and the event, and the mode if it is `cut`."""
+        plan, options = super().plan(turn, seed), self._options
+        if not isinstance(options, _AnswersOptions):
+            return plan
+        if deal([(mode,) for mode in options.modes], turn, f"{seed}/mode") == _DROP:
+            return plan
+        return plan | {"mode": _CUT, "seed": f"{seed}/{turn}", "to_clients": options.to_clients}
+
     def apply(self, planned: Planned) -> Outcome:
         """Put the rule in force on the targets."""
         outcome = super().apply(planned)
-        towards = {node: self._towards(node, planned.plan) for node in outcome.done}
-        said = {node: f"does not answer {', '.join(to)}" for node, to in towards.items() if to}
+        said = {}
+        for node in outcome.done:
+            towards = ", ".join(self._towards(node, planned.plan) or ())
+            if isinstance(self._rule(node, planned.plan), net._Cut):
+                said[node] = f"cuts its responses to {towards or 'clients'}"
+            elif towards:
+                said[node] = f"does not answer {towards}"
         return Outcome(done=outcome.done | said, errors=outcome.errors)
 
     def hurt_word(self, plan: Mapping[str, Any]) -> str:
@@ -102,7 +140,10 @@ class Answers(EventFault, AimedRuleFault):
     def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:
         towards = self._towards(node, plan)
         port = (self._sighting and self._sighting.port) or self._ports[node]
-        return net.Mute(port, None if towards is None else frozenset(towards))
+        peers = None if towards is None else frozenset(towards)
+        if _asks_for_cut(plan) and (peers is not None or plan["to_clients"]):
+            return net._Cut(port, peers, plan["seed"])
+        return net.Mute(port, peers)
 
     def _towards(self, node: str, plan: Mapping[str, Any]) -> list[str] | None:
         """Return the nodes that `node` does not answer; None: the clients."""

@@ -72,6 +72,15 @@ class Mute(Struct, frozen=True):
     """The peers that get no data, instead of the clients."""
 
 
+class _Cut(Mute, frozen=True):
+    """Only in the simulation: those responses end in the middle, and so do their connections.
+
+    Counts as `Drop`, with one packet for each response.
+    """
+
+    seed: str = ""
+
+
 class _Double(Struct, frozen=True):
     """Only for whole messages: some arrive again, later. Counts the copies as `packets`."""
 

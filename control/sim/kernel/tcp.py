@@ -15,7 +15,8 @@ from random import Random
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from labrys.control.nemesis.network.net import Counters, Rule, _Fragment, _Silence
+from labrys.control.nemesis.network.net import Counters, Mute, Rule, _Cut, _Fragment, _Silence
+from labrys.control.sim.kernel._cut_response import CutResponse
 from labrys.control.sim.kernel._held_ports import HeldPort, TimeWait
 from labrys.control.sim.kernel._programs.exchanges import Exchanges
 from labrys.control.sim.kernel._timeouts import Timeouts
@@ -207,13 +208,17 @@ class OwnNetwork(BaseNetwork):
 
     def _mutes(self, sender: str, target: str, port: int | None) -> bool:
         """Whether data from this port is dropped before it leaves; counts it if so."""
-        rule = self._muted.get(sender)
-        if rule is None or rule.port != port:
-            return False
-        if target not in ((CLIENTS,) if rule.towards is None else rule.towards):
+        rule = self._rule_for_responses(sender, target, port)
+        if rule is None or isinstance(rule, _Cut):
             return False
         self._mute_counts[sender] += 1
         return True
+
+    def _rule_for_responses(self, sender: str, target: str, port: int | None) -> Mute | None:
+        rule = self._muted.get(sender)
+        if rule is None or rule.port != port:
+            return None
+        return rule if target in ((CLIENTS,) if rule.towards is None else rule.towards) else None
 
     def is_congested(self, sender: str, target: str) -> bool:
         """Whether a slow link on this way has no room for a packet now."""
@@ -473,6 +478,9 @@ class Connection:
     """Whether the caller has sent nothing since the last response, even within one machine."""
     _responses = 0
     """How many requests were answered."""
+    _has_request = False
+    """Whether the server's next write begins a response."""
+    _cut: CutResponse | None = None
     _is_silent = False
 
     def __init__(
@@ -516,6 +524,37 @@ class Connection:
     # ---- for `Sockets` ------------------------------------------------------------------------
 
     def _send_data(self, sender: End, data: bytes) -> None:
+        """Send one write of a program, unless a fault cuts it."""
+        is_first, self._has_request = self._has_request, sender == self.ends[0]
+        if self._has_request or not self._network._muted:
+            self._cut = None
+        elif self._cuts_response(data, is_first=is_first):
+            return
+        self._send_packets(sender, data)
+
+    def _cuts_response(self, data: bytes, *, is_first: bool) -> bool:
+        """If a fault cuts this write of the server, send its beginning and end the connection."""
+        network, (caller, server) = self._network, self.ends
+        name = server[0].name
+        rule = network._rule_for_responses(name, caller[0].name, self._port.port)
+        if not isinstance(rule, _Cut) or not self._is_open(server):
+            self._cut = None
+        elif is_first:
+            rng = Random(f"{rule.seed}/{network._mute_counts[name]}")
+            self._cut = CutResponse(data, rng, _SEGMENT_BYTES)
+        if self._cut is None or (size_bytes := self._cut.cut_in(data)) is None:
+            return False
+        network._mute_counts[name] += 1
+        if size_bytes:
+            self._send_packets(server, data[:size_bytes])
+        if (tracer := self._world._tracer) is not None:
+            tracer.note(Kind.SOCKET, name, f"{server[0]._name(server[1])}: the response was cut")
+        self.send(server, "reset" if self._cut.is_reset else "ended")
+        self._leave(server, None)
+        server[0].add_event("broken", server[1], ECONNRESET)
+        return True
+
+    def _send_packets(self, sender: End, data: bytes) -> None:
         """Send bytes in parts, cut where packets end: a small write arrives whole, as on Linux."""
         if (tracer := self._world._tracer) is not None:
             side = self._sides[sender]

@@ -25,6 +25,7 @@ from labrys.control.nemesis.fault_plan import _check_names, check_plan
 from labrys.control.nemesis.nemesis import (
     Faults,
     Nemesis,
+    _assert_can_cut,
     assert_supported,
     packages_for,
     parse_faults,
@@ -261,6 +262,7 @@ class Moves(FixedTimes):
                 try:
                     parse_faults(given, spec.node_names, packages_for(spec.system))
                     assert_supported(condition.kind, given[condition.kind], spec.system)
+                    _assert_can_cut(given, "sim", spec.system)
                 except UsageError as error:
                     problem = str(error).removeprefix("faults: ")
                     raise UsageError(f"moves: move {number}: under: {problem}") from error

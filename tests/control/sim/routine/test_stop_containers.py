@@ -79,6 +79,18 @@ def test_a_simulated_container(tmp_path, image, options, code):
     assert (tmp_path / "runs/latest/nodes/n1/log").read_text().count("ready") == 2
 
 
+@pytest.mark.integration(needs=["docker", "compiler", "simulated-containers"])
+def test_the_responses_of_a_simulated_container_can_be_cut(tmp_path, image):
+    members = f"""image = {image!r}
+    def command(self, node): return ["/server"]"""
+    plan = "[{at_s: 0.3, hold_s: 0.5, kind: answers, options: {modes: [cut]}}]"
+    words = ("--time-limit", "1.5", "--fault-plan", plan)
+    results, (seen,) = run_notes(tmp_path, "plain", *words, system=notes_with(tmp_path, members))
+    assert results["verdict"] == "valid"
+    assert seen["n1"]["packets"]
+    assert '"error"' in (tmp_path / "runs/latest/history.jsonl").read_text()
+
+
 @pytest.mark.integration(needs=["docker", "compiler"])
 @CASES
 def test_a_real_container(tmp_path, image, options, code):
