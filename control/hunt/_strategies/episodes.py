@@ -15,6 +15,7 @@ from labrys.control.hunt._strategies.subject import AGE, Has, Subject
 from labrys.control.nemesis._timing.episode_load import OVERLOAD_CLIENTS, USUAL_CLIENTS
 from labrys.control.nemesis.nemesis import _KINDS
 from labrys.control.spec._scenario.timing import APPLICATION
+from labrys.control.systems.registry import workloads_for
 
 _OWN, _RARE = "<own>", "<rare>"
 """These stand for the system's own kinds of faults, and for those that no other purpose has."""
@@ -22,6 +23,8 @@ _USUAL: Final = ("kill", "power", "restart", "disk", "pause", "answers", "fragme
 _RARE_AT_ONCE: Final = 4
 _SURE: Final = ("kill", "pause", "restart")
 """These kinds always have an effect. The others need traffic between nodes, or writes to a disk."""
+_NOT_TO_CLIENTS: Final = {"to_clients": False}
+"""The clients are part of the test, and need not cope with responses that arrive in pieces."""
 _ROUNDS_MIN: Final = 4
 _APPLICATION_COST: Final = 2
 """With roles or background jobs, an operation costs several times as much."""
@@ -40,6 +43,8 @@ class Purpose(NamedTuple):
     roles: Callable[[Subject], Collection[str]] = lambda subject: ()
     """The roles that the faults hit. If there are none, they hit all."""
     options: Mapping[str, Fields] = {}
+    answer_modes: tuple[str, ...] = ()
+    """The modes of `answers`, where responses can be cut."""
     has_kill: bool = False
     """Whether a kill is added, which can then interrupt or follow the other faults."""
     needs_faults: bool = True
@@ -54,8 +59,8 @@ class Purpose(NamedTuple):
 
     def fits(self, subject: Subject) -> bool:
         """See `Strategy`."""
-        if self.grow_to:
-            return subject.can_grow
+        if self.grow_to:  # The order of the seeds must not depend on the workload of one of them.
+            return any(map(subject.can_grow, workloads_for(subject.spec.system).values()))
         if self.is_fresh:
             return subject.can_crash_first_start or subject.can_lose_set_up
         return not self.needs_faults or any(_kinds(subject, word) for word in self.episodes)
@@ -64,7 +69,7 @@ class Purpose(NamedTuple):
         """See `Strategy`. A lost write shows only if no other overwrites it."""
         if self.has_large_values:
             return {"read-write": 1000, "register": 300, "append": 30}
-        return {} if turn % 3 == 1 else {"append": 300, "set": 30}
+        return {} if self.grow_to or turn % 3 == 1 else {"append": 300, "set": 30}
 
     def draw(self, seed: Draw) -> Fields:
         """See `Strategy`."""
@@ -79,7 +84,7 @@ class Purpose(NamedTuple):
             **(subject.large_values if self.has_large_values else {}),
         }
         fields |= seed.options({**WORKLOAD_OPTIONS, **options})
-        if self.grow_to:
+        if self.grow_to and subject.can_grow(subject.scenario.workload):
             fields["workload_options"]["grow_to"] = self.grow_to
         return fields
 
@@ -134,6 +139,8 @@ class Purpose(NamedTuple):
             options["first_start"] = True
         if self.is_fresh and kind == "power" and subject.can_lose_set_up:
             options["flush_set_up"] = False
+        if kind == "answers" and self.answer_modes and subject.can_cut_responses:
+            options |= {"modes": [*self.answer_modes], **_NOT_TO_CLIENTS}
         is_named_age = kind == AGE and "faults" in subject.asked_for
         return options if is_named_age else options | self.options.get(kind, {})
 
@@ -145,7 +152,9 @@ def _kinds(subject: Subject, word: str) -> list[str]:
     return [kind for kind in subject.kinds() if word == (kind if kind in _KINDS else _OWN)]
 
 
-RESETS: Final = Purpose({"reset": 3, "answers": 2, "pause": 1, "partition": 0.3})
+RESETS: Final = Purpose(
+    {"reset": 3, "answers": 3, "pause": 1, "partition": 0.3}, answer_modes=("drop", "cut")
+)
 KILLS: Final = Purpose({"kill": 2})
 RACES: Final = Purpose(
     {"pause": 1.5, "delay": 0.5}, needs_faults=False, rate=300, delays_threads=True
@@ -156,15 +165,18 @@ STOPS: Final = Purpose({"restart": 1.5}, has_kill=True)
 PAUSES: Final = Purpose({"pause": 3, "answers": 2, "partition": 1}, rate=40)
 POWER: Final = Purpose({"power": 2}, lambda subject: subject.roles_with_data, has_kill=True)
 RACING_CRASHES: Final = Purpose({"kill": 1, "power": 1.5}, rate=40, delays_threads=True)
-OVERLOAD: Final = Purpose({"pause": 1.5, "kill": 1}, Subject.dependencies, overloads=True)
+OVERLOAD: Final = Purpose({"pause": 1.5, "kill": 1.5}, Subject.dependencies, overloads=True)
 DISK_ERRORS: Final = POWER._replace(
     episodes={"disk": 2},
     options={"disk": {"modes": [fuse.ERROR, fuse.FULL, fuse.READONLY]}},
     has_large_values=True,
 )
-# The clients are part of the test, and need not cope with responses that arrive in pieces.
 PIECES: Final = Purpose(
-    {"fragment": 1}, options={"fragment": {"to_clients": False}}, has_large_values=True
+    {"fragment": 1, "answers": 1.5},
+    Subject.dependencies,
+    {"fragment": _NOT_TO_CLIENTS},
+    answer_modes=("cut",),
+    has_large_values=True,
 )
 SILENCE: Final = Purpose({"silence": 1, "clock": 1})
 FIRST_START: Final = Purpose({"kill": 0.3, "power": 0.5}, is_fresh=True)

@@ -176,9 +176,13 @@ class Subject:
         return is_users and "power" in self.kinds()
 
     @property
-    def can_grow(self) -> bool:
+    def can_cut_responses(self) -> bool:
+        """Whether a dependency's responses may be cut, which also breaks their connections."""
+        may_reset = "reset" in self.kinds() and self.spared("reset") <= self.spared(Answers.kind)
+        return may_reset and bool(self.dependencies()) and self.scenario.backend.can_cut_responses
+
+    def can_grow(self, workload: object) -> bool:
         """Whether an object of marked methods can grow, and the user has stated no size."""
-        workload = self.scenario.workload
         if not (isinstance(workload, PromiseWorkload) and workload.promise.of_kind(Kind.OPERATION)):
             return False
         stated = workload.stated_options.union(self.spec.workload_options)

@@ -21,13 +21,13 @@ from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.aiming import Aiming, Plan, between, nodes_of
 from labrys.control.nemesis._timing.episode_load import BUSY_RATE, PROBE_RATE, TRICKLE_RATE, Load
 from labrys.control.nemesis._timing.pace import SECOND_NS, Pace, Steps
-from labrys.control.nemesis._timing.rounds import TakingTurns, loses_minority
+from labrys.control.nemesis._timing.rounds import TakingTurns, effects_of_package, loses_minority
 from labrys.control.nemesis._timing.second_faults import SecondFaults
 from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.package import FaultPackage, deal
 from labrys.control.nemesis.process.crash import CrashFault
 from labrys.control.nemesis.schedule import Timetable
-from labrys.control.node_names import by_role, role_of
+from labrys.control.node_names import role_of
 from labrys.control.systems._roles.stack import Stack, dependencies_of
 from labrys.workloads.generator import Pending
 
@@ -92,8 +92,8 @@ class ApplicationRounds(TakingTurns):
             self._packages if has_rounds else {}, pace, self._aiming, self._load
         )
         self._dependencies = next((dependencies_of(each.system) for each in packages), [])
-        self._stalled: set[str] = set()
-        """The roles that have had a long fault."""
+        self._stalled: set[tuple[str, bool]] = set()
+        """The roles that have had a long fault, and whether that was a stall or a kill."""
         self._are_jobs_stuck = self._has_hung = False
         if isinstance(restart := self._packages.get(Restart.kind), Restart):
             pace.is_lull = restart.is_lingering
@@ -110,7 +110,7 @@ class ApplicationRounds(TakingTurns):
         if self._packages:
             yield from load.await_first_job(pace.long_wait_ns)
         for number, package in enumerate(self._in_order() if self._packages else [None] * rounds):
-            if isinstance(package, CrashFault) and not self._has_hung:
+            if package and effects_of_package(package).ends_process and not self._has_hung:
                 self._has_hung = not (yield from load.retry_unanswered())
             if (self._are_jobs_stuck or self._has_hung) and self._has_shown_enough():
                 break  # A later fault could restart the program, and so hide its bug.
@@ -200,7 +200,8 @@ class ApplicationRounds(TakingTurns):
         role = role_of(nodes[0])
         of_jobs = [] if pace.keeps_rate else aiming.events_during(events.JOB, package, nodes)
         if of_jobs and not is_overload:
-            weights = {events.JOB: 1, events.REQUEST: 0.3 if nodes[0] in self._workers() else 3}
+            jobs = 1 if pace.steering.conditions or self._workers() else 0.4
+            weights = {events.JOB: jobs, events.REQUEST: 0.3 if nodes[0] in self._workers() else 3}
             if aiming.least_tried((package.kind, role, "activity"), weights) == events.JOB:
                 yield from load.send(2)
                 is_crash = isinstance(package, CrashFault) and nodes[0] in self._workers()
@@ -311,14 +312,14 @@ class ApplicationRounds(TakingTurns):
     def _long_hold_s(self, package: FaultPackage, role: str) -> float | None:
         """Return the length of a fault that is to outlast timeouts, if it is its turn."""
         is_free = self._timetable.rounds and not (package.hold_s or package.interval_s)
-        has_hit_each = self._turns[package.kind] > len(by_role(package.env.nodes))
-        if not (is_free and package.kind in _STALLING):
+        is_stall, is_dependency = package.kind in _STALLING, role in self._dependencies
+        if not (is_free and (is_stall or (package.kind == "kill" and is_dependency))):
             return None
-        is_wanted = role in self._dependencies or not self._dependencies
-        is_first = is_wanted and role not in self._stalled and self._load.can_overload
-        if not is_first and (not has_hit_each or self._rng.randrange(_LONG_EVERY)):
+        is_wanted = self._load.can_overload and (is_dependency or not self._dependencies)
+        is_first = is_wanted and (role, is_stall) not in self._stalled
+        if not is_first and (not is_stall or self._rng.randrange(_LONG_EVERY)):
             return None
-        self._stalled.add(role)
+        self._stalled.add((role, is_stall))
         hold_s = _STALLS_S[0] if is_first else self._rng.choice(_STALLS_S)
         return hold_s if hold_s * SECOND_NS < self._spare_ns() * (1 + _REST) else None
 

@@ -130,7 +130,7 @@ class Load:
         pace.clients_max = self._steering.workers = None
         self._steering.focus = Focus.READS
         is_long = hold_ns > _LONG_NS
-        pace.burst = self._progress.clients * is_long
+        pace.burst, pace.rate_max = self._progress.clients * is_long, TRICKLE_RATE / 2
         yield from pace.sleep(hold_ns - SECOND_NS // 2)
         pace.burst = self._progress.clients if is_long else 3 * USUAL_CLIENTS // 2
         yield from pace.sleep(began_ns + hold_ns - pace.now_ns)

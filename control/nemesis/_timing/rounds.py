@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import count
 from typing import Any, Final
 
-from labrys.checkers._support.fault_effects import effects_of_kind
+from labrys.checkers._support.fault_effects import Effects, effects_of_kind
 from labrys.control.nemesis._timing.events import PLAN_FIELDS, WAITING_KINDS, without_event
 from labrys.control.nemesis._timing.pace import SECOND_NS, Pace, Steps
 from labrys.control.nemesis.own import OwnFault
@@ -160,7 +160,7 @@ class MixedRounds(TakingTurns):
         """Return how long the fault that has just struck lasts, unless it waits for writes."""
         if (own_s := package.hold_s or package.interval_s) is not None:
             return round(own_s * SECOND_NS)
-        if not _halts_targets(package):
+        if not effects_of_package(package).halts_node:
             return None
         if loses_minority(package, self._pace.done) and self._pace.rng.random() >= _BRIEF:
             return None
@@ -169,10 +169,12 @@ class MixedRounds(TakingTurns):
 
 def loses_minority(package: FaultPackage, done: Mapping[str, Any]) -> bool:
     """Whether a fault takes some nodes away altogether, and leaves a majority of each role."""
-    is_loss = _halts_targets(package) or done.get("shape", "").endswith("isolate-leader")
+    is_loss = effects_of_package(package).halts_node
+    is_loss |= done.get("shape", "").endswith("isolate-leader")
     lost, roles = by_role(done.get("nodes", ())), by_role(package.env.nodes)
     return is_loss and bool(lost) and all(2 * len(lost[role]) < len(roles[role]) for role in lost)
 
 
-def _halts_targets(package: FaultPackage) -> bool:
-    return effects_of_kind(package.kind, is_own=isinstance(package, OwnFault)).halts_node
+def effects_of_package(package: FaultPackage) -> Effects:
+    """Return what the faults of a kind do to their targets."""
+    return effects_of_kind(package.kind, is_own=isinstance(package, OwnFault))

@@ -23,7 +23,7 @@ def under_load(count: int, **fields):
 @pytest.mark.parametrize("first", [1, 1001])
 def test_a_single_server_gets_them_early_and_their_faults_and_places_take_turns(first):
     drawn = under_load(50, seed=first, **SERVER)
-    assert min(drawn) <= 3
+    assert min(drawn) <= 5
     kinds = [spec.fault_kinds for spec in drawn.values()]
     assert kinds[:5] == [("kill", "disk"), ("power",), ("kill",), ("power",), ("disk", "kill")]
     faults = [each for spec in drawn.values() for each in spec.faults.items()]
@@ -38,7 +38,7 @@ def test_clusters_get_them_seldom_and_each_lap_continues_with_the_next_fault():
 
 
 def test_with_roles_they_crash_those_with_data():
-    spec, *_ = under_load(14, system=WALLET).values()
+    spec, *_ = under_load(25, system=WALLET).values()
     assert spec.faults["kill"]["targets"] == [["db", "redis"]]
 
 

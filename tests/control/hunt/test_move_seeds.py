@@ -4,7 +4,7 @@ from functools import partial
 from itertools import combinations
 
 import pytest
-from tests.control.hunt.test_small_seeds import seeds
+from tests.control.hunt.test_small_seeds import MYDB, seeds
 from tests.control.hunt.test_strategies import strategies
 from tests.control.sim.events.test_events import played
 from tests.control.sim.moves.test_moves_runs import RAFT
@@ -53,11 +53,10 @@ def held_kinds(spec):
     return {*spec.fault_kinds} - {"partition", "pause", "kill", "power"}
 
 
-def test_the_first_seed_of_a_cluster_has_the_routine_events():
-    first, second = seeds(range(2))
-    assert first.moves
-    assert held_kinds(first) == {"restart", "age", "fragment"}
-    assert not held_kinds(second)
+def test_the_moves_of_a_cluster_get_the_costly_routine_events_only_later():
+    *plain, tenth = [spec for name, spec in strategies(30, system=MYDB) if name == "moves"][:10]
+    assert not any(map(held_kinds, plain))
+    assert held_kinds(tenth) == {"restart", "age", "fragment"}
 
 
 @pytest.mark.parametrize("env", ["sim", "netns"])
@@ -125,5 +124,5 @@ def test_raftkv_plays_moves_only_without_its_invariants_and_keeps_its_aims():
 
 
 def test_the_moves_of_a_single_server_only_crash_it():
-    spec = next(each for each in seeds(range(6), nodes=1) if each.moves)
+    spec = next(each for each in seeds(range(7), nodes=1) if each.moves)
     assert {*spec.fault_kinds} == {"kill", "power"}

@@ -20,9 +20,8 @@ MYDB = str(Path(example.__file__).with_name("mydb.py"))
 def only_rounds(monkeypatch):
     """Without moves, as on real nodes, rounds have all their sorts."""
     monkeypatch.setattr(moves, "fits", lambda subject: False)
-    monkeypatch.setattr(
-        table, "TABLE", [table.Row(table.ROUNDS, 0, 1), table.Row(table.STEADY, 30, 3)]
-    )
+    rounds, steady = table.Row(table.ROUNDS), table.Row(table.STEADY)
+    monkeypatch.setattr(table, "TABLE", [rounds] * 31 + [steady, rounds, rounds, rounds] * 18)
 
 
 def seeds(numbers, **fields):

@@ -197,7 +197,8 @@ def test_a_system_that_reads_its_seed_shares_no_set_up(used, setup_seed, tmp_pat
 def test_no_object_grows_if_a_size_is_stated(stated, options, grows, tmp_path):
     system = system_with(tmp_path, "only_nodes = 1" + MARKED.format(stated=stated))
     given = {"env": "sim", "system": system, "workload": "lists", "workload_options": options}
-    assert bool(vary(resolve(given), 1, given).workload_options.get("grow_to")) is grows
+    drawn = (vary(resolve(given), seed, given) for seed in range(1, 11))
+    assert any(spec.workload_options.get("grow_to") for spec in drawn) is grows
 
 
 def test_the_defaults_of_a_users_workload_are_not_varied(tmp_path):

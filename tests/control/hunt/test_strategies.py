@@ -20,6 +20,7 @@ pytestmark = pytest.mark.usefixtures("assumed_kernel")
 SERVICES = Path(__file__).parents[2] / "promises" / "services"
 CARDS = str(SERVICES / "cards.py")
 JOURNAL = str(Path(__file__).parents[1] / "sim/maintenance/journal_system.py")
+EPISODES = Path(__file__).parents[1] / "sim/episodes"
 EVERYWHERE = {"episodes", "rounds", "steady"}
 WITH_DISK = {"maintenance"}
 
@@ -34,9 +35,9 @@ def strategies(count, first=1, **fields):
 @pytest.mark.parametrize(
     ("fields", "expected", "within"),
     [
-        ({"system": CARDS}, EVERYWHERE, 12),
-        ({"system": JOURNAL}, EVERYWHERE | WITH_DISK | {"crashes"}, 20),
-        ({"system": MAIL}, EVERYWHERE | WITH_DISK, 22),
+        ({"system": CARDS}, EVERYWHERE, 20),
+        ({"system": JOURNAL}, EVERYWHERE | WITH_DISK | {"crashes"}, 30),
+        ({"system": MAIL}, EVERYWHERE | WITH_DISK, 30),
         ({"system": MYDB}, EVERYWHERE | WITH_DISK | {"moves", "pairs"}, 60),
         ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves", "pairs"}, 65),
         ({"system": "raftkv"}, {"steady"}, 1),
@@ -50,22 +51,54 @@ def test_a_system_soon_gets_every_strategy_whose_needs_it_meets(fields, expected
         assert max(reached.values()) <= limit
 
 
-@pytest.mark.parametrize("system", [CARDS, JOURNAL, MAIL])
-def test_the_first_seed_has_every_kind_of_fault_races_and_an_overload(system):
-    ((name, spec),) = strategies(1, system=system)
-    allowed = subject.Subject(resolve({"env": "sim", "system": system}), ()).kinds()
-    assert name == "episodes"
-    assert {*spec.fault_kinds} == {*allowed} >= {"kill", "restart", "answers", "age"}
-    assert spec.fault_rounds == sum(its.get("weight", 1) for its in spec.faults.values())
-    assert spec.faults["kill"]["weight"] >= len(spec.roles)
-    assert spec.stall_every
-    assert spec.concurrency >= 32
+@pytest.mark.parametrize(
+    "fields",
+    [{"system": CARDS}, {"system": JOURNAL}, {"system": MAIL}, {"system": MYDB}],
+    ids=range(4),
+)
+def test_a_lap_has_every_kind_of_fault_in_seeds_with_few_kinds(fields):
+    drawn = strategies(100, **fields)
+    allowed = subject.Subject(resolve({"env": "sim", **fields}), ()).kinds()
+    assert {kind for _, spec in drawn for kind in spec.fault_kinds} == {*allowed}
+    for spec in (spec for name, spec in drawn if name == "episodes"):
+        assert len(spec.fault_kinds) <= 5
+        assert spec.fault_rounds == sum(its.get("weight", 1) for its in spec.faults.values())
 
 
-@pytest.mark.parametrize("system", [CARDS, JOURNAL, MAIL])
-def test_later_seeds_are_much_smaller_than_the_first(system):
-    first, *later = [spec for name, spec in strategies(30, system=system) if name == "episodes"]
-    assert sum(spec.fault_rounds for spec in later) / len(later) < 0.6 * first.fault_rounds
+@pytest.mark.parametrize("roles", [{}, {"store": 3}])
+def test_an_application_begins_with_resets_kills_and_races(roles):
+    resets, kills, races = [spec for _, spec in strategies(3, system=MAIL, roles=roles)]
+    assert {*resets.fault_kinds} == {"reset", "answers", "pause", "partition"}
+    assert kills.faults == {"kill": {"weight": 2 * len(kills.roles)}}
+    assert [bool(spec.stall_every) for spec in (resets, kills, races)] == [False, False, True]
+
+
+def test_a_busy_worker_is_stopped_early():
+    *_, (_, spec) = strategies(4, system=str(EPISODES / "working.py"))
+    assert spec.faults["restart"]["targets"] == ["worker.one", "worker"]
+
+
+def test_the_second_seed_of_a_cluster_interrupts_its_commands(tmp_path):
+    system = tmp_path / "cluster.py"
+    system.write_text((EPISODES / "compacting.py").read_text().replace("nodes = 1", "nodes = 3"))
+    (first, _), (_, second) = strategies(2, system=str(system), workload="append")
+    assert (first, second.fault_timing) == ("moves", "application")
+    assert {*second.fault_kinds} == {"compact", "kill"}
+
+
+@pytest.mark.parametrize("fields", [{}, {"system": MYDB}, {"system": MYDB, "nodes": 2}])
+def test_the_first_seed_of_a_real_cluster_has_a_partition(fields):
+    for first in range(1, 1001, 100):
+        ((_, spec),) = strategies(1, first, env="netns", **fields)
+        assert "partition" in spec.fault_kinds
+
+
+@pytest.mark.parametrize(
+    ("fields", "is_cut"), [({}, True), ({"faults": ["answers"]}, False), ({"env": "netns"}, False)]
+)
+def test_responses_are_cut_only_where_connections_may_break(fields, is_cut):
+    ((_, spec),) = strategies(1, system=MAIL, **fields)
+    assert ("cut" in spec.faults["answers"].get("modes", ())) == is_cut
 
 
 @pytest.mark.parametrize(
@@ -88,22 +121,17 @@ def test_only_the_first_start_of_a_single_program_of_the_user_is_crashed(fields,
     assert any(each.get("first_start") for each in kills) == is_crashed
 
 
-def test_a_cluster_gets_its_large_seed_only_after_many_moves():
-    small, large = [spec for name, spec in strategies(25, system=MYDB) if name == "episodes"]
-    assert "age" in {*large.fault_kinds} - {*small.fault_kinds}
-    assert small.fault_rounds <= large.fault_rounds / 2
-
-
 def test_only_the_kinds_that_a_hunt_chooses_itself_may_go_without_an_effect():
     ((_, chosen),) = strategies(1, system=MAIL)
     ((_, named),) = strategies(1, system=MAIL, faults=["reset", "kill"])
     assert chosen.faults["reset"]["optional"]
-    assert "optional" not in chosen.faults["kill"] | named.faults["reset"]
+    assert "optional" not in chosen.faults["pause"] | named.faults["reset"]
 
 
 def test_an_object_grows_further_in_a_later_seed():
-    sizes = [spec.workload_options.get("grow_to", 0) for _, spec in strategies(7, system=CARDS)]
-    assert 100 < sizes[0] < 2000 < max(sizes)
+    sizes = [spec.workload_options.get("grow_to") for _, spec in strategies(20, system=CARDS)]
+    page, batch = filter(None, sizes)
+    assert 100 < page < 2000 < batch
 
 
 @pytest.mark.parametrize("system", [CARDS, MYDB])
@@ -115,8 +143,8 @@ def test_an_application_gets_episodes_before_the_files_of_its_dependency_are_tes
     assert {name for name, _ in strategies(8, system=MAIL)} == {"episodes"}
 
 
-def test_a_store_gets_large_values_in_its_fourth_seed():
-    (spec,) = seeds([3], system=JOURNAL, seed=1)
+def test_the_disk_errors_of_a_store_come_early_and_with_large_values():
+    (spec,) = [each for each in seeds(range(6), system=JOURNAL, seed=1) if "disk" in each.faults]
     assert spec.workload_options["values"] == "large"
 
 

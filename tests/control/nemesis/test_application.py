@@ -192,14 +192,11 @@ def test_an_episode_sends_only_a_few_operations() -> None:
     assert sum(op.type is OpType.INVOKE and op.is_client for op in history) < 30 * 15
 
 
-@pytest.mark.parametrize(("recovery_s", "is_cut"), [(0.1, False), (25, True)])
-def test_slow_recoveries_use_up_the_budget_for_optional_faults(recovery_s, is_cut) -> None:
-    kinds = [kind(name, EVERYTHING) for name in ("kill", "partition", "clock")]
-    kinds[1]._is_optional = kinds[2]._is_optional = True
-    counts = Counter(op.f for op in starts(in_episodes(kinds, 18, recovery_s=recovery_s)))
-    assert counts["kill"] == 6
-    assert 0 < counts["clock"] <= 6
-    assert (counts["clock"] < 6) == is_cut
+def test_slow_recoveries_cost_no_fault_its_episodes() -> None:
+    kinds = [kind(name, EVERYTHING) for name in ("kill", "clock")]
+    kinds[1]._is_optional = True
+    counts = Counter(op.f for op in starts(in_episodes(kinds, 12, recovery_s=25)))
+    assert counts == {"kill": 6, "clock": 6}
 
 
 def test_faults_whose_effects_may_last_come_last() -> None:

@@ -12,6 +12,7 @@ from tests.workloads.promises.in_memory import Run
 
 from labrys.checkers._promises.promise import PromiseError
 from labrys.system import DefiniteError, OpType, Workload, creates, invariant, operation
+from labrys.workloads._promises.early_values import EarlyValues
 from labrys.workloads.generator.context import context
 
 
@@ -128,3 +129,35 @@ def test_examples_depend_on_no_other_module_and_leave_no_file(tmp_path):
     ]
     assert printed[0] == printed[1]
     assert [path.name for path in tmp_path.iterdir()] == ["constants.py"]
+
+
+@pytest.mark.parametrize("values", [range(1, 101), range(10**9)], ids=["short", "long"])
+def test_an_extreme_episode_sends_the_ends_of_a_range_and_repeats_none_of_a_long_one(values):
+    early, rng = EarlyValues({}), random.Random(1)
+    mark = Workload.of(named(values)).marks["add"]
+    sent = [early.extreme(mark, rng)["grams"] for _ in range(20)]
+    if len(values) <= 100:
+        assert {*sent} == {1, 100}
+    else:
+        assert len({*sent} & {*values[1:21], *values[-21:-1]}) == 20
+
+
+@pytest.mark.parametrize("is_long_poll", [False, True])
+def test_an_unanswered_call_is_repeated_unless_it_waited_even_without_a_fault(is_long_poll):
+    planner, ctx = BOXES.main_phase(BOXES.options()), context(1, random.Random(1))
+
+    def call(silent=None):
+        op = planner.next(ctx)
+        outcome = OpType.INFO if op.f == silent else OpType.OK
+        planner.ended(replace(op, type=outcome, value={"returned": None}))
+        return op.f, op.key
+
+    while call("add" * is_long_poll)[0] != "add":
+        pass
+    planner.begin_episode(is_extreme=False)
+    while (interrupted := call("add"))[0] != "add":
+        pass
+    assert planner.has_unanswered != is_long_poll
+    planner.retry()
+    assert is_long_poll or call() == interrupted
+    assert not planner.has_unanswered

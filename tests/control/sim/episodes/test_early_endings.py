@@ -71,3 +71,24 @@ def test_a_run_begins_again_if_the_final_check_sees_no_crash(tmp_path, monkeypat
 def mistaken_look(self):
     self.has_found = True
     return "a crash"
+
+
+@pytest.mark.parametrize(
+    ("style", "verdict"), [("leaks", "invalid"), ("releases", "valid"), ("lingers", "valid")]
+)
+def test_a_hung_request_is_found_before_a_crash_cures_it(tmp_path, style, verdict):
+    stall = {"targets": ["back"], "hold_s": 0.5, "at": ["time"]}
+    faults = {"pause": stall, "restart-storm": {"targets": ["front"], "optional": True}}
+    system = str(Path(__file__).with_name("locking.py"))
+    results, kinds = run(tmp_path, style, faults, system=system, fault_rounds=2)
+    assert results["verdict"] == verdict
+    assert ("restart-storm" in kinds) == (verdict == "valid")
+
+
+@pytest.mark.parametrize(("style", "verdict"), [("ignores", "invalid"), ("exits", "valid")])
+def test_a_disk_error_meets_a_large_write(tmp_path, style, verdict):
+    faults = {"disk": {"modes": ["full"], "weight": 4}, "kill": {}}
+    load = {"workload": "read-write", "workload_options": {"values": "large"}}
+    test = {"system": str(Path(__file__).with_name("spilling.py")), "fault_timing": "application"}
+    results, _ = run(tmp_path, style, faults, **test, **load, fault_rounds=5)
+    assert results["verdict"] == verdict
