@@ -19,7 +19,9 @@ from labrys.control.spec._scenario.scenario import Scenario
 
 _LOOK_EVERY_S: Final = 2.0
 _TREND_S: Final = 30.0
-"""A forecast needs a trend of this length."""
+_TREND_SHARE: Final = 0.1
+"""A warning needs a trend of this length, which has used this part of the room. Other programs
+cause smaller changes."""
 _DISK_RESERVE: Final = 64 * memory.MIB
 """For the final phase, the logs and the report."""
 _MEMORY_RESERVE: Final = 128 * memory.MIB
@@ -108,9 +110,9 @@ class Capacity:
                 self._stop.request(Reason.NO_ROOM, detail)
                 self._due_ns = None
                 return
-            if now_s >= _TREND_S and forecast not in self._warned:
+            end_s = now_s + left_s
+            if now_s >= max(_TREND_S, _TREND_SHARE * end_s) and forecast not in self._warned:
                 self._warned.add(forecast)
-                end_s = now_s + left_s
                 self._say(f"warning: at this pace, the main phase will end after {end_s:.0f} {why}")
 
     def _is_judged_whole(self) -> bool:

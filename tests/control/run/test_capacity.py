@@ -47,3 +47,14 @@ def test_it_warns_once_and_ends_in_time(tmp_path, monkeypatch, fields, disk_mib,
     assert min(free(*disk_mib), free(*memory_mib)) > 0
     assert [f"for lack of {lack};" in line for line in said] == ([True, True] if lack else [])
     assert stop.detail(Reason.NO_ROOM) == (said[-1] if lack else None)
+
+
+def test_another_program_that_starts_causes_no_warning(tmp_path, monkeypatch):
+    monkeypatch.setattr(capacity.shutil, "disk_usage", lambda path: SimpleNamespace(free=10**12))
+    monkeypatch.setattr(memory, "_free_mib", lambda: 9_000 - 500 * (second > 20))
+    scenario, said = Scenario.of(resolve({"env": "sim", "time_limit": 30_000.0})), []
+    watch = capacity.Capacity(scenario, tmp_path, lambda: 0, said.append, Stop(Interruption()))
+    watch.see(Op(OpType.INFO, NEMESIS, "phase", 0, 0, value="main"))
+    for second in range(200):
+        watch.see(Op(OpType.OK, 0, "read", index=second, time=second * 10**9))
+    assert not said
