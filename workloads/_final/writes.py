@@ -16,6 +16,7 @@ from labrys.checkers.counting._eventual.final_reads import EVENTUAL
 from labrys.checkers.history import CHECKPOINT, FINAL, PHASE
 from labrys.checkers.op import Op, OpType
 from labrys.workloads.generator import MARKS, Source, template
+from labrys.workloads.keyed_workload import final_reads
 from labrys.workloads.mixed import NAMES
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
@@ -95,18 +96,21 @@ _OF_TRANSACTIONS: Final = ("list-append", "rw-register")
 class Writes:
     """The final writes of one run."""
 
-    def __init__(self, workload: Workload[Any], options: Any, recorded: Iterable[Op]) -> None:
+    def __init__(
+        self, workload: Workload[Any], options: Any, recorded: "Iterable[Op] | Past"
+    ) -> None:
         """`recorded` is the history up to the end of the final reads; it is not kept."""
         self._workload = workload
         self._options = options
         self.is_built_in = WORKLOADS.get(workload.name) is workload
-        self._recipe = _RECIPES.get(workload.model) if isinstance(workload.model, str) else None
+        self._recipe = _recipe_of(workload)
         self._is_of_transactions = workload.model in _OF_TRANSACTIONS
-        self._past = past = _Past(workload, self._keys_of, self._recipe and self._recipe.f)
-        # The level may be the default of the model, which the workload does not name.
-        levels = workload.level(options), getattr(workload.checker(options), "level", None)
-        is_left_out = "request" in workload.needs or EVENTUAL in levels
-        past.read(() if is_left_out else recorded)
+        if isinstance(recorded, Past):
+            past = recorded
+        else:
+            past = Past(workload, options)
+            past.read(recorded)
+        self._past = past
         self._numbers = count(past.highest + 1)
         recipe = self._recipe
         if recipe and not self.is_built_in and (past.ends_with_writes or not recipe.is_general):
@@ -149,7 +153,7 @@ class Writes:
 
     def reads(self, keys: Iterable[str | None], workers: int) -> Source:
         """Return the final reads of a built-in workload for these keys alone."""
-        recorded = [self._past.last[key] for key in keys][::-1]
+        recorded = [self._past.last[key] or template("read", key=key) for key in keys][::-1]
         if self._is_of_transactions:  # an earlier transaction has other keys, too
             recorded = [template("txn", [["r", key, None]]) for key in keys][::-1]
         return self._workload.final_generator(self._options, workers, recorded)
@@ -163,26 +167,25 @@ class Writes:
         key = None if self._is_of_transactions else key
         return None if value is None else template(recipe.f, value, key=key)
 
-    def _keys_of(self, op: Op) -> list[str | None]:
-        if not self._is_of_transactions:
-            return [op.key]
-        match op.key, op.value:
-            case None, [*micros]:
-                return [m[1] for m in micros if isinstance(m, list) and len(m) == 3 and m[0] != "r"]
-        return []
 
-
-class _Past:
+class Past:
     """What the run has written. Like the final reads, it needs memory for each key."""
 
-    def __init__(
-        self, workload: Workload[Any], keys_of: Callable[[Op], list[str | None]], f: str | None
-    ) -> None:
+    def __init__(self, workload: Workload[Any], options: Any) -> None:
         self._is_read = workload.has_no_effect
-        self._keys_of = keys_of
-        self._f = f
-        self.last: dict[str | None, Op] = {}
-        """By key, the oldest first: the invocation of its last write that did not fail."""
+        self._is_of_transactions = workload.model in _OF_TRANSACTIONS
+        recipe = _recipe_of(workload)
+        self._f = recipe and recipe.f
+        # The level may be the default of the model, which the workload does not name.
+        levels = workload.level(options), getattr(workload.checker(options), "level", None)
+        self._is_left_out = "request" in workload.needs or EVENTUAL in levels
+        self._needs_only_keys = self._is_of_transactions or workload.final_generator is final_reads
+        self._begun: dict[int | str, Op] = {}
+        self._recent: deque[str | None] = deque(maxlen=_BEFORE_FAULT)
+        self._is_final = False
+        self.last: dict[str | None, Op | None] = {}
+        """By key, the oldest first: the invocation of its last write that did not fail, if the
+        final reads need it."""
         self.used: set[str | None] = set()
         self.sample: Op | None = None
         """A successful write with the function `f`, if possible of a whole number."""
@@ -194,10 +197,9 @@ class _Past:
         """The number of successful writes."""
 
     def read(self, recorded: Iterable[Op]) -> None:
-        begun: dict[int | str, Op] = {}
-        recent: deque[str | None] = deque(maxlen=_BEFORE_FAULT)
-        is_final, invoke = False, OpType.INVOKE
-        for op in recorded:
+        """Take the next events of the history."""
+        begun, recent, is_final, invoke = self._begun, self._recent, self._is_final, OpType.INVOKE
+        for op in () if self._is_left_out else recorded:
             if not isinstance(op.process, int):
                 is_final |= op.f == PHASE and op.value == FINAL
                 if op.f == CHECKPOINT:  # the check of a long run has left the other keys behind
@@ -218,7 +220,16 @@ class _Past:
                     recent.extend(keys)
                 for key in keys:
                     self.last.pop(key, None)
-                    self.last[key] = write
+                    self.last[key] = None if self._needs_only_keys else write
+        self._is_final = is_final
+
+    def _keys_of(self, op: Op) -> list[str | None]:
+        if not self._is_of_transactions:
+            return [op.key]
+        match op.key, op.value:
+            case None, [*micros]:
+                return [m[1] for m in micros if isinstance(m, list) and len(m) == 3 and m[0] != "r"]
+        return []
 
     def _see_success(self, write: Op) -> None:
         self.writes += 1
@@ -239,6 +250,10 @@ class _Past:
         rest = limit - len(chosen)
         chosen.update(keys[place * (len(keys) - 1) // (rest - 1)] for place in range(rest))
         return [key for key in keys if key in chosen]
+
+
+def _recipe_of(workload: Workload[Any]) -> _Recipe | None:
+    return _RECIPES.get(workload.model) if isinstance(workload.model, str) else None
 
 
 def _numbers_in(value: Any) -> Iterator[int]:

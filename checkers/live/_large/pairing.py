@@ -2,6 +2,7 @@
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from itertools import chain
 from typing import TypeVar
 
 import msgspec
@@ -63,26 +64,41 @@ def in_order(events: Iterable[tuple[Op, Pair]], make: Callable[[Op, Op | None], 
 
 def operations_of(ops: Iterable[Op]) -> Iterator[Operation]:
     """Yield the same as `in_order(pairs(ops), Operation)`, in a single loop for speed."""
-    open_: dict[int, Pair] = {}
-    waiting: deque[Pair] = deque()
-    invoke = OpType.INVOKE
-    for op in ops:
-        if type(process := op.process) is not int:
-            continue
-        if op.type is invoke:
-            if process in open_:
-                _mismatch(op, f"invokes {op.f} while busy", None)
-            open_[process] = begun = Pair(op)
-            waiting.append(begun)
-        elif (pair := open_.pop(process, None)) is None or pair.invoke.f != op.f:
-            _mismatch(op, f"completes {op.f} without having invoked it", None)
-        else:
-            pair.completion = op
-            while waiting and waiting[0].completion is not None:
-                first = waiting.popleft()
-                yield Operation(first.invoke, first.completion)
-    for pair in waiting:
-        yield Operation(pair.invoke, pair.completion)
+    open_pairs = OpenPairs()
+    return chain(open_pairs.ended_by(ops), open_pairs.rest())
+
+
+class OpenPairs:
+    """Pairs a history that arrives in parts."""
+
+    def __init__(self) -> None:
+        self._open: dict[int, Pair] = {}
+        self._waiting: deque[Pair] = deque()
+
+    def ended_by(self, ops: Iterable[Op]) -> Iterator[Operation]:
+        """Take more events, and yield each operation once it and all earlier ones have ended."""
+        open_, waiting = self._open, self._waiting
+        invoke = OpType.INVOKE
+        for op in ops:
+            if type(process := op.process) is not int:
+                continue
+            if op.type is invoke:
+                if process in open_:
+                    _mismatch(op, f"invokes {op.f} while busy", None)
+                open_[process] = begun = Pair(op)
+                waiting.append(begun)
+            elif (pair := open_.pop(process, None)) is None or pair.invoke.f != op.f:
+                _mismatch(op, f"completes {op.f} without having invoked it", None)
+            else:
+                pair.completion = op
+                while waiting and waiting[0].completion is not None:
+                    first = waiting.popleft()
+                    yield Operation(first.invoke, first.completion)
+
+    def rest(self) -> Iterator[Operation]:
+        """Yield the operations that are still held back."""
+        for pair in self._waiting:
+            yield Operation(pair.invoke, pair.completion)
 
 
 def numbered(ops: Iterable[Op]) -> Iterator[Op]:

@@ -162,7 +162,7 @@ class AfterHeal:
         self._promise = declared.promise
         self._checked: set[str | None] = set()
         """The keys that a marked client has checked after the heal; None stands for all."""
-        self._first_fault_ns = min((event.time for event in faults), default=FOREVER)
+        self.see_faults(faults)
         self.written: dict[str | None, None] = {}
         """The keys that may have been changed, in order; None is an object without a key."""
         self._worked: set[str] = set()
@@ -187,6 +187,10 @@ class AfterHeal:
         self.owing_cas: dict[str, _Failures] = {}
         """The nodes that once accepted a cas and left their last one unanswered, each with its
         failures after the heal."""
+
+    def see_faults(self, faults: Sequence[FaultEvent]) -> None:
+        """Take the ledger, before any operation that ended after its first event."""
+        self._first_fault_ns = min((event.time for event in faults), default=FOREVER)
 
     def see(self, operation: Operation, phase: str) -> None:
         """Take one more operation."""

@@ -18,12 +18,13 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._deployment.final_calls import FinalCalls
 from labrys.control.run._deployment.final_writes import FinalWrites
 from labrys.control.run._deployment.marked_checks import MarkedChecks
+from labrys.control.run._deployment.recap import Recap
 from labrys.control.run._deployment.unrecorded import Aside, again
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads import generator
 from labrys.workloads._eventual.converging import ConvergingReads
-from labrys.workloads._final.writes import Writes
+from labrys.workloads._final.writes import Past, Writes
 from labrys.workloads._promises.final_phase import FinalPhase
 from labrys.workloads._promises.planner import Planning
 from labrys.workloads._promises.workload import PromiseWorkload
@@ -57,8 +58,10 @@ class FinalReads:
         clock_ns: Callable[[], int],
         aside: Aside,
         is_scripted: bool = False,
+        recap: Recap | None = None,
     ) -> None:
-        """`recorded` returns the history so far."""
+        """`recorded` returns the history so far. With a `recap`, that is seldom needed."""
+        self._recap = recap
         self._scenario = scenario
         self._spec = scenario.spec
         self._workload = scenario.workload
@@ -148,11 +151,15 @@ class FinalReads:
 
         If the cluster has become read-only as a whole, returns what the clients learned.
         """
-        history = self._recorded()
-        after = self._after_heal(history)
+        past: Past | Iterable[Op]
+        if self._recap is None:
+            history = self._recorded()
+            after, past = self._after_heal(history), _events_from(history, 0)
+        else:
+            after, past = self._recap.after_heal(), self._recap.past()
         if after.unread() or after.silent():
             return None
-        writes = Writes(self._workload, self._scenario.options, _events_from(history, 0))
+        writes = Writes(self._workload, self._scenario.options, past)
         final = FinalWrites(
             self._scenario,
             self._interpreter,
@@ -168,10 +175,13 @@ class FinalReads:
     def _reads(self, keys: Collection[str | None] = ()) -> Source:
         """Return the final reads. Reading all keys again could use up a rate limit every time."""
         readers = self._scenario.final_readers
-        history = self._recorded()
-        recorded: Iterable[Op] = history.ops
-        if self._workload.final_generator is final_reads:  # It looks at each event only once.
-            recorded = _events_from(history, 0)
+        recorded: Iterable[Op]
+        if self._workload.final_generator is not final_reads:
+            recorded = self._recorded().ops
+        elif self._recap is None:  # It looks at each event only once, and only at its key.
+            recorded = _events_from(self._recorded(), 0)
+        else:
+            recorded = (generator.template("read", key=key) for key in self._recap.used_keys())
         wanted = {*keys}
         if wanted and None not in wanted and WORKLOADS.get(self._spec.workload) is self._workload:
             recorded = [op for op in recorded if op.key in wanted]
@@ -205,6 +215,8 @@ class FinalReads:
         return self._workload.has_no_effect(op) or (self._workload.model, op.f) in _REPEATABLE
 
     def _after_heal(self, history: History | LongHistory | None = None) -> AfterHeal:
+        if self._recap is not None:
+            return self._recap.after_heal()
         after = AfterHeal(
             read_ledger(self._directory.ledger),
             self._workload.has_no_effect,

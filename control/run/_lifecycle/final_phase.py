@@ -23,6 +23,7 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._deployment.deadlock import Observed, find_deadlock
 from labrys.control.run._deployment.final_calls import FinalCalls
 from labrys.control.run._deployment.final_reads import FinalReads
+from labrys.control.run._deployment.recap import Recap
 from labrys.control.run._deployment.unrecorded import Aside
 from labrys.control.run._lifecycle.aging import watch_aging
 from labrys.control.run._lifecycle.healed_nodes import EndStates, HealedNodes
@@ -57,6 +58,7 @@ class FinalClients(NamedTuple):
     sleep: Callable[[float], None]
     is_scripted: bool = False
     """Whether the code of a test chose the operations and the faults."""
+    recap: Recap | None = None
 
 
 class Ending(msgspec.Struct, frozen=True):
@@ -136,6 +138,7 @@ def _read(
         clock_ns=clients.clock_ns,
         aside=_aside(nodes, clients, journal),
         is_scripted=clients.is_scripted,
+        recap=clients.recap,
     )
     lost = nodes.lost()
     with _waiting_for(nodes):

@@ -2,6 +2,7 @@
 
 import tempfile
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -9,11 +10,13 @@ from labrys.checkers.history import _FAIL, _INFO, _OK, PHASE, History
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.judging._rules.remarks import LOG, Remark
+from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._deployment.deployment import Deployment
+from labrys.control.run._deployment.recap import Recap
 from labrys.control.run._lifecycle.capacity import Capacity
 from labrys.control.run._lifecycle.journal import Journal
 from labrys.control.run._lifecycle.stop import Reason, Stop
-from labrys.control.store.run_directory import Recorder
+from labrys.control.store.run_directory import Recorder, RunDirectory
 
 
 class Recording:
@@ -21,14 +24,14 @@ class Recording:
 
     def __init__(
         self,
-        path: Path,
+        directory: RunDirectory,
         deployment: Deployment,
         journal: Journal,
         stop: Stop,
         watch: Callable[[Op], None],
     ) -> None:
         """`watch` gets every recorded operation."""
-        self._path = path
+        self._path = path = directory.history
         self._stage = deployment.stage
         self._system = deployment.system
         self._nemesis = deployment.nemesis
@@ -38,7 +41,11 @@ class Recording:
         self._stop = stop
         self._watch = watch
         may_pack = deployment.scenario.spec._is_flat_out
-        self._recorder = Recorder(path, is_prompt=False, _may_pack=may_pack)
+        faults = partial(read_ledger, directory.ledger)
+        self.recap = Recap(deployment.scenario, faults) if self._stage.is_real else None
+        """A simulation has none, because its time stands still while the history is read."""
+        see_line = self.recap.see if self.recap else None
+        self._recorder = Recorder(path, is_prompt=False, _may_pack=may_pack, _see_line=see_line)
         self._capacity = (
             Capacity(
                 deployment.scenario, path.parent, self._recorder._text_bytes, journal.say, stop
@@ -96,6 +103,7 @@ class Recording:
 
     def close(self) -> None:
         """Write the rest of the history. A full disk is an error of the run."""
+        self.recap = None  # The check needs the memory.
         rest = self._recorder.close()
         full = self._recorder.failure.strerror if self._recorder.failure else None
         if rest:
