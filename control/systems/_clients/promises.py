@@ -84,6 +84,8 @@ def _assert_no_model_is_forgotten(client: type, scopes: Iterable[dict[str, Any]]
     for each in values if modelled else ():
         if not isinstance(each, type) or marks_of(each) or each in client.__mro__:
             continue
+        if each.__module__.partition(".")[0] in sys.stdlib_module_names:  # such as `Path.touch`
+            continue
         if not all(inspect.isfunction(getattr(each, name, None)) for name in modelled):
             continue
         try:

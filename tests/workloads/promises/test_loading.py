@@ -2,13 +2,16 @@
 
 import re
 import textwrap
+from pathlib import Path
 
 import pytest
 
 from labrys.control.errors import UsageError
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
+from labrys.control.systems._clients.promises import workloads_in
 from labrys.control.systems._clients.raised import failed_assertion
+from labrys.system import invariant, operation
 
 SYSTEM = """
 class Shop(ProcessSystem):
@@ -194,3 +197,16 @@ def test_failed_assertion_shows_its_values(tmp_path, check, words):
     with pytest.raises(AssertionError) as raised:
         client.positive("k0")
     assert failed_assertion(raised.value).endswith(words)
+
+
+def test_a_class_of_the_standard_library_is_not_a_forgotten_model():
+    class Files:
+        @operation
+        def touch(self, key): ...
+
+        @invariant
+        def is_there(self, key):
+            assert key
+
+    (workload,) = workloads_in({"Files": Files, "Path": Path}, ())
+    assert workload.promise.model is None
