@@ -27,7 +27,7 @@ from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.package import FaultPackage, deal
 from labrys.control.nemesis.process.crash import CrashFault
 from labrys.control.nemesis.schedule import Timetable
-from labrys.control.node_names import role_of
+from labrys.control.node_names import by_role, role_of
 from labrys.control.systems._roles.stack import Stack, dependencies_of
 from labrys.workloads.generator import Pending
 
@@ -317,7 +317,8 @@ class ApplicationRounds(TakingTurns):
             return None
         is_wanted = self._load.can_overload and (is_dependency or not self._dependencies)
         is_first = is_wanted and (role, is_stall) not in self._stalled
-        if not is_first and (not is_stall or self._rng.randrange(_LONG_EVERY)):
+        has_hit_each = self._turns[package.kind] > len(by_role(package.env.nodes))
+        if not is_first and (not (is_stall and has_hit_each) or self._rng.randrange(_LONG_EVERY)):
             return None
         self._stalled.add((role, is_stall))
         hold_s = _STALLS_S[0] if is_first else self._rng.choice(_STALLS_S)

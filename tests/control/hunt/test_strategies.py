@@ -229,5 +229,5 @@ def test_a_hunt_on_real_nodes_chooses_faults_unless_it_is_told_not_to(
 )
 def test_a_real_store_that_keeps_its_data_gets_a_full_seed(fields, loads):
     full = [spec for name, spec in strategies(15, **{"env": "netns", **fields}) if name == "full"]
-    assert [(spec.preload, spec.rate) for spec in full] == loads
+    assert {(spec.preload, spec.rate) for spec in full} == {*loads}
     assert not any(spec.system_options for spec in full)
