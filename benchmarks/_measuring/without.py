@@ -6,27 +6,19 @@ python -m benchmarks._measuring.without growth hunt --system ./shop.py
 import sys
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
-from typing import Any, Final
+from typing import Final
 from unittest.mock import patch
 
 from labrys.control.commands.cli import main
 from labrys.control.hunt._strategies import table
 from labrys.control.hunt._strategies.subject import Subject
-from labrys.control.nemesis._timing.aiming import Aiming
 from labrys.control.nemesis._timing.application import ApplicationRounds
 from labrys.control.nemesis._timing.episode_load import Load
-from labrys.control.nemesis._timing.events import JOB
 from labrys.control.nemesis._timing.second_faults import SecondFaults
-
-_events_during: Final = Aiming.events_during
 
 
 def _always(result: object) -> Callable[..., object]:
     return lambda *_, **__: result
-
-
-def _events_outside_jobs(aiming: Aiming, activity: str, *more: Any) -> list[str]:
-    return [] if activity == JOB else _events_during(aiming, activity, *more)
 
 
 _NO_STEPS: Final = _always(())
@@ -36,7 +28,7 @@ PARTS: Final[Mapping[str, tuple[object, str, object]]] = {
     "overload": (ApplicationRounds, "_is_overload", _always(False)),
     "long-faults": (ApplicationRounds, "_long_hold_s", _always(None)),
     "long-outage": (SecondFaults, "_long_outage", _NO_STEPS),
-    "jobs": (Aiming, "events_during", _events_outside_jobs),
+    "jobs": (ApplicationRounds, "_event_of_job", _always(None)),
     "recoveries": (SecondFaults, "interrupt_recovery", _NO_STEPS),
     "repairs": (SecondFaults, "further_crashes", _NO_STEPS),
     "stops": (SecondFaults, "can_interrupt", _always(False)),

@@ -18,7 +18,7 @@ from labrys.checkers.op import Op
 from labrys.control.nemesis._routine.age import Age
 from labrys.control.nemesis._routine.restart import Restart
 from labrys.control.nemesis._timing import events
-from labrys.control.nemesis._timing.aiming import Aiming, Plan, between, nodes_of
+from labrys.control.nemesis._timing.aiming import Aiming, Plan, between, free_events, nodes_of
 from labrys.control.nemesis._timing.episode_load import BUSY_RATE, PROBE_RATE, TRICKLE_RATE, Load
 from labrys.control.nemesis._timing.pace import SECOND_NS, Pace, Steps
 from labrys.control.nemesis._timing.rounds import TakingTurns, effects_of_package, loses_minority
@@ -61,9 +61,6 @@ _ACTIVE_S: Final = 3.0
 _WORKER_WAIT_NS: Final = 30 * SECOND_NS
 _DELAY_S: Final = (0.001, 0.3)
 """From the requests to a fault that waits for no event. It may hit work that follows them."""
-_IN_JOB: Final = {events.TIME: 2, "event": 1}
-"""How often a worker is stopped in the middle of a job, and how often at one of its events. Most of
-those are the polls of an idle worker."""
 _REQUESTS_AWAITED: Final = 15
 """A fault waits for its event as long as this many requests, or groups of them, take."""
 _REFUSALS: Final = 8
@@ -197,21 +194,11 @@ class ApplicationRounds(TakingTurns):
     ) -> Generator[Op | Pending, None, Plan]:
         """Start a request or a job, and return the plan of the fault that interrupts it."""
         pace, load, aiming = self._pace, self._load, self._aiming
-        role = role_of(nodes[0])
-        of_jobs = [] if pace.keeps_rate else aiming.events_during(events.JOB, package, nodes)
-        if of_jobs and not is_overload:
-            jobs = 1 if pace.steering.conditions or self._workers() else 0.4
-            weights = {events.JOB: jobs, events.REQUEST: 0.3 if nodes[0] in self._workers() else 3}
-            if aiming.least_tried((package.kind, role, "activity"), weights) == events.JOB:
-                yield from load.send(2)
-                is_crash = isinstance(package, CrashFault) and nodes[0] in self._workers()
-                tries = package.kind, role, events.JOB
-                if is_crash and aiming.least_tried(tries, _IN_JOB) == events.TIME:
-                    event = events.TIME
-                    yield from load.await_middle_of_job()
-                else:
-                    event = aiming.least_tried((role, events.JOB), dict.fromkeys(of_jobs, 1))
-                return aiming.during(events.JOB, package, plan, event, _ACTIVE_S)
+        if not (pace.keeps_rate or is_overload) and (event := self._event_of_job(package, nodes)):
+            yield from load.send(2)
+            if event == events.TIME:
+                yield from load.await_middle_of_job()
+            return aiming.during(events.JOB, package, plan, event, _ACTIVE_S)
         within_s = min(_REQUESTS_AWAITED / load.begin_requests(), _ACTIVE_S)
         within_s = max(min(within_s, self._spare_ns() / SECOND_NS), _WITHIN_MIN_S)
         is_one_thread = "thread" in plan
@@ -222,6 +209,20 @@ class ApplicationRounds(TakingTurns):
             pace.rate_max = PROBE_RATE
             yield from pace.sleep(round(between(self._rng, _DELAY_S) * SECOND_NS))
         return plan
+
+    def _event_of_job(self, package: FaultPackage, nodes: Sequence[str]) -> str | None:
+        """Return the event at which a fault interrupts a job, or None if it is for a request."""
+        aiming, role, workers = self._aiming, role_of(nodes[0]), self._workers()
+        runs_jobs = nodes[0] in workers if workers else self._pace.steering.conditions
+        runs_jobs = runs_jobs and role not in self._dependencies
+        of_jobs = dict.fromkeys(aiming.events_during(events.JOB, package, nodes), 1)
+        if runs_jobs and isinstance(package, CrashFault) and free_events(package, nodes):
+            of_jobs[events.TIME] = 2 * len(of_jobs) or 1  # Most events are polls of idle workers.
+        requests = (0.3 if workers else 1) if runs_jobs else (3 if workers else 8)
+        weights = {events.JOB: 1, events.REQUEST: requests}
+        if of_jobs and aiming.least_tried((package.kind, role, "activity"), weights) == events.JOB:
+            return aiming.least_tried((package.kind, role, events.JOB), of_jobs)
+        return None
 
     def _pass_time(self, age: Age, plan: Plan) -> Steps:
         """Let time pass: first to some timers and through a long outage, and then for hours."""
