@@ -22,11 +22,25 @@ _CHOOSY = 0.8
 """After this part of the wait, any place will do."""
 _STEPS = 3
 _NUMBER = re.compile(r"[0-9a-f]{8,}|(?<![0-9a-f])[0-9a-f]*\d[0-9a-f]*(?![a-z])|\d+")
+_TEMPORARY = re.compile(r"(?<=tmp)[a-z0-9_]{8}(?![a-z0-9])")
+"""The random part of a name from `tempfile`."""
+_SPELLED_OUT = re.compile(r"(?<=tmp)(?:(?=[a-z_]*\\?#)(?:\\?#|[a-z_]){2,8}|[a-z_]{8})(?![a-z0-9])")
+"""The same in a place or a pattern of an earlier release, which replaced only its numbers."""
 
 
 def without_numbers(text: str) -> str:
     """Return a name or a line with # for each number: all segments of a log are one place."""
-    return _NUMBER.sub("#", text)
+    return _NUMBER.sub("#", _TEMPORARY.sub("#", text))
+
+
+def _updated(stored: str) -> str:
+    """Return a stored place, or a pattern for one, with # in the names of temporary files."""
+    return _SPELLED_OUT.sub("#", stored)
+
+
+def _matches(pattern: str, place: str) -> bool:
+    """Whether a place has a pattern, which may come from an earlier release."""
+    return any(re.search(each, place) for each in (pattern, _updated(pattern)))
 
 
 class Steps:
@@ -72,7 +86,7 @@ class Places:
         One that `is_poor` is chosen only when any will do.
         """
         if self._matching is not None:
-            return re.search(self._matching, place) is not None
+            return _matches(self._matching, place)
         if is_poor and waited_s < self._choosy_s:
             return False
         if place not in self._passed_s:

@@ -6,7 +6,6 @@ event. Only a faulty disk stops the program right there. Those for simulated pro
 """
 
 import random
-import re
 import threading
 from collections import defaultdict, deque
 from collections.abc import Callable, Mapping, Sequence
@@ -15,7 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from labrys.checkers.op import Op, OpType
 from labrys.control.disks.layer import Layer
-from labrys.control.disks.places import Places, without_numbers
+from labrys.control.disks.places import Places, _matches, without_numbers
 from labrys.control.environments.base import Environment
 from labrys.control.environments.supervisor import supervisor_of
 from labrys.control.errors import ClusterError
@@ -51,7 +50,7 @@ class Wish(NamedTuple):
 
     def matches(self, place: str) -> bool:
         """Whether an event at this place may be the one."""
-        return re.search(self.matching or "", place) is not None
+        return _matches(self.matching or "", place)
 
     def takes_ack(self, op: Op, waited_s: float) -> bool:
         """Whether this acknowledgement is the one. Targets such as followers may never give one."""

@@ -1,8 +1,10 @@
 """The choice of the place at which a fault falls."""
 
+import re
 from collections import Counter
+from random import Random
 
-from labrys.control.disks.places import Places, Steps, without_numbers
+from labrys.control.disks.places import _NUMBER, Places, Steps, without_numbers
 
 
 def test_a_rare_place_is_chosen_about_as_often_as_one_that_is_passed_a_hundred_times_more() -> None:
@@ -22,6 +24,18 @@ def test_the_faults_of_a_run_come_to_each_of_some_operations_in_a_row() -> None:
         passes = ((place, tenth / 10) for tenth in range(1, 11) for place in "abcde")
         chosen.add(next(place for place, at_s in passes if places.chooses(place, at_s)))
     assert chosen == {*"abcde"}
+
+
+def test_temporary_files_are_one_place_that_the_patterns_of_earlier_releases_match() -> None:
+    rng, places = Random(1), Places()
+    for _ in range(500):
+        name = f"tmp{''.join(rng.choices('abcdefghijklmnopqrstuvwxyz0123456789_', k=8))}.json"
+        assert without_numbers(name) == "tmp#.json"
+        places.begin(1, re.escape(f"write {_NUMBER.sub('#', name)}"), "")
+        assert places.chooses("write tmp#.json", 0)
+        assert not places.chooses("write tmp.json", 0)
+    for name in ("tmp_state", "tmp_snapshot", "snapshot.tmp"):
+        assert without_numbers(name) == name
 
 
 def test_files_that_differ_in_numbers_are_one_place() -> None:
