@@ -24,7 +24,7 @@ from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report.text import reason
 from labrys.control.run._diagnostics.supplies import assert_can_repeat
 from labrys.control.run.command import run_and_print
-from labrys.control.run.versions import _changed, _listed, _why
+from labrys.control.run.versions import _changed, _installs_differ, _listed, _why
 from labrys.control.spec.spec import ENVIRONMENTS, Spec, _native_fields, resolve
 from labrys.control.store._files.digests import first_difference, read_digests
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of
@@ -163,9 +163,14 @@ def _difference(before: RunDirectory, after: RunDirectory) -> str | None:
     lines = _different_line(before, after)
     old = read_digests(before.path)
     calls = first_difference(old, read_digests(after.path)) if old else None
-    if calls is None:
-        return lines
-    return f"first the system calls of {calls}; {lines or 'history and faults are the same'}"
+    if calls is not None:
+        lines = f"first the system calls of {calls}; {lines or 'history and faults are the same'}"
+    if lines and _installs_differ(before, after):
+        return (
+            f"{lines}. The system's install() produced different files in the two runs; it is not "
+            "simulated, so move steps that use the time or random numbers into the start command"
+        )
+    return lines
 
 
 def _different_line(before: RunDirectory, after: RunDirectory) -> str | None:

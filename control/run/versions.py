@@ -64,6 +64,16 @@ def _changed(before: RunDirectory, after: RunDirectory) -> list[str]:
     return list(dict.fromkeys([*own, *_of_versions(was, now)]))  # a program may be in both
 
 
+def _installs_differ(before: RunDirectory, after: RunDirectory) -> bool:
+    """Whether `install` gave the nodes different files, although it had the same inputs."""
+    was, now = ((run.read_results() or {}).get("versions") or {} for run in (before, after))
+    old, new = read_tested(before.path), read_tested(after.path)
+    if was.get("labrys") != now.get("labrys") or (old and new and any(_of_tested(old, new))):
+        return False
+    checksums = {was.get(_ALL_FILES), now.get(_ALL_FILES)}
+    return len(checksums) > 1 and all(checksums)
+
+
 def _changed_here(run: RunDirectory) -> list[str]:
     """Return what differs from a run now, as far as that shows without another one."""
     own: list[str] = []

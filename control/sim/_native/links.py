@@ -83,8 +83,8 @@ def _link_venv(place: Path) -> None:
         (place / "lib64").symlink_to("lib")
     for folder in (Path("bin"), site, *site.parents):
         for name in sorted(os.listdir(venv / folder)):
-            is_replaced = folder == site and _OF_LABRYS.fullmatch(name)
-            if not is_replaced and not os.path.lexists(link := place / folder / name):
+            is_left_out = name == "__pycache__" or (folder == site and _OF_LABRYS.fullmatch(name))
+            if not is_left_out and not os.path.lexists(link := place / folder / name):
                 link.symlink_to(venv / folder / name)
 
 

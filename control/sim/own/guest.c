@@ -5,6 +5,7 @@
  * It is preloaded, so it also reaches C code such as datetime, uuid and sqlite3. `labrys_sim` is set
  * by guest/clock.py. */
 #define _GNU_SOURCE
+#include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -484,6 +485,39 @@ int openat64(int folder, const char *path, int flags, ...) {
     int file = open_at(folder, path, flags, more);
     va_end(more);
     return file;
+}
+
+/* Whether a subfolder is a cache or holds runs, as in _native/kernel/installation.c. */
+static int comes_and_goes(int folder, const char *name) {
+    static const char mark[] = "# Created by labrys";
+    char text[PATH_MAX], start[sizeof mark] = "";
+    snprintf(text, sizeof text, "/%s/", name);
+    if (strstr("/./../", text)) return 0;
+    if (strstr("/__pycache__/.pytest_cache/.mypy_cache/.ruff_cache/.hypothesis/", text)) return 1;
+    snprintf(text, sizeof text, "%s/.gitignore", name);
+    int file = syscall(SYS_openat, folder, text, O_RDONLY | O_NONBLOCK);
+    if (file < 0) return 0;
+    syscall(SYS_read, file, start, sizeof start - 1);
+    syscall(SYS_close, file);
+    return !strcmp(start, mark);
+}
+
+static int is_of_host(int folder) {
+    struct stat own, place;
+    return !fstat(folder, &own) && !stat("/dev/shm", &place) && own.st_dev != place.st_dev;
+}
+
+/* Leave such folders of the host out, because one more name would move all later objects. */
+struct dirent64 *readdir64(DIR *listing) {
+    static struct dirent64 *(*real)(DIR *);
+    if (!real) real = (struct dirent64 *(*)(DIR *))dlsym(RTLD_NEXT, "readdir64");
+    for (int error = errno, folder = dirfd(listing);;) {
+        struct dirent64 *entry = real(listing);
+        if (!entry || entry->d_type == DT_REG) return entry;
+        int is_left_out = comes_and_goes(folder, entry->d_name) && is_of_host(folder);
+        errno = error;
+        if (!is_left_out) return entry;
+    }
 }
 
 /* Programs that were built without large files use the older names, which mean the same here. */

@@ -59,7 +59,8 @@ static long list_sorted(int real, char *to, long room) {
     for (long at = 0; at < size; at += ((Entry *)(all + at))->d_reclen) {
         Entry *entry = later[count] = (Entry *)(all + at);
         entry->d_off = position_of(entry->d_name);
-        count += entry->d_off > position && !is_left_out(entry->d_name);
+        count += entry->d_off > position &&
+                 (entry->d_type == DT_REG || !is_left_out(real, entry->d_name));
     }
     sort_entries(later, count);
     for (long i = 0; i < count; i++) {

@@ -29,8 +29,32 @@ bool route_through_link(char path[PATH_BYTES], const char *link) {
     return true;
 }
 
-bool is_left_out(const char *name) {
-    return same_text(name, "__pycache__") && runs_python();
+static bool holds_runs(int folder, const char *name) {
+    static const char mark[] = "# Created by labrys"; /* see store/run_directory.py */
+    char path[PATH_BYTES], start[sizeof mark] = "";
+    format(path, sizeof path, "%s/.gitignore", name);
+    long real = HOST(openat, folder, path, O_RDONLY | O_NONBLOCK);
+    if (real >= 0) {
+        HOST(read, real, start, sizeof start - 1);
+        HOST(close, real);
+    }
+    return same_text(start, mark);
+}
+
+/* These folders come and go while the user works. Python lists each folder from which it imports,
+ * and one more name would move all its later objects. own/guest.c leaves out the same folders. */
+bool is_left_out(int folder, const char *name) {
+    static const char *const caches[] = {"__pycache__", ".pytest_cache", ".mypy_cache",
+                                         ".ruff_cache", ".hypothesis"};
+    if (container.is_one || same_text(name, ".") || same_text(name, "..")) {
+        return false;
+    }
+    for (long i = 0; i < (long)COUNT(caches); i++) {
+        if (same_text(name, caches[i])) {
+            return true;
+        }
+    }
+    return holds_runs(folder, name);
 }
 
 /* ---- free calls ---- */

@@ -11,8 +11,8 @@
 bool route_through_link(char path[PATH_BYTES], const char *link);
 /* Return a real file to read in place of a `.pyc` file, or an error if there is no substitute. */
 long open_compiled_module(const Place *place);
-/* Whether a name is missing from the listings of the host's folders. */
-bool is_left_out(const char *name);
+/* Whether a subfolder is missing from the listing of a folder of the host. */
+bool is_left_out(int folder, const char *name);
 bool is_python(const char *program);
 bool runs_python(void);
 /* Whether a path outside a container names a file of the host rather than of the run. */
