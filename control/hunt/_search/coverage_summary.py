@@ -16,7 +16,7 @@ from labrys.control.report.labels import one_line
 from labrys.control.sim._native import requirements
 
 _NAMED_MAX: Final = 3
-_OUTCOMES: Final = {"ok": "ok", "fail": "failed", "info": "unknown"}
+_OUTCOMES: Final = {"ok": "ok", "fail": "refused or unanswered", "info": "with unknown outcome"}
 _MAIN_KINDS: Final = ("kill", "pause", "partition", "power", "disk", "answers", "restart")
 """The kinds of faults whose absence is worth a line. `--json` shows all that took effect."""
 _ACTIVITIES: Final = {
@@ -185,8 +185,8 @@ def _pairs(covered: Covered, subject: Subject | None) -> str:
 
 def _operations(covered: Covered) -> str:
     parts = [
-        f"{f} {', '.join(f'{counts.get(end, 0)} {word}' for end, word in _OUTCOMES.items())}"
-        for f, counts in covered.operations.items()
+        f"{f} " + ", ".join(f"{n} {word}" for end, word in _OUTCOMES.items() if (n := its.get(end)))
+        for f, its in covered.operations.items()
     ]
     if covered.largest_value_bytes:
         parts.append(f"the largest value had {counted(covered.largest_value_bytes, 'byte')}")

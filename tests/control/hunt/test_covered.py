@@ -52,7 +52,8 @@ def test_the_summary_adds_up_the_seeds():
         "  faults      pause (db 4), kill (app 1, db 2)",
         "  requests    2 of 3 places hit: file 1 of 1, reply 1 of 2; not hit: GET",
         "  recoveries  1 of 2 places hit; not hit: db: write log",
-        "  operations  pay 10 ok, 2 failed, 1 unknown; the largest value had 9000 bytes",
+        "  operations  pay 10 ok, 2 refused or unanswered, 1 with unknown outcome; "
+        "the largest value had 9000 bytes",
         "  never       the end of a timer of app that had 880 s left: "
         "pass --faults '{age: {hours: [0.3]}}'",
     ]
