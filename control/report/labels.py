@@ -100,6 +100,8 @@ def _txn_label(micros: Sequence[Any]) -> str:
 
 def plan_text(plan: Mapping[str, Any], nodes: Sequence[str]) -> str:
     """Return what a fault was meant to do: its parameters, and who cannot hear whom."""
+    if len(nodes) == 1:  # "majority" or "all" would say nothing.
+        plan = {name: value for name, value in plan.items() if name not in ("targets", "role")}
     plan = _with_role(plan)
     words = [
         _plain(value) if name in _NAMES_ITSELF else f"{name} {_plain(value)}"

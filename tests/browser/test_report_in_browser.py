@@ -163,6 +163,17 @@ def test_the_cause_and_the_timeline_come_before_the_details(page: Page, report: 
     expect(fine.locator("#checker-stats")).to_be_visible()
 
 
+def test_a_proved_failure_opens_with_its_fault_and_without_doubts(page: Page, report: str) -> None:
+    opened(page, report)
+    expect(page.locator("#checker-links .v-invalid")).to_have_count(1)
+    expect(page.locator("#checker-links .v-unknown")).to_have_count(0)
+    ledger = Path(report.removeprefix("file://")).with_name("faults.jsonl").read_bytes()
+    events = msgspec.json.Decoder().decode_lines(ledger)
+    kill_us = next(one["time"] for one in events if one["kind"] == "kill") / 1000
+    view = page.evaluate("labrys.view")
+    assert kill_us / 2 < view["from"] < kill_us < page.evaluate("labrys.cursor") < view["to"]
+
+
 def test_a_step_back_leaves_what_comes_after_it_in_view(page: Page, report: str) -> None:
     opened(page, report)
     end_s = page.evaluate("labrys.view.to") / 1e6

@@ -46,8 +46,10 @@ function checkerLinks(data) {
     target.scrollIntoView({ block: "center" });
   } }, `${VERDICT_SIGN[verdict]} ${words}`);
   const fine = data.checkers.filter((checker) => checker.verdict === "valid").length;
+  // A violation is proved even if the run ended before other checks could decide.
+  const unnamed = data.verdict === "invalid" ? ["valid", "unknown"] : ["valid"];
   return el("span", { class: "row side", id: "checker-links" },
-    data.checkers.filter((checker) => checker.verdict !== "valid").map((checker) => {
+    data.checkers.filter((checker) => !unnamed.includes(checker.verdict)).map((checker) => {
       const count = checker.findings.length + checker.findings_cut;
       return link(checker.verdict, checker.name + (checker.verdict === "invalid" && count > 1 ? ` (${count})` : ""), `checker-${checker.name}`);
     }),

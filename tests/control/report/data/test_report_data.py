@@ -466,6 +466,7 @@ def test_a_plan_says_what_is_done_and_not_how() -> None:
     plan = {"shape": "halves", "nodes": ["n1"], "mechanism": "iptables", "grudge": {"n1": ["n2"]}}
     assert plan_text(plan, ["n1", "n2"]) == "halves  n1 drops n2"
     assert plan_text({"targets": "minority", "rate": 3}, []) == "minority  rate 3"
+    assert plan_text({"targets": "majority", "rate": 3}, ["n1"]) == "rate 3"
     assert plan_text({"target": "one", "mode": "jump"}, []) == "one  jump"
 
 
