@@ -18,6 +18,9 @@ class MyApp(ProcessSystem):
     def command(self, node: str) -> list[str]:  # runs in that home, in the foreground
         return [self.python(node), "myapp_service.py"]
 
+    def data_dir(self, node: str) -> str:  # power failures and disk faults hit this folder
+        return f"{self.home(node)}/data"
+
     def client(self, node: str, access: Access) -> JsonClient:
         return MyAppClient(self.url(node), access.timeout_s)
 

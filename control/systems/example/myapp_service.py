@@ -6,6 +6,7 @@ GET /cards/ID returns {"balance": N, "payments": [N, ...]}.
 """
 
 import json
+import os
 import sqlite3
 import time
 from contextlib import suppress
@@ -13,6 +14,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 SCHEMA = """
     PRAGMA journal_mode = WAL;
+    PRAGMA wal_checkpoint;  -- flushes the last commit of a process that was killed
     CREATE TABLE IF NOT EXISTS cards (id TEXT PRIMARY KEY, balance INTEGER);
     CREATE TABLE IF NOT EXISTS payments (card TEXT, amount INTEGER);
 """
@@ -47,7 +49,11 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
         card = self.path.removeprefix("/cards/")
-        status, response = respond(self.server.db, self.command, card, body.get("amount", 0))
+        try:
+            status, response = respond(self.server.db, self.command, card, body.get("amount", 0))
+        except sqlite3.Error as error:  # such as a full disk
+            self.server.db.rollback()
+            status, response = 500, {"error": str(error)}
         content = json.dumps(response).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(content)))
@@ -67,7 +73,8 @@ class Service(HTTPServer):
     request_queue_size = 128
 
     def __init__(self) -> None:
-        self.db = sqlite3.connect("cards.db")
+        os.makedirs("data", exist_ok=True)
+        self.db = sqlite3.connect("data/cards.db")
         self.db.executescript(SCHEMA)
         super().__init__(("", 8000), Handler)
 

@@ -106,6 +106,19 @@ def test_a_service_that_listens_only_on_loopback_is_told_where_to_listen(new, tm
     assert run.results()["verdict"] == "error"
 
 
+@pytest.mark.integration(needs="simulator")
+@pytest.mark.parametrize("verdict", ["invalid", "valid"])
+def test_only_the_fixed_example_survives_power_failures_and_disk_faults(new, tmp_path, verdict):
+    new("--app")
+    service = tmp_path / "shop_service.py"
+    if verdict == "valid":
+        service.write_text(service.read_text().replace("db.commit()  # BUG", "# BUG"))
+    faults = ("--faults", "power,disk", "--fault-rounds", "12", "--rate", "10", "--seed", "1")
+    run = WholeRun(tmp_path, "--env", "sim", "--system", str(tmp_path / "shop.py"), *faults)
+    output = run.end()
+    assert run.results()["verdict"] == verdict, output
+
+
 def test_an_image_can_be_an_application(new):
     assert "fill in" in new("--app", "--image", "acme/api:2")
     assert resolve({"system": "./shop.py"}).workload == MARKED
@@ -115,14 +128,15 @@ def test_the_nightly_suite_of_the_example_has_only_faults_that_one_node_can_have
     new("--app", "--ci", "gitlab")
     specs = [cell.spec for cell in read_suite(Path("shop-nightly.yaml")).cells]
     assert {spec.workload for spec in specs} == {MARKED}
-    assert {kind for spec in specs for kind in spec.faults} == {"kill", "pause"}
+    assert {kind for spec in specs for kind in spec.faults} == {"kill", "pause", "power"}
     assert "myapp" not in "".join(path.read_text() for path in Path().glob("*.py")).lower()
 
 
 def test_the_nightly_suite_does_not_depend_on_traffic_between_the_nodes_of_an_application(new):
     new("--app")
     system = Path("shop.py")
-    system.write_text(system.read_text().replace("only_nodes = 1", "only_nodes = 3"))
+    without_data = system.read_text().replace("def data_dir", "def _unused")
+    system.write_text(without_data.replace("only_nodes = 1", "only_nodes = 3"))
     Path("suite.yaml").write_text(_nightly_suite.text({"system": "./shop.py"}, {"env": "sim"}))
     *alone, together = (cell.spec for cell in read_suite(Path("suite.yaml")).cells)
     assert [spec.fault_kinds for spec in alone] == [("kill",), ("pause",)]

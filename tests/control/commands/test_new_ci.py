@@ -112,7 +112,8 @@ def test_the_suite_of_a_cluster_lets_faults_meet_in_each_environment(project, wo
 def test_the_suite_has_the_faults_that_the_system_must_survive(project, members, faults):
     assert new("shop", "--app") == 0
     added = "\n    ".join(["only_nodes = 1", *members])
-    Path("store.py").write_text(Path("shop.py").read_text().replace("only_nodes = 1", added))
+    without_data = Path("shop.py").read_text().replace("def data_dir", "def _unused")
+    Path("store.py").write_text(without_data.replace("only_nodes = 1", added))
     assert new("store", "--ci", "github") == 0
     cells = read_suite(Path("store-nightly.yaml")).cells
     assert all(cell.name.endswith("-1") for cell in cells), "a name has the number of nodes"
