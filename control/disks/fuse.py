@@ -24,7 +24,8 @@ the directory, and ends with the file system.
     {"do": "unwatch"}                                  go on
 
 Requests that have to wait (for a hung or slow disk, or one without power) are answered later, from
-a heap. A signal ends the wait with EINTR, so that a process on a hung disk can still be killed.
+a heap. As on a real disk, a signal does not end the wait, but a process can still be killed. The
+kernel reports only the first signal of a wait, so the server then polls for a fatal one.
 
 A process cannot end before changes of its memory-mapped files are written. So a disk without power
 answers these writes and drops their data.
@@ -69,6 +70,7 @@ _KIND_OF: dict[int, str] = {
 _MS_NOSUID, _MS_NODEV = 2, 4
 _MNT_DETACH = 2
 _NEVER = float("inf")
+_KILL_POLL_S = 0.01
 _OPEN = "open"
 """To write."""
 
@@ -117,6 +119,10 @@ class Server:
         self._written_back_at = time.monotonic()
         self._lied = self._interrupted = 0
         self._held: dict[int, Request] = {}
+        self._threads: dict[int, int] = {}
+        """By waiting request: the thread that has made it."""
+        self._signalled: set[int] = set()
+        """The waiting requests whose threads have received a signal."""
         self._in_flight: list[Request] = []
         """Requests that waited when the power failed, and were then interrupted by the end of a
         process."""
@@ -139,7 +145,7 @@ class Server:
         buffers = [buffer]
         unpack, header_size = wire.HEADER.unpack_from, wire.HEADER.size
         while not self._has_ended:
-            if self._due and not self._await_request():
+            if (self._due or self._signalled) and not self._await_request():
                 continue
             try:
                 size = os.readv(self._device, buffers)
@@ -156,6 +162,8 @@ class Server:
                 self._answer(request)
             else:
                 self._take(request)
+                if unique in self._held:
+                    self._threads = {each: self._threads.get(each, pid) for each in self._held}
 
     def _take(self, request: Request) -> None:
         if request.opcode == Op.INIT:
@@ -163,7 +171,7 @@ class Server:
         elif request.opcode == Op.DESTROY:
             self._has_ended = True
         elif request.opcode == Op.INTERRUPT:
-            self._interrupt(*wire.U64.unpack_from(request.body))
+            self._signalled.add(*wire.U64.unpack_from(request.body))
         elif request.number == CONTROL_NUMBER:
             self._answer_control(request)
         elif _is_control_looked_up(request):
@@ -270,20 +278,24 @@ class Server:
             if self._held.get(request.unique) is request:
                 del self._held[request.unique]
                 self._answer(request)
-        if not self._due:
+        self._signalled &= self._held.keys()
+        for unique in self._signalled:
+            if _is_killed(self._threads[unique]):
+                self._interrupt(unique)
+        waits_s = [due.at - now for due in self._due[:1]] + [_KILL_POLL_S] * bool(self._signalled)
+        if not waits_s:
             return True
         poll = select.poll()
         poll.register(self._device, select.POLLIN)
-        return bool(poll.poll(max(0.0, self._due[0].at - now) * 1e3))
+        return bool(poll.poll(min(waits_s) * 1e3))
 
     def _interrupt(self, unique: int) -> None:
-        """Interrupt a waiting request, because its process got a signal."""
-        request = self._held.pop(unique, None)
-        if request is not None:
-            self._interrupted += 1
-            if self._is_cut and self._stopped is None:
-                self._in_flight.append(request)
-            self._reply_error(unique, errno.EINTR)
+        """Interrupt a waiting request, because its process is being killed."""
+        request = self._held.pop(unique)
+        self._interrupted += 1
+        if self._is_cut and self._stopped is None:
+            self._in_flight.append(request)
+        self._reply_error(unique, errno.EINTR)
 
     def _lies(self) -> bool:
         """Whether to ignore this flush; writes everything back when that is due."""
@@ -441,6 +453,16 @@ class Server:
 
 def _by_age(request: Request) -> int:
     return request.unique
+
+
+def _is_killed(thread: int) -> bool:
+    """Whether a fatal signal is pending, which Linux shows as SIGKILL; True if that is unknown."""
+    try:
+        with open(f"/proc/{thread}/status", "rb") as status:
+            masks = [line.split()[1] for line in status if line.startswith((b"SigPnd", b"ShdPnd"))]
+    except OSError:
+        return True
+    return any(int(mask, 16) >> (signal.SIGKILL - 1) & 1 for mask in masks)
 
 
 def _is_read_of_logs(request: Request, pid: int) -> bool:

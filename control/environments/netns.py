@@ -158,7 +158,7 @@ class NetnsEnvironment:
         inode = os.stat(f"/run/netns/{node}").st_ino
         deadline = time.monotonic() + _GONE_WITHIN_S
         # Repeatedly: a process that was not stopped yet may have started another.
-        while awake := [pid for pid in _processes_in({inode}) if not _has_stopped(pid)]:
+        while awake := [pid for pid in _processes_in({inode}) if not _has_stopped(pid, ours)]:
             if time.monotonic() > deadline:
                 raise ClusterError(f"{node}: cannot freeze it: processes {awake} are still running")
             for pid in awake:
@@ -261,14 +261,14 @@ def _processes_in(inodes: set[int]) -> Iterator[int]:
                     yield int(entry)
 
 
-def _has_stopped(pid: int) -> bool:
-    """Whether a process is stopped or has ended."""
+def _has_stopped(pid: int, signalled: Mapping[int, object]) -> bool:
+    """Whether a process is stopped or has ended, or will stop as soon as its disk answers."""
     try:
         # proc(5): the name, field 2, may contain spaces and brackets; the state is field 3.
         state = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
     except OSError:
         return True
-    return state in "TZX"
+    return state in "TZX" or (state == "D" and pid in signalled)
 
 
 def _try_chain() -> None:

@@ -60,6 +60,15 @@ _TCP_SYSCTLS: Final = {"net.ipv4.tcp_rto_max_ms": "1000", "net.ipv4.tcp_retries2
 _CAPABILITIES: Final = {"fuse": "SYS_ADMIN", "ptrace": "SYS_PTRACE"}
 """By what faults need of a node; see `Environment.require`."""
 _CGROUP: Final = "/sys/fs/cgroup"
+_STOP_ALL: Final = """
+for round in 1 2 3; do for file in /proc/[0-9]*/stat; do
+    { read -r stat <"$file"; } 2>/dev/null || continue
+    set -- ${stat%% *} ${stat##*) }
+    case $1:$2 in 1:* | $$:* | $PPID:* | *:[TZX]) continue ;; esac
+    if kill -s STOP $1 2>/dev/null; then echo $1; fi
+done; done
+"""
+"""Stops and prints all processes but the first and labrys's shell. Later rounds get new ones."""
 _FROZEN_WITHIN_S: Final = 5.0
 _PERIOD_US: Final = 20_000
 """Short, because a process that needs little CPU on average may still need more than its share for
@@ -96,6 +105,8 @@ class ContainerNodes:
         self._containers: dict[str, Container] = {}
         self._shells: dict[str, Shell] = {}
         self._gate = Gate()
+        self._stopped: dict[str, set[str]] = {}
+        """By node that is frozen by signals: the ids of the processes that were stopped."""
         self._mounts: dict[str, list[Mount]] = {}
         """By node: volumes for its container."""
 
@@ -277,8 +288,16 @@ class DockerEnvironment(ContainerNodes):
         self._gate.close(node)
         try:
             with self._asked(node, "freezing it") as container:
-                if not _is_paused(container):
-                    _pause(container)
+                try:
+                    if not _is_paused(container):
+                        _pause(container, 0 if "fuse" in self._needs else _FROZEN_WITHIN_S)
+                except APIError as error:
+                    if "fuse" not in self._needs or "freez" not in str(error):
+                        raise
+                    # The kernel cannot freeze a process that waits for a faulty disk.
+                    stopped = self._stopped.setdefault(node, set())
+                    stopped.update(self._run_frozen(node, _STOP_ALL).split())
+                    return len(stopped)
                 if not _is_paused(container):
                     raise ClusterError(f"{node}: the engine could not pause its container")
                 return len(container.top()["Processes"])
@@ -294,8 +313,16 @@ class DockerEnvironment(ContainerNodes):
             was_paused = _is_paused(container)
             if was_paused:
                 container.unpause()
+        if stopped := self._stopped.pop(node, None):
+            self._run_frozen(node, f"kill -s CONT {' '.join(stopped)} 2>/dev/null || true")
         self._gate.open(node)
-        return was_paused
+        return was_paused or bool(stopped)
+
+    def _run_frozen(self, node: str, script: str) -> str:
+        ended = self._shells[node].run(script, _FROZEN_WITHIN_S)
+        return check(
+            node, "signalling its processes", output(node, script, _FROZEN_WITHIN_S, ended)
+        )
 
     def limit_cpu(self, node: str, share: float | None) -> int:
         """Limit the container to this share of one core; return how often it was throttled."""
@@ -431,14 +458,14 @@ class _Exec:
         return length
 
 
-def _pause(container: Container) -> None:
+def _pause(container: Container, within_s: float) -> None:
     """Pause a container, without its CPU limit meanwhile.
 
     The kernel cannot freeze a throttled process, and the engine soon gives up.
     """
     limits = container.attrs["HostConfig"]
     quota_us = limits.get("CpuQuota") or -1
-    deadline = time.monotonic() + _FROZEN_WITHIN_S
+    deadline = time.monotonic() + within_s
     if quota_us > 0:
         container.update(cpu_quota=-1)
     try:

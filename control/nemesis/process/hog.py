@@ -60,12 +60,16 @@ def _limit() -> str:
 
 
 def _lives(process: int) -> bool:
-    """Whether the process of an open /proc/PID exists; another one with that PID does not count."""
+    """Whether the process of an open /proc/PID exists, and has not been killed.
+
+    One that waits for a faulty disk takes long to end, and the kernel would kill another meanwhile.
+    """
     try:
-        os.stat("stat", dir_fd=process)
+        with open(os.open("status", os.O_RDONLY, dir_fd=process), "rb") as status:
+            masks = [line.split()[1] for line in status if line.startswith(b"ShdPnd")]
     except OSError:
         return False
-    return True
+    return not any(int(mask, 16) >> (signal.SIGKILL - 1) & 1 for mask in masks)
 
 
 def _write(path: str, mib: int) -> None:

@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from labrys.checkers.run._logs.marks import OOM
+from labrys.control.disks import layer
 from labrys.control.environments import process
 from labrys.control.environments.base import Environment, MemoryLimited, on_nodes
 from labrys.control.environments.process import State
@@ -121,7 +122,10 @@ class Oom(AimedFault):
             mib_max = str(round(room_mib) + _HOG_MORE_MIB)
             self._hog.start(node, process.pid_file(self.env, node, name), mib_max)
         self._killed[node] = self._limit(node, round(room_mib * (1 << 20)))
-        return poll_state(self.system, node, State.DEAD, DIES_WITHIN_S, _POLL_S)
+        state = poll_state(self.system, node, State.DEAD, DIES_WITHIN_S, _POLL_S)
+        if state is State.DEAD and layer.NEED in getattr(self.env, "_needs", ()):
+            self._limit(node, None)  # The server of the faulty disk would be the next victim.
+        return state
 
     def _let_go(self, node: str) -> Mapping[str, Any]:
         """Remove the limit of one node; return how many processes were killed, if it had one."""

@@ -174,6 +174,23 @@ class Scenarios:
         disk.undo()
         return {"killed": state, "goes on": self.grows(self.node)}
 
+    def signalled_on_a_hung_disk(self) -> dict[str, Any]:
+        """Neither a pause nor a freeze interrupts the wait, but a later kill does."""
+        disk = Disk(self.env, self.system, DiskOptions(modes=(fuse.HANG,)))
+        disk.set_up()
+        self.begin()
+        disk.apply(Planned((self.node,), {"mode": fuse.HANG}))
+        for _ in until_deadline("an operation to wait"):
+            if (before := self.layer.command(self.node, "status"))["waiting"]:
+                break
+        self.system.pause(self.node)
+        self.system.resume(self.node)
+        frozen = bool(self.env.freeze(self.node)) and self.env.thaw(self.node)
+        count = self.layer.command(self.node, "status")["interrupted"] - before["interrupted"]
+        self.system.kill(self.node)
+        disk.undo()
+        return {"frozen": frozen, "interrupted": count, "goes on": self.grows(self.node)}
+
     def without_power(
         self, unsynced: str, lie: bool = False, names: str = "posix"
     ) -> dict[str, Any]:

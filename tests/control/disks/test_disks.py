@@ -137,6 +137,10 @@ except UsageError as error:
         (said,) = inside(tmp_path, code)
         assert "data/large to the faulty disk: it holds at most 1 GiB" in said
 
+    def test_only_a_kill_interrupts_the_wait_for_a_hung_disk(self, tmp_path: Path) -> None:
+        found = inside(tmp_path, "tell(play.signalled_on_a_hung_disk())")
+        assert found == [{"frozen": True, "interrupted": 0, "goes on": True}]
+
     def test_process_on_a_hung_disk_can_be_killed(self, tmp_path: Path) -> None:
         found = inside(tmp_path, "tell(play.killed_on_a_hung_disk())")
         assert found == [{"killed": "dead", "goes on": True}]
