@@ -40,7 +40,12 @@ def with_causes(summary: Summary, folder: Path, interruption: Interruption) -> S
         place = summary.runs.index(bug.shown)
         run = runs[place]
         directory = RunDirectory(folder.resolve() / str(run.path))
-        if (new := prove_cause(directory, bug.name, interruption.asked)) is not None:
+        reasons: list[str] = []
+        new = prove_cause(directory, bug.name, interruption.asked, why_not=reasons.append)
+        if new is None:
+            remark = f"no cause of {bug.name} was determined, because {reasons[0]}"
+            runs[place] = msgspec.structs.replace(run, remarks=[*run.remarks, remark])
+        else:
             old = run.causes[bug.name]
             runs[place] = msgspec.structs.replace(
                 run,

@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
-from labrys.checkers._promises.promise import Kind
+from labrys.checkers._promises.promise import Kind, Promise
 from labrys.checkers.history import FINAL, History, Operation
 from labrys.checkers.live.long_history import LongHistory, paired
 from labrys.checkers.op import Op
@@ -28,6 +28,7 @@ from labrys.control.run._deployment.patience import LATE_S, Patience
 from labrys.control.run._deployment.unrecorded import Aside, Call, again, ask, last_reads, outcomes
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.systems._roles.stack import Stack
+from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads._promises.final_phase import FinalPhase, OnlyConditions
 from labrys.workloads._promises.planner import Planning
 from labrys.workloads._promises.workload import _FINAL_NUMBERS, PromiseWorkload
@@ -37,6 +38,12 @@ _EVENTS_MAX: Final = 10_000
 after about a CPU second."""
 _SAME_CHANGES_MAX: Final = 5
 """Of the reads that have changed in the same way, this many are added to the history."""
+
+
+def has_background_work(system: type[ProcessSystem], promise: Promise) -> bool:
+    """Whether a system is known to work between requests."""
+    has_workers = issubclass(system, Stack) and system.without_port
+    return bool(has_workers or promise.of_kind(Kind.EVENTUALLY))
 
 
 class MarkedChecks:
@@ -129,8 +136,7 @@ class MarkedChecks:
         if Age._is_survived_by(system):
             patience.pass_time(wait_s, is_forced=False)
         else:
-            has_workers = issubclass(system, Stack) and system.without_port
-            has_background = has_workers or self._promise.of_kind(Kind.EVENTUALLY)
+            has_background = has_background_work(system, self._promise)
             patience.idle(wait_s, math.inf if has_background else _EVENTS_MAX)
         changed = self._changed(before)
         later_s, reads = patience.now_s - self._began_s, counted(len(before), "final read")

@@ -20,7 +20,7 @@ from labrys.control.nemesis._timing.events import is_in_first_start
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.run._experiments.cause import Cause, Needs, Trigger
 from labrys.control.run._experiments.excerpts import Excerpts, has_excerpts, without_delays
-from labrys.control.run._experiments.haste import can_hurry
+from labrys.control.run._experiments.haste import can_hurry, is_half_made
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.moments import has_overlap, shown_s
 from labrys.control.run._experiments.player import with_set_up_of
@@ -29,7 +29,6 @@ from labrys.control.run._experiments.short_lists import Lead
 from labrys.control.run._experiments.strikes import strikes_of
 from labrys.control.run._experiments.swaps import called_nodes, swaps_of
 from labrys.control.run._experiments.times import steps_of
-from labrys.control.run._experiments.trials import Over
 from labrys.control.run._experiments.variations import burst_of, moves_without
 from labrys.control.run._experiments.work import work_of
 from labrys.control.spec.spec import Spec
@@ -52,6 +51,12 @@ _CONTROLS_OF_RACE: Final = 10
 """These miss a race that shows in every fourth seed about once in twenty searches."""
 _OWN_OBJECTS, _ALL_OBJECTS, _AT_THEIR_TIMES, _OWN_WITH_PATIENCE, _ALL_WITH_PATIENCE = range(5)
 """The excerpts without faults, in the order of `_excerpts`. Stored runs contain these numbers."""
+TOO_LONG: Final = "the run is too long to repeat several times"
+_NO_CONTROL: Final = "a rerun without the faults was inconclusive"
+
+
+class NoCause(Exception):
+    """The cause of a failure is unknown. The message says why, for people."""
 
 
 def work_allowed(work: int, kinds: int) -> int:
@@ -59,9 +64,9 @@ def work_allowed(work: int, kinds: int) -> int:
     return min(max(_WORK, (kinds + _SPARE_RUNS) * work), _WORK_MAX)
 
 
-def is_affordable(results: Mapping[str, Any]) -> bool:
-    """Whether a run is short enough for experiments."""
-    return _SPARE_RUNS * work_of(results) <= _WORK_MAX
+def is_affordable(work: int) -> bool:
+    """Whether a run with this much work is short enough to be repeated in experiments."""
+    return _SPARE_RUNS * work <= _WORK_MAX
 
 
 def variant_of(run: RunDirectory, whole: Spec, finding: Finding, needs: Needs) -> Spec:
@@ -124,44 +129,61 @@ class CauseSearch:
         self._excerpts = Excerpts(run, self._whole, finding, self._shown_s)
         self._is_hasty = finding.kind == CRASH and can_hurry(run, finding, self._shown_s)
         """A crash that came at once needs no wait for unfinished jobs and late changes."""
-        self._all_work_max = runner.work + work_allowed(work_of(results), len(self._kinds))
+        self._may_look_early = is_half_made(run, finding)
+        self._work = work_of(run, results)
+        self._all_work_max = runner.work + work_allowed(self._work, len(self._kinds))
         self._work_max = self._all_work_max
         if self._has_excerpts and len(self._kinds) > _SPARE_RUNS:
-            self._work_max = runner.work + max(_WORK, _LONG_RUNS * work_of(results))
+            self._work_max = runner.work + max(_WORK, _LONG_RUNS * self._work)
         self._untried: set[str] = set()
         """The kinds of faults without which no experiment has passed."""
 
-    def find(self, *, is_variant: bool = False) -> Cause | None:
-        """Return the cause, or None if the experiments prove nothing. Raises Over.
+    def find(self, *, is_variant: bool = False) -> Cause:
+        """Return the cause. Raises NoCause if the experiments prove nothing, and Over.
 
         The failure of a run that `is_variant` has already survived a change, such as shrinking.
         """
         if not self._kinds:
-            return self._without_faults(Needs((), self._seed)) if self._has_excerpts else None
-        found = self._small_variant() if self._has_excerpts else None
+            return self._without_faults(Needs((), self._seed))
+        found = (self._early_variant() or self._small_variant()) if self._has_excerpts else None
         if found is None:
+            if not is_affordable(self._work):
+                raise NoCause(TOO_LONG)
             if self._has_excerpts and (raced := self._raced(self._whole)).has_failed:
                 return self._without_faults(Needs((), self._seed), raced)
             whole = self._examine(self._control(self._whole, self._seed))
             if whole.has_failed:
                 return self._without_faults(Needs((), self._seed), whole)
             if not whole.has_passed:
-                return None
+                raise NoCause(_NO_CONTROL)
             found = self._large_variant()
             if found is None and is_variant:
                 found = self._failing(Needs(self._kinds, self._seed), self._whole)
             if found is None:
-                return None
+                raise NoCause("every rerun with fewer faults or another seed missed the failure")
         self._work_max = self._all_work_max
         for seed in self._control_seeds(found):
             control = self._examine(self._control(found.spec, seed))
             if control.has_failed:
                 return self._without_faults(Needs((), seed), control)
             if not control.has_passed:
-                return None
+                raise NoCause(_NO_CONTROL)
         return self._with_alternatives(found)
 
     # ---- a variant that fails ---------------------------------------------------------------
+
+    def _early_variant(self) -> _Failing | None:
+        """Look for a half-made object without the wait for late changes.
+
+        The run has already shown that the wait does not repair it. If it is visible this early,
+        all further experiments skip the wait too.
+        """
+        if not self._may_look_early:
+            return None
+        self._is_hasty = True
+        found = self._small_variant()
+        self._is_hasty = found is not None
+        return found
 
     def _small_variant(self) -> _Failing | None:
         """Look for a single fault or episode that is enough, with few of the operations."""
@@ -320,9 +342,9 @@ class CauseSearch:
         return _Failing(needs, spec, tried) if tried.has_failed else None
 
     def _examine(self, spec: Spec) -> Tried:
-        """Run a variant. Raises Over, also after an error, which leaves nothing to trust."""
+        """Run a variant. Raises Over, or NoCause after an error, which leaves nothing to trust."""
         if (tried := self._runner.examine(spec, is_hasty=self._is_hasty)).has_error:
-            raise Over
+            raise NoCause("a rerun ended with an error")
         return tried
 
     def _control(self, spec: Spec, seed: int) -> Spec:

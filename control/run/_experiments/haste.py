@@ -7,11 +7,14 @@ more with all of them.
 from typing import Final
 
 from labrys.checkers._promises.kept import NEVER_HELD
+from labrys.checkers._promises.promise import Kind
 from labrys.checkers.history import HEAL
 from labrys.checkers.kinds import NOT_RECOVERED
 from labrys.checkers.verdict import Finding
 from labrys.control.judging._rules.remarks import remarks_in
+from labrys.control.run._deployment.marked_checks import has_background_work
 from labrys.control.run._experiments.moments import main_began_s
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 
 _SOON_S: Final = 5.0
@@ -31,3 +34,18 @@ def can_hurry(run: RunDirectory, finding: Finding, shown_s: float) -> bool:
     skips_ns = (at_ns for at_ns, remark in remarks_in(history.ops) if remark.skipped_ns)
     is_soon = shown_ns <= healed_ns + _SOON_S * 1e9
     return is_timeout(finding) or (is_soon and not any(healed_ns < n < shown_ns for n in skips_ns))
+
+
+def is_half_made(run: RunDirectory, finding: Finding) -> bool:
+    """Whether the failed object's creation was interrupted, and no job is known to complete it.
+
+    A run checks such an object only after the wait for late changes, but a hasty try at once.
+    """
+    scenario = Scenario.of(run.spec())
+    promise = scenario.declared.promise
+    if promise is None or finding.key is None or has_background_work(scenario.system, promise):
+        return False
+    creators = {method.name for method in promise.of_kind(Kind.CREATES)}
+    own = run.read_history().operations_by_key().get(finding.key, ())
+    creations = [one for one in own if one.f in creators]
+    return bool(creations) and not any(one.is_ok for one in creations)

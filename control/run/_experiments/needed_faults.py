@@ -1,8 +1,8 @@
 """Looks for the cause of a stored run's failure, and writes it into the run's results."""
 
 import threading
-from collections.abc import Collection, Mapping
-from contextlib import ExitStack, suppress
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager, nullcontext, suppress
 from typing import Any, Final
 
 import msgspec
@@ -20,8 +20,9 @@ from labrys.control.judging._failures.names import (
 )
 from labrys.control.report.page import write_report
 from labrys.control.run._experiments.cause import Needs
-from labrys.control.run._experiments.cause_search import CauseSearch, is_affordable, variant_of
+from labrys.control.run._experiments.cause_search import CauseSearch, NoCause, variant_of
 from labrys.control.run._experiments.listed import with_listed_steps
+from labrys.control.run._experiments.player import Player
 from labrys.control.run._experiments.runner import Runner, runner_for
 from labrys.control.run._experiments.trials import Over
 from labrys.control.run.lifecycle import Outcome
@@ -32,6 +33,7 @@ from labrys.control.temporary import temporary_folder
 
 FINDINGS_MAX: Final = 3
 """A hunt or a suite looks for the causes of at most this many findings."""
+INTERRUPTED: Final = "the experiments were interrupted"
 _NAMED_BY_PLACE: Final = ("logs", "error")
 """The name of a crash already says where it happened."""
 
@@ -66,34 +68,59 @@ def prove_cause(
     *,
     is_variant: bool = False,
     known: Needs | None = None,
+    player: Player | None = None,
+    why_not: Callable[[str], object] = lambda reason: None,
 ) -> str | None:
     """Put the cause of a run's failure into its headline, and return that; None without a cause.
 
     A `runner` that has shrunk the run already has its snapshots, and knows some of the answers.
     `is_variant` says that the run is itself a changed form of another with the same failure, and
-    `known` is what experiments on that other run have shown.
+    `known` is what experiments on that other run have shown. A worker passes the `player` that has
+    its snapshots. If there is no cause, `why_not` gets the reason.
     """
-    results = run.read_results()
-    if results is None or not backend_of(results["environment"]).is_simulated:
-        return None
-    named = [each for each in failures_of(results).items() if each[0].name == name]
-    if not named or not is_affordable(results):
-        return None
-    failure, finding = named[0]
-    if "needs" in finding.data:
-        return sentences_of(results)[name]
-    with ExitStack() as left, suppress(Over, LabrysError):
-        if runner is None:
-            folder = left.enter_context(temporary_folder("cause"))
-            to_the_end = not results.get("ended_at_violation")
-            runner = left.enter_context(
-                runner_for(failure, folder, jobs=1, stop=stop, to_the_end=to_the_end)
-            )
-        cause = CauseSearch(runner, run, results, finding, known).find(is_variant=is_variant)
-        if cause is not None and cause.sentence():
+    try:
+        results, failure = examinable(run, name)
+        finding = failures_of(results)[failure]
+        if "needs" not in finding.data:
+            with (
+                nullcontext(runner) if runner else runner_of(results, failure, stop, player) as runs
+            ):
+                cause = CauseSearch(runs, run, results, finding, known).find(is_variant=is_variant)
+            if not cause.sentence():
+                raise NoCause("the run failed without any fault")
             _amend(run, results, failure, cause.needs, masked(cause.sentence()), cause.label())
-            return sentences_of(results)[name]
+        return sentences_of(results)[name]
+    except (NoCause, LabrysError) as error:
+        why_not(masked(str(error)))
+    except Over:
+        why_not(INTERRUPTED)
     return None
+
+
+def examinable(run: RunDirectory, name: str) -> tuple[dict[str, Any], Failure]:
+    """Return the results of a run and its failure, if experiments are possible. Raises NoCause."""
+    results = run.read_results()
+    named = [each for each in failures_of(results) if each.name == name] if results else []
+    if results is None or not named:
+        raise NoCause("the run has no stored violation with that name")
+    if not backend_of(results["environment"]).is_simulated:
+        raise NoCause("a run on real nodes cannot be repeated exactly")
+    return results, named[0]
+
+
+@contextmanager
+def runner_of(
+    results: Mapping[str, Any], failure: Failure, stop: threading.Event, player: Player | None
+) -> Iterator[Runner]:
+    """Yield a runner whose runs are temporary, and end like the run that has these results."""
+    to_the_end = not results.get("ended_at_violation")
+    with (
+        temporary_folder("cause") as folder,
+        runner_for(
+            failure, folder, jobs=1, stop=stop, to_the_end=to_the_end, player=player
+        ) as runs,
+    ):
+        yield runs
 
 
 def inherit_cause(shrunk: RunDirectory, original: RunDirectory, failure: Failure) -> bool:
@@ -119,11 +146,18 @@ def _steps_of(spec: Spec) -> list[tuple[str, object]]:
     return [(op.f, op.key) for op in spec.operations or ()]
 
 
-def with_narrow_names(outcome: Outcome, given: Collection[str], stop: threading.Event) -> Outcome:
-    """Find the causes of those failures of a run that the user has `given` narrower names for."""
+def unexplained(results: Mapping[str, Any], given: Collection[str]) -> list[str]:
+    """Return the failures that only their cause could match with a narrow name that is `given`."""
     asked = {broader_name(name) for name in given} - {*given}
-    due = [each.name for each in named_failures(outcome.results) if each.name in asked]
-    if not [name for name in due if prove_cause(outcome.run, name, stop)]:
+    return [each.name for each in named_failures(results) if each.name in asked and not each.label]
+
+
+def with_narrow_names(
+    outcome: Outcome, given: Collection[str], stop: threading.Event, player: Player | None = None
+) -> Outcome:
+    """Find the causes of those failures of a run that the user has `given` narrower names for."""
+    due = unexplained(outcome.results, given)
+    if not [name for name in due if prove_cause(outcome.run, name, stop, player=player)]:
         return outcome
     return msgspec.structs.replace(outcome, results=outcome.run.read_results() or outcome.results)
 

@@ -31,6 +31,12 @@ class Player:
         if self._branches is not None:
             self._branches.close()
 
+    def in_folder(self, runs_dir: Path) -> "Player":
+        """Return a player for another folder that uses the same snapshots."""
+        other = Player(runs_dir, has_snapshots=False)
+        other._branches = self._branches
+        return other
+
     def play(
         self,
         spec: Spec,

@@ -209,7 +209,7 @@ class _Search:
         is_wanted = self._conclusive[sort] < _WANTED[sort]
         if is_wanted and len(self._by_sort[sort]) < _WANTED[sort] + _REPLACEMENTS_MAX:
             return True
-        return sum(work_of(each.results) for each in self.played) < _WORK
+        return sum(work_of(each.run, each.results) for each in self.played) < _WORK
 
     def _play(self, variation: Spec, sort: str) -> Outcome | None:
         """Run a variation. Returns None if the system refuses its faults."""

@@ -1,4 +1,4 @@
-"""Runs the experiments on one failure in forked workers.
+"""Runs the experiments on one failure, in forked workers or in the worker of a hunt.
 
 Shrinking and the search for a cause both ask whether a variant of a test still fails in the same
 way. They get the same answer from here, no variant is run twice, and all their work is counted.
@@ -82,15 +82,21 @@ class Runner:
         jobs: int,
         stop: Event,
         to_the_end: bool,
+        player: Player | None = None,
     ) -> None:
-        """`begun` is the folder of `unfinished_runs`."""
+        """`begun` is the folder of `unfinished_runs`.
+
+        A process that is a worker itself passes its `player`, and runs all variants from its own
+        snapshots.
+        """
         self.failure = failure
         self._begun = begun
         self._failed = begun / "failed"
         self._stop = stop
         self._to_the_end = to_the_end
         self._hasty_s = _FINAL_S if failure.checker in _SURE_AT_ONCE else math.inf
-        self._player = Player(runs_dir)
+        self._player = Player(runs_dir) if player is None else player.in_folder(runs_dir)
+        self._is_worker = player is not None
         self._pool = _Pool(self._try, jobs)
         self._tried: dict[bytes, Tried] = {}
         self.work = 0
@@ -170,7 +176,11 @@ class Runner:
         return sightings
 
     def _run_all(self, jobs: Sequence[_Job]) -> list[Tried]:
-        results = list(self._pool.map(jobs, stop=self._stop))
+        results: list[Tried | Died[_Job]]
+        if self._is_worker:
+            results = [self._try(job) for job in jobs if not self._stop.is_set()]
+        else:
+            results = list(self._pool.map(jobs, stop=self._stop))
         if len(results) < len(jobs):
             raise Over
         died = (each for each in results if isinstance(each, Died))
@@ -202,11 +212,19 @@ class Runner:
 
 @contextmanager
 def runner_for(
-    failure: Failure, runs_dir: Path, *, jobs: int, stop: Event, to_the_end: bool
+    failure: Failure,
+    runs_dir: Path,
+    *,
+    jobs: int,
+    stop: Event,
+    to_the_end: bool,
+    player: Player | None = None,
 ) -> Iterator[Runner]:
     """Yield a runner. Its runs are removed at the end, except for one that was taken."""
     with unfinished_runs("experiments") as begun:
-        runner = Runner(failure, runs_dir, begun, jobs=jobs, stop=stop, to_the_end=to_the_end)
+        runner = Runner(
+            failure, runs_dir, begun, jobs=jobs, stop=stop, to_the_end=to_the_end, player=player
+        )
         try:
             yield runner
         finally:
@@ -229,7 +247,7 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
     key = sighting.key if sighting else next((finding.key for _, finding in related), None)
     has_failed = sighting is not None or bool(related)
     return Tried(
-        work_of(results),
+        work_of(outcome.run, results),
         sighting,
         related[0][0].name if related and sighting is None else "",
         has_passed=not has_failed and _could_have_shown(failure, outcome),
