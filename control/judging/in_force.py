@@ -232,7 +232,7 @@ def _sentence(
     if before := [fault for fault in faults if fault.end_ns < start_ns]:
         last = max(before, key=lambda fault: fault.end_ns)
         until = f"until {last.end_ns / 1e9:.3f} s"
-        return f"No fault was active; the last was {last.words(node)}, {until}.", [last]
+        return f"The last fault before that: {last.words(node)}, {until}.", [last]
     return "No fault was active.", []
 
 

@@ -16,7 +16,7 @@ from labrys.control.systems._programs import run_code
 FILES: Final = ("system", "workload", "compose")
 """The fields that may name a file."""
 OPTIONS: Final = ("system_options", "workload_options")
-_RECORDED: Final = ("test.yaml", "cluster.yaml", "shrunk.yaml")
+_RECORDED: Final = ("test.yaml", "cluster.yaml", "shrunk.yaml", "regression.yaml")
 """The specs in a run. They name every compose file that it used, so none brings an override."""
 
 

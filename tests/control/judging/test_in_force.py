@@ -50,8 +50,8 @@ CUT = {"grudge": {"n1": ["n2"], "n2": ["n1"]}}
         (fault(5, 20, mode="full"), "Active faults: disk:full n1,n2."),
         (fault(5, None, **CUT), "Active faults: partition n1 | n2."),
         (fault(5, 20) + fault(6, 12, **CUT), "Active faults: kill n1,n2; partition n1 | n2."),
-        (fault(2, 3), "No fault was active; the last was kill n1,n2, until 3.000 s."),
-        (fault(2, 10), "No fault was active; the last was kill n1,n2, until 10.000 s."),
+        (fault(2, 3), "The last fault before that: kill n1,n2, until 3.000 s."),
+        (fault(2, 10), "The last fault before that: kill n1,n2, until 10.000 s."),
         (fault(11, 11), "The next fault: kill n1,n2 at 11.000 s."),
         (fault(12, 20), "The next fault: kill n1,n2 at 12.000 s."),
         (

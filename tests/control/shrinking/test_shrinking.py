@@ -30,7 +30,9 @@ from labrys.control.run._experiments.unfinished import unfinished_runs
 from labrys.control.run._experiments.written import as_written
 from labrys.control.run.lifecycle import run_test
 from labrys.control.shrinking import smaller
-from labrys.control.shrinking.command import _chosen, _in_few_rounds, _in_yaml, shrink_and_print
+from labrys.control.shrinking._first_test import _in_few_rounds
+from labrys.control.shrinking._test_file import in_yaml
+from labrys.control.shrinking.command import _chosen, shrink_and_print
 from labrys.control.shrinking.ddmin import ddmin
 from labrys.control.shrinking.failure import Failure, Sighting, failure_of, sighting_of
 from labrys.control.shrinking.search import Search
@@ -616,7 +618,7 @@ def test_story_of_a_long_run_has_what_shows_the_failure_and_counts_the_rest(
             who = f"process {each.process}: {each.f} {each.key}"
             value = f" {each.invoke.value}," if each.f == "write" else f" -> {each.value},"
             assert [line for line in lines if f"{who}{value}" in line], f"{who}{value}"
-    told = sum(": process " in line for line in lines)
+    told = sum(": client " in line for line in lines)
     left_out = [
         int(count) for count in re.findall(r"^\.\.\. (?:and )?(\d+) ", "\n".join(lines), re.M)
     ]
@@ -630,7 +632,7 @@ def test_story_counts_failed_operations_and_equal_final_reads(tmp_path: Path) ->
     reads = [each.call for each in done.read_history().operations if each.f == "read"]
     assert len(reads) > 3, "the others play no part in the failure"
     lines = story(done, results, Sighting("it fails", "k0", 9.0, ops=tuple(reads[:3])))
-    assert [line.split()[5] for line in lines if ": process " in line] == ["write", "read"]
+    assert [line.split()[5] for line in lines if ": client " in line] == ["write", "read"]
     assert lines[-2:] == [
         "... and 1 operation that failed",
         "... and 2 final reads with the same result",
@@ -697,7 +699,7 @@ def test_the_file_states_what_its_reader_would_choose_differently(
     Path("labrys.yaml").write_text(project)
     Path("both.py").write_text(BOTH)
     spec = as_written(spec_of([], [], **fields))
-    Path("shrunk.yaml").write_text(_in_yaml(spec, Failure("logs", ""), size_of_spec(spec), []))
+    Path("shrunk.yaml").write_text(in_yaml(spec, Failure("logs", ""), size_of_spec(spec), []))
     assert resolve(with_project_defaults(read_spec(Path("shrunk.yaml")), to_stderr=True)) == spec
 
 
@@ -741,7 +743,7 @@ def test_the_spec_names_files_below_this_folder_as_one_would_type_them(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     spec = msgspec.structs.replace(spec_of([], []), system=f"{tmp_path}/my/kv.py:Kv")
-    text = _in_yaml(spec, Failure("linearizable", ""), size_of_spec(spec), [])
+    text = in_yaml(spec, Failure("linearizable", ""), size_of_spec(spec), [])
     assert "system: ./my/kv.py:Kv\n" in text
     assert str(tmp_path) not in text
 

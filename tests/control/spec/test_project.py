@@ -11,7 +11,7 @@ from labrys.control.commands.cli import main
 from labrys.control.commands.test import with_project_defaults
 from labrys.control.errors import UsageError
 from labrys.control.hunt.trial import Trial
-from labrys.control.shrinking.command import _in_yaml
+from labrys.control.shrinking._test_file import in_yaml
 from labrys.control.spec.spec import Spec, read_spec, rerun_command, resolve, to_yaml
 from labrys.control.testing.marked import Wishes, cluster_spec, run_marked
 
@@ -124,7 +124,7 @@ def test_the_files_and_the_command_of_a_run_take_defaults_back() -> None:
     Path("labrys.yaml").write_text("{nodes: 3, faults: kill, no_invariants: true}")
     spec = resolve({"env": "sim", "operations": []})
     assert rerun_command(spec) == "labrys test test.yaml"
-    for text in (to_yaml(spec), _in_yaml(spec, "failure", "size", [])):  # type: ignore[arg-type]
+    for text in (to_yaml(spec), in_yaml(spec, "failure", "size", [])):  # type: ignore[arg-type]
         again = resolve(with_project_defaults(yaml.safe_load(text), to_stderr=False))
         assert (again.nodes, again.faults, again.no_invariants) == (5, [], False)
 
