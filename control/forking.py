@@ -163,6 +163,8 @@ class _Pool(Generic[_A, _R]):
                     yield answer.again() if isinstance(answer, _Raised) else answer
                     continue
                 free = [slot for slot in range(self._jobs) if self._workers.get(slot) not in busy]
+                # A worker that is still alive may hold something useful, such as a snapshot.
+                free.sort(key=lambda at: at not in self._workers or self._workers[at].has_ended())
                 for slot, (place, item) in zip(free, to_do, strict=False):
                     busy[self._hand_out(slot, item)] = place, item
                 if not busy:

@@ -1,6 +1,7 @@
 """The size of a test, as it is compared and printed."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 import msgspec
 
@@ -10,6 +11,8 @@ from labrys.checkers.history import FINAL, History, Operation
 from labrys.checkers.text import counted
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.run._experiments.promises import phases_of, promise_of
+from labrys.control.run._experiments.sightings import failure_of, sighting_of
+from labrys.control.run._experiments.work import counts_of
 from labrys.control.shrinking import smaller
 from labrys.control.shrinking.failure import Sighting, main_began_s
 from labrys.control.spec.spec import Spec
@@ -54,6 +57,15 @@ def size_of_spec(spec: Spec, key: str | None = None) -> Size:
 def tries_text(count: int) -> str:
     """Return `1 try`, `2 tries`."""
     return "1 try" if count == 1 else f"{count} tries"
+
+
+def _size_of_failed(run: RunDirectory, results: Mapping[str, Any]) -> tuple[int, int]:
+    """Return the faults and operations of a failed run, as `labrys shrink` would count them."""
+    if (failure := failure_of(results)) and (sighting := sighting_of(failure, run, results)):
+        size = size_of_run(run, sighting)
+        return size.faults, size.operations
+    counts = counts_of(results)
+    return sum(counts.faults.values()), counts.operations
 
 
 def _counted_operations(

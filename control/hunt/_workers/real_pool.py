@@ -55,7 +55,7 @@ def real_pool(
             for run in wait_forked([*under_way], _POLL_S):
                 yield _hunted(trial, under_way.pop(run), run.ended())
         for seed, ended in _ended(under_way, interruption):
-            if ended.verdict is Verdict.INVALID:
+            if ended.verdict is not Verdict.ERROR and ended.path is not None:
                 yield _hunted(trial, seed, ended)
             else:
                 _remove(ended)

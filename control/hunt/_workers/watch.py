@@ -4,14 +4,9 @@ import math
 import threading
 import time
 from collections.abc import Callable, Mapping
-from typing import Final
 
 from labrys.control._terminal.status import show_status
 from labrys.control.hunt.tally import Tally
-from labrys.control.hunt.trial import Hunted
-
-_LOOK_EVERY_S: Final = 0.2
-"""How often the findings that have not been confirmed yet are read."""
 
 
 class Watch(threading.Event):
@@ -30,12 +25,9 @@ class Watch(threading.Event):
         self._asked = asked
         self._budget_s = budget_s or math.inf
         self._every_s = every_s
-        self._shown_s = self._looked_s = -math.inf
+        self._shown_s = -math.inf
         self.doing: Callable[[], Mapping[int, str]] = dict
         """Returns what some of the seeds under way are doing, if the pool knows that."""
-        self.unconfirmed: Callable[[], list[Hunted]] = list
-        """Returns the findings that the pool is still running a second time."""
-        self.on_finding: Callable[[Hunted], None] = lambda hunted: None
 
     @property
     def is_out_of_time(self) -> bool:
@@ -44,10 +36,6 @@ class Watch(threading.Event):
 
     def is_set(self) -> bool:
         """Return whether to stop, and show the progress if that is due."""
-        if time.monotonic() - self._looked_s > _LOOK_EVERY_S:
-            self._looked_s = time.monotonic()
-            for hunted in self.unconfirmed():
-                self.on_finding(hunted)
         if self._every_s and time.monotonic() - self._shown_s > self._every_s:
             self._shown_s = time.monotonic()
             doing = "".join(f"; {words}" for _, words in sorted(self.doing().items())[:1])

@@ -97,6 +97,12 @@ def rechecked(ended: Results) -> list[str]:
     return [*lines, "  --json prints the result of every checker"]
 
 
+def evidence_lines(results: Mapping[str, Any], name: str | None) -> list[str]:
+    """Return what follows the headline of a failure: its proof, and the evidence beside it."""
+    named = (each for failure, each in failures_of(results).items() if failure.name == name)
+    return next((_in_full(finding, "see labrys show")[1:] for finding in named), [])
+
+
 def from_current_folder(path: Path | str) -> str:
     """Return a path relative to the current folder if it is below it, and otherwise unchanged."""
     try:
@@ -136,15 +142,18 @@ def _limits_trust(name: str, check: CheckResult) -> bool:
     )
 
 
+def _in_full(finding: Finding, rest: str) -> list[str]:
+    notes = text._note_lines(notes_of(finding), rest, _EVIDENCE_LINES_MAX)
+    return [*text.finding_lines(finding, rest), *(f"  {line}" for line in notes)]
+
+
 def _violation(
     checkers: Mapping[str, CheckResult], results: Mapping[str, Any], rest: str
 ) -> Iterator[str]:
     """Yield the first finding in full, and one line for each other way in which the run failed."""
     (failure, first), *others = failures_of(results).items()
     check, headline = checkers[failure.checker], _headline(first)
-    yield from (f"  {line}" for line in text.finding_lines(first, rest))
-    notes = text._note_lines(notes_of(first), rest, _EVIDENCE_LINES_MAX)
-    yield from (f"    {line}" for line in notes)
+    yield from (f"  {line}" for line in _in_full(first, rest))
     yield from _hints(check, *(checkers[other.checker] for other, _ in others))
     summary = one_line(check.summary)
     if summary not in headline and headline.rstrip(".") not in summary:

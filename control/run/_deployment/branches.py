@@ -25,6 +25,7 @@ from labrys.control.errors import LabrysError
 from labrys.control.forking import Died, _Child, _Pipe, _ready
 from labrys.control.interruption import Interruption
 from labrys.control.run._deployment.deployment import Deployment
+from labrys.control.run._deployment.shared_stop import SharedStop
 from labrys.control.run._deployment.siblings import Serve, Sibling, serve
 from labrys.control.spec._scenario import lead_in, set_up
 from labrys.control.spec._scenario.scenario import Scenario
@@ -201,11 +202,14 @@ class _SetUp:
 
         with of_branch, of_siblings, self._forked(play) as child:
 
+            def is_abandoned() -> bool:  # A branch sees a shared stop, and then ends in order.
+                return interruption.asked.is_set() and not isinstance(interruption, SharedStop)
+
             def is_over() -> bool:
-                return interruption.asked.is_set() or child.has_ended()
+                return is_abandoned() or child.has_ended()
 
             while not _ready([child], 0):
-                if interruption.asked.is_set():
+                if is_abandoned():
                     return None
                 if of_siblings in wait([child.pipe, of_siblings], _POLL_S):
                     of_siblings.recv()

@@ -1,7 +1,7 @@
 """Looks for the cause of a stored run's failure, and writes it into the run's results."""
 
 import threading
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext, suppress
 from typing import Any, Final
 
@@ -10,9 +10,11 @@ import msgspec
 from labrys.control._secrets.masking import masked
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import LabrysError
+from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.names import (
     LABEL,
     Failure,
+    Named,
     broader_name,
     failures_of,
     named_failures,
@@ -160,6 +162,21 @@ def with_narrow_names(
     if not [name for name in due if prove_cause(outcome.run, name, stop, player=player)]:
         return outcome
     return msgspec.structs.replace(outcome, results=outcome.run.read_results() or outcome.results)
+
+
+def narrow_names_of(failures: Iterable[Named]) -> dict[str, str]:
+    """Return the names with their causes, by the names without them."""
+    return {each.name: each.narrow_name for each in failures if each.label}
+
+
+def narrow_names_in(spec: Spec, name: str, moves: int, player: Player) -> dict[str, str]:
+    """Run a test again whose run is gone, to find the narrow name of one of its failures."""
+    if not can_be_narrowed(spec, name):
+        return {}
+    with temporary_folder("again") as folder:
+        run = player.in_folder(folder).play(spec, Interruption(), to_the_end=True, moves=moves).run
+        prove_cause(run, name, threading.Event(), player=player)
+        return narrow_names_of(named_failures(run.read_results() or {}))
 
 
 def _amend(

@@ -92,6 +92,7 @@ class Runner:
         self.failure = failure
         self._begun = begun
         self._failed = begun / "failed"
+        self._failed_final_s = math.inf
         self._stop = stop
         self._to_the_end = to_the_end
         self._hasty_s = _FINAL_S if failure.checker in _SURE_AT_ONCE else math.inf
@@ -135,15 +136,19 @@ class Runner:
         """The run of the last attempt that failed."""
         return RunDirectory(self._failed)
 
+    @property
+    def is_cut(self) -> bool:
+        """Whether that run has had only a part of its final phase."""
+        timings = (self.failed.read_results() or {})["timings"]
+        return self.has_hurried or timings.get("final_s", 0) >= self._failed_final_s
+
     def complete(self, found: Found) -> Found:
         """Run the smallest test as `labrys test` would, unless its stored run is such a run.
 
         If another violation then ends the run before the failure shows, the run goes on to its end
         instead. Raises Over when stopped.
         """
-        results = self.failed.read_results() or {}
-        is_cut = self.has_hurried or results["timings"].get("final_s", 0) >= self._hasty_s
-        is_whole = not is_cut and self.failed.spec()._is_listed
+        is_whole = not self.is_cut and self.failed.spec()._is_listed
         endings = [False] if self._to_the_end else []
         if not is_whole:
             endings.append(self._to_the_end)
@@ -171,7 +176,7 @@ class Runner:
         remove_runs(self._begun, but=kept)
         if failed:
             kept.rename(self._failed)
-            self.went_to_the_end = failed[0].to_the_end
+            self.went_to_the_end, self._failed_final_s = failed[0].to_the_end, failed[0].final_s
             self.has_hurried = self._tried[_key_of(failed[0])].has_hurried
         return sightings
 

@@ -5,10 +5,11 @@ machine. For a small Python service, a unit is about a CPU millisecond.
 """
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from labrys.checkers._support.fault_effects import effects_of_kind
 from labrys.checkers.run import evidence
+from labrys.checkers.run.coverage import FaultCoverage
 from labrys.control.judging.in_force import applied
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.store.run_directory import RunDirectory
@@ -22,15 +23,28 @@ _IDLE_MAX_S: Final = 60
 """Longer waits hardly cost more, because the simulator passes them in ever larger steps."""
 
 
+class Counts(NamedTuple):
+    """What a run has done, as far as its checkers have seen."""
+
+    operations: int
+    faults: dict[str, int]
+    """By kind."""
+
+
+def counts_of(results: Mapping[str, Any]) -> Counts:
+    """Return the counts in the results of a run."""
+    kinds = _data(results, FaultCoverage.name).get("kinds", {})
+    return Counts(
+        _data(results, evidence.NAME).get("whole", {}).get("operations", 0),
+        {kind: its["applied"] for kind, its in kinds.items() if its["applied"]},
+    )
+
+
 def work_of(run: RunDirectory, results: Mapping[str, Any]) -> int:
     """Return the work of a run: its starts of nodes, operations, faults and busy seconds."""
-
-    def data(checker: str) -> Any:
-        return results["checkers"].get(checker, {}).get("data", {})
-
     nodes, faults = len(results["nodes"]), applied([*read_ledger(run.ledger)])
-    operations: int = data(evidence.NAME).get("whole", {}).get("operations", 0)
-    starts = nodes + len(data("logs").get("ends", ()))
+    operations = counts_of(results).operations
+    starts = nodes + len(_data(results, "logs").get("ends", ()))
     starts += sum(
         len(fault.targets)
         for fault in faults
@@ -41,3 +55,7 @@ def work_of(run: RunDirectory, results: Mapping[str, Any]) -> int:
     seconds: float = min(results["duration_s"], busy_s + _IDLE_MAX_S)
     steps = starts * _PER_START + operations * _PER_OPERATION + len(faults) * _PER_FAULT
     return steps + nodes * round(_PER_NODE_AND_SECOND * seconds)
+
+
+def _data(results: Mapping[str, Any], checker: str) -> Any:
+    return results["checkers"].get(checker, {}).get("data", {})
