@@ -39,12 +39,18 @@ class _Counter:
             self._is_harmless = frame.f_locals.get("method") in _HARMLESS_METHODS
         elif event == "call" and (name in _SENDING or name in _RECEIVING):
             self._see_call(name, frame.f_locals.get("self"))
+        elif event == "return" and frame.f_code.co_name == "_exchange":
+            self._see_response()  # A profiler does not see a `recv` that `partial` calls.
 
     def _see_call(self, name: str, owner: object) -> None:
         if not isinstance(owner, socket.socket):
             return
         if name in _SENDING:
             self._has_sent = True
-        elif name in _RECEIVING and self._has_sent:
+        elif name in _RECEIVING:
+            self._see_response()
+
+    def _see_response(self) -> None:
+        if self._has_sent:
             self.count += not self._is_harmless
             self._has_sent = self._is_harmless = False
