@@ -27,7 +27,7 @@ from labrys.control.run._experiments.player import with_set_up_of
 from labrys.control.run._experiments.runner import Runner, Tried
 from labrys.control.run._experiments.short_lists import Lead
 from labrys.control.run._experiments.strikes import strikes_of
-from labrys.control.run._experiments.swaps import called_nodes, swaps_of
+from labrys.control.run._experiments.swaps import Swap, called_nodes, swaps_of
 from labrys.control.run._experiments.times import steps_of
 from labrys.control.run._experiments.variations import burst_of, moves_without
 from labrys.control.run._experiments.work import work_of
@@ -325,7 +325,15 @@ class CauseSearch:
         self, found: _Failing, kind: str, working: list[Trigger]
     ) -> Iterator[tuple[Trigger, Tried]]:
         """Yield the result of each other fault in place of a kind. `working` grows meanwhile."""
-        for swap in swaps_of(found.spec, kind, found.tried.strikes):
+        called = {*called_nodes(found.spec)}
+
+        def names_failure(fault: Swap | Trigger) -> bool:
+            return self._has_excerpts and fault.kind == "kill" and bool({*fault.nodes} - called)
+
+        swaps = swaps_of(found.spec, kind, found.tried.strikes)
+        for swap in sorted(swaps, key=names_failure, reverse=True):
+            if len(working) > 1 and any(map(names_failure, working)):
+                return  # No further kind can change the verb or the name.
             # A power failure includes a kill, and so proves nothing new.
             if swap.kind != "power" or all(each.kind != "kill" for each in working):
                 tried = self._examine(swap.spec) if self._has_budget else Tried()
