@@ -1,15 +1,18 @@
-"""Measures what follows a finding in an application: its cause, shrinking and a regression test.
+"""Measures how long a hunt takes to its finding, to the cause and to a regression test file.
 
     python -m benchmarks.applications.causes --before 78785fe6
     python -m benchmarks.applications.causes django
 
-Each application gets one bug, in a temporary copy. The regression test runs after the fix. All
-figures are CPU seconds of all processes, after a short test has filled the caches of labrys.
+Each application gets one bug, in a temporary copy. All figures are CPU seconds of all processes,
+after a short test has filled the caches of labrys. The first three count from the start of the
+hunt. If a hunt writes no file, `labrys shrink` has to. The last figure is the test's cost after
+the fix. The shop of the README comes with its bug and is not fixed, so its test has to fail.
 """
 
 import json
 import math
 import shutil
+import subprocess
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
@@ -26,7 +29,8 @@ from benchmarks.applications._command_line import BOOKING, PROGRAMS, installed, 
 class Bug(NamedTuple):
     """An application, and the text that differs between its broken and its fixed version."""
 
-    folder: Path
+    folder: Path | None
+    """None for the shop that `labrys new` writes."""
     words: Sequence[str]
     file: str
     fixed: str
@@ -34,6 +38,7 @@ class Bug(NamedTuple):
 
 
 _BUGS: Final = {
+    "shop": Bug(None, ["--system=./shop.py"], "shop_service.py", "", ""),
     "django": Bug(
         PROGRAMS,
         ["--system=./django_accounts.py"],
@@ -68,19 +73,19 @@ class Ran(NamedTuple):
     cpu_s: float
     found_s: float
     """When a seed of a hunt had the verdict invalid."""
-    repeated_s: float
-    """When the hunt had also run that seed a second time."""
+    cause_s: float
+    """When it printed the cause. An earlier version does so only at its end."""
 
 
 def _labrys(rig: Labrys, project: Path, words: Sequence[str], budget_s: float) -> Ran:
-    found_s = repeated_s = math.inf
+    found_s = cause_s = math.inf
 
     def is_over(printed: str, cpu_s: float) -> bool:
-        nonlocal found_s, repeated_s
+        nonlocal found_s, cause_s
         if cpu_s < found_s and _has_invalid_run(project):
             found_s = cpu_s
-        if '"invalid"' in printed:
-            repeated_s = min(repeated_s, cpu_s)
+        if "\n  cause  " in Path(folder, "errors").read_text():
+            cause_s = min(cause_s, cpu_s)
         return cpu_s >= budget_s
 
     command = ["env", "-C", str(project), str(rig.python), "-P", "-m", "labrys", *words, "--json"]
@@ -88,7 +93,7 @@ def _labrys(rig: Labrys, project: Path, words: Sequence[str], budget_s: float) -
         ended = run_until(is_over, command, Path(folder))
     if not (lines := json_lines(ended.printed)):
         sys.exit(f"labrys {' '.join(words)}: {ended.errors.strip()}")
-    return Ran(lines, ended.cpu_s, min(found_s, ended.cpu_s), min(repeated_s, ended.cpu_s))
+    return Ran(lines, ended.cpu_s, min(found_s, ended.cpu_s), min(cause_s, ended.cpu_s))
 
 
 def _has_invalid_run(project: Path) -> bool:
@@ -99,10 +104,15 @@ def _has_invalid_run(project: Path) -> bool:
 
 
 def measure(rig: Labrys, name: str, seed: int, budget_s: float) -> None:
-    """Hunt the bug of an application, shrink it, fix it, and print what each step has cost."""
+    """Hunt the bug of an application, get its test, fix it, and print what each step has cost."""
     bug = _BUGS[name]
     with TemporaryDirectory(prefix="causes-") as folder:
-        project = shutil.copytree(bug.folder, Path(folder, "project"))
+        project = Path(folder)
+        if bug.folder is None:
+            new = [str(rig.python), "-P", "-m", "labrys", "new", "shop", "--app"]
+            subprocess.run(new, cwd=project, check=True, capture_output=True)
+        else:
+            project = shutil.copytree(bug.folder, project / "project")
         file, text = project / bug.file, (project / bug.file).read_text()
         file.write_text(text.replace(bug.fixed, bug.broken))
         for stack in project.glob("compose.yaml"):  # The official image declares a volume too.
@@ -114,17 +124,22 @@ def measure(rig: Labrys, name: str, seed: int, budget_s: float) -> None:
         if not hunt.lines[-1]["groups"]:
             print(f"{name:<10}{rig.name:<10}{seed:5}  not found in {hunt.cpu_s:.0f} CPU s")
             return
-        shrunk = _labrys(rig, project, ["shrink", "latest", "--jobs=1", "--time=3600"], budget_s)
+        made, file_s = hunt.lines[-1].get("findings", [{}])[0].get("test"), hunt.cpu_s
+        if not (made and made["path"]):
+            shrunk = _labrys(
+                rig, project, ["shrink", "latest", "--jobs=1", "--time=3600"], budget_s
+            )
+            made = {"path": shrunk.lines[-1]["spec"], "size": shrunk.lines[-1]["after"]}
+            file_s += shrunk.cpu_s
         file.write_text(text.replace(bug.broken, bug.fixed))
         # An error page in its comments makes the file of an earlier version unreadable.
-        spec = Path(shrunk.lines[-1]["spec"])
+        spec = Path(made["path"])
         spec.write_text("".join(spec.read_text().rpartition("\nname:")[1:]))
         test = _labrys(rig, project, ["test", str(spec)], math.inf)
-    size, group = shrunk.lines[-1]["after"], hunt.lines[-1]["groups"][0]
+    size, group = made["size"], hunt.lines[-1]["groups"][0]
     print(
-        f"{name:<10}{rig.name:<10}{seed:5}{hunt.found_s:9.0f}{hunt.repeated_s - hunt.found_s:7.0f}"
-        f"{hunt.cpu_s - hunt.repeated_s:7.0f}"
-        f"{shrunk.cpu_s:8.0f}{size['faults']:8}{size['operations']:12}{test.cpu_s:6.0f}  "
+        f"{name:<10}{rig.name:<10}{seed:5}{hunt.found_s:9.1f}{hunt.cause_s:7.1f}"
+        f"{file_s:7.1f}{size['faults']:8}{size['operations']:12}{test.cpu_s:6.0f}  "
         f"{test.lines[-1]['verdict']}\n  {group['name']}: {group['smallest']['why']}"
     )
 
@@ -133,7 +148,7 @@ def main(arguments: Sequence[str]) -> int:
     """Print a line and a headline for each application and each labrys."""
     options = parsed(arguments, "benchmarks.applications.causes", __doc__, _BUGS, 600)
     with installed(options) as compared:
-        print("name      labrys     from  finding  again  cause  shrink  faults  operations  test")
+        print("name      labrys     from  finding  cause   file  faults  operations  test")
         for name in options.names:
             for seed in first_seeds(options):
                 for rig in compared:
