@@ -23,7 +23,9 @@ _README_COMMANDS: Final = (
 """The commands for each `text` block of the README, which shows the output of the last one."""
 _KEPT: Final = {
     "labrys test": r"verdict .*|  (linearizable|faults|availability) .*",
-    "labrys hunt": r"(seed|first run).*  INVALID  .*?\(shop\.py:\d+\)\.|  cause .*|labrys: hunt .*",
+    "labrys hunt": (
+        r"(seed|first run).*  INVALID  .*?\(shop\.py:\d+\)\.|  (cause|test) .*|labrys: hunt .*"
+    ),
     "labrys shrink": r" +\d+\.\d+ s  (?=.*(spend|kill: |failed on)).{,95}(?= |$)",
 }
 """The beginnings of the lines to keep, by command. Other commands keep all their output."""
