@@ -22,7 +22,7 @@ from labrys.control.judging._failures.causes import stored_causes
 from labrys.control.judging._failures.names import named_reason
 from labrys.control.spec._project.secret_options import fields_without_secrets
 from labrys.control.spec.spec import stream
-from labrys.control.store.run_directory import REPORT, RunDirectory, write_atomically
+from labrys.control.store.run_directory import _REGRESSION, REPORT, RunDirectory, write_atomically
 from labrys.control.suite._command import run_labrys
 from labrys.control.suite._earlier import Past, earlier_nights
 from labrys.control.suite.cells import Cell, _Hunt, value_text
@@ -182,4 +182,10 @@ class Hunting:
         if hunted.verdict is not Verdict.INVALID:
             return result
         causes = {n: it for n, it in stored_causes(run).items() if n not in hunted._accepted_as}
-        return msgspec.structs.replace(result, causes=causes, replay=_replay_command(run, spec.env))
+        has_test = (run / _REGRESSION).exists()
+        return msgspec.structs.replace(
+            result,
+            causes=causes,
+            replay=_replay_command(run, spec.env),
+            remarks=[f"regression test: {path}/{_REGRESSION}"] if has_test else [],
+        )

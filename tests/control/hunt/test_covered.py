@@ -89,11 +89,14 @@ def test_the_last_line_of_a_green_hunt_names_the_usual_faults_that_never_ran():
     trial = Trial(resolve({"env": "sim", "seed": 1, "system": CARDS}), _asked_for=frozenset())
     tally = Tally(1, ())
     tally.add(Hunted(1, Verdict.VALID, 1.0, _covered=ONE.plus(OTHER)))
-    assert _never_ran(tally, trial) == "  (never ran: answers, restart)"
+    no_disk = "power failures, because the system has no data_dir"
+    assert _never_ran(tally, trial) == f"  (never ran: answers, restart, {no_disk})"
     tally.add(
         Hunted(2, Verdict.VALID, 1.0, _covered=Covered(faults={"answers": {}, "restart": {}}))
     )
-    assert _never_ran(tally, trial) == ""
+    assert _never_ran(tally, trial) == f"  (never ran: {no_disk})"
+    only_kills = resolve({"env": "sim", "seed": 1, "system": CARDS, "faults": ["kill"]})
+    assert _never_ran(tally, Trial(only_kills, _asked_for=frozenset({"faults"}))) == ""
 
 
 def test_the_status_names_the_phase_of_a_seed_and_its_faults(tmp_path):

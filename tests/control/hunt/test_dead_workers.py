@@ -11,11 +11,10 @@ from tests.control.process_table import family, held_folders
 from tests.whole_runs import eventually
 
 from labrys.control.commands.cli import main
-from labrys.control.errors import MachineError
 from labrys.control.forking import _is_running
 from labrys.control.hunt import trial
-from labrys.control.hunt._workers import early_findings
 from labrys.control.run import lifecycle
+from labrys.control.run._experiments import workers
 
 pytestmark = pytest.mark.integration
 
@@ -46,24 +45,16 @@ def hunt(tmp_path, monkeypatch, capsys):
 
 
 def test_ctrl_c_keeps_a_finding_that_its_worker_has_not_yet_told(hunt, monkeypatch):
-    def interrupted(_):
+    def interrupted(*_):
         os.kill(os.getppid(), signal.SIGINT)
         time.sleep(60)
 
-    monkeypatch.setattr(trial, "write_report", interrupted)
+    monkeypatch.setattr(trial, "with_narrow_names", interrupted)
+    monkeypatch.setattr(workers, "STOPPED_WITHIN_S", 0)
     code, out, _ = hunt("--bug", "ack-before-disk", "--nodes", "3", "--jobs", "1", "--json")
     found, last = map(json.loads, out.splitlines())
     assert (code, found["verdict"], last["hunt"]) == (130, "invalid", "invalid")
     assert Path(found["path"], "results.json").exists()
-
-
-def test_a_finding_is_told_although_it_cannot_be_noted_for_ctrl_c(hunt, monkeypatch):
-    def full(*_):
-        raise MachineError("No space left on device")
-
-    monkeypatch.setattr(early_findings, "write_atomically", full)
-    code, out, _ = hunt("--bug", "ack-before-disk", "--nodes", "3", "--jobs", "1", "--json")
-    assert (code, json.loads(out.splitlines()[0])["verdict"]) == (1, "invalid")
 
 
 @pytest.mark.parametrize(("jobs", "deadly"), [("1", {2}), ("2", {3}), ("2", {1, 2, 3})])

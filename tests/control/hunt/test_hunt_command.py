@@ -83,8 +83,9 @@ def test_the_first_finding_ends_it_and_can_be_run_again(tmp_path: Path) -> None:
     assert f"seed {found}  INVALID  raft: Broken Raft invariant (" in done.stdout
     assert done.stdout.count("Broken Raft invariant") == 1, "the groups do not repeat it"
     test = "--env sim --nodes 3 --bug lose-tail --faults kill --fault-interval 0.5 --time-limit 3"
-    assert f"labrys test {test} --rate 50 --seed {found}" in done.stdout
+    assert f"  re-run     labrys replay {(tmp_path / 'latest').resolve()}\n" in done.stdout
     results = json.loads((tmp_path / "latest/results.json").read_text())
+    assert f"labrys test {test} --rate 50 --seed {found}" in results["rerun"]
     assert (results["verdict"], results["seed"]) == ("invalid", int(found))
     assert (tmp_path / "latest/report.html").exists()
     shown = subprocess.run(
@@ -126,7 +127,7 @@ def test_a_bug_alone_is_a_swarm_whose_finding_tells_all_that_was_drawn(tmp_path:
     assert done.returncode == 1, done.stdout + done.stderr
     first = done.stdout.splitlines()[0]
     assert first == "labrys: seed 1  all workloads  bug lose-tail  50 seeds, swarm  sim"
-    (rerun,) = re.findall(r"re-run     (.*)", done.stdout)
+    rerun = json.loads((tmp_path / "latest/results.json").read_text())["rerun"]
     for drawn in ("--faults", "--fault-interval", "--faults-at-once", "--time-limit"):
         assert drawn in rerun
     assert "--rate 50" in rerun

@@ -14,6 +14,7 @@ from tests.whole_runs import LABRYS, labrys
 from labrys.control.commands.cli import main
 from labrys.control.hunt import trial
 from labrys.control.hunt._workers.watch import Watch
+from labrys.control.run._experiments import workers
 
 pytestmark = pytest.mark.integration
 
@@ -34,11 +35,12 @@ def test_a_seed_that_outlasts_the_time_is_ended_and_leaves_nothing(tmp_path, env
 def test_a_finding_that_was_made_in_time_is_kept(tmp_path, monkeypatch, capsys):
     found = tmp_path / "found"
 
-    def slow_report(_):
+    def hang(*_):
         found.touch()
         time.sleep(60)
 
-    monkeypatch.setattr(trial, "write_report", slow_report)
+    monkeypatch.setattr(trial, "with_narrow_names", hang)
+    monkeypatch.setattr(workers, "STOPPED_WITHIN_S", 0)
     monkeypatch.setattr(Watch, "is_out_of_time", property(lambda _: found.exists()))
     words = ("--bug", "ack-before-disk", "--nodes", "3", "--json", "--runs-dir", str(tmp_path))
     with pytest.raises(SystemExit) as ended:

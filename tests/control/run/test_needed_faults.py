@@ -3,20 +3,24 @@
 import json
 import re
 import threading
+from unittest.mock import Mock
 
 import pytest
 from tests.promises.promise_runs import run_service
 from tests.promises.test_bugs import CASES, call, fault
+from tests.promises.test_final_phase import DURING_CREATION, checkouts
 from tests.whole_runs import labrys
 
 from labrys.control.interruption import Interruption
-from labrys.control.judging._failures.names import sentences_of
+from labrys.control.judging._failures.names import failures_of, sentences_of
 from labrys.control.nemesis._timing.moves import Move
+from labrys.control.run._experiments import haste
 from labrys.control.run._experiments.cause import Needs
 from labrys.control.run._experiments.cause_search import work_allowed
-from labrys.control.run._experiments.needed_faults import needs_of, prove_cause
+from labrys.control.run._experiments.needed_faults import needs_of, prove_cause, runner_of
 from labrys.control.run._experiments.runner import Runner, Tried
 from labrys.control.run._experiments.sightings import Sighting, failure_of
+from labrys.control.run._experiments.work import work_of
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory
@@ -34,6 +38,34 @@ def test_moves_lose_only_the_faults_that_are_not_needed():
 
 def test_the_number_of_experiments_follows_from_the_simulated_work_of_the_run():
     assert [work_allowed(work, 2) for work in (500, 5_000, 50_000)] == [8_000, 30_000, 150_000]
+
+
+def test_work_counts_restarts_but_not_hours_of_waiting(tmp_path):
+    def played(kind):
+        fields = {"env": "sim", "nodes": 1, "seed": 1, "time_limit": 1, "rate": 10}
+        spec = resolve(fields | {"fault_plan": [fault(0.1, kind)]})
+        return run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+
+    def work(outcome, waited_s=0):
+        results = outcome.results
+        longer = {"duration_s": results["duration_s"] + waited_s, "timings": {"final_s": waited_s}}
+        return work_of(outcome.run, results | longer)
+
+    killed = played("kill")
+    assert work(killed) > work(played("pause")) + 50
+    assert work(killed, 600) == work(killed, 36_000)
+
+
+@pytest.mark.integration
+def test_a_half_made_object_is_examined_without_the_wait_for_late_changes(tmp_path, monkeypatch):
+    monkeypatch.setattr(haste, "has_background_work", lambda *_: False)
+    run = RunDirectory(checkouts(tmp_path, "halves", DURING_CREATION).path)
+    results, stop = run.read_results(), threading.Event()
+    failure = next(iter(failures_of(results)))
+    with runner_of(results, failure, stop, None) as runner:
+        monkeypatch.setattr(runner, "examine", examine := Mock(wraps=runner.examine))
+        assert "a kill of" in prove_cause(run, failure.name, stop, runner)
+    assert {each.kwargs["is_hasty"] for each in examine.call_args_list} == {True}
 
 
 @pytest.mark.integration
