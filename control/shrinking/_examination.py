@@ -3,8 +3,9 @@
 from collections.abc import Callable
 from functools import partial
 from threading import Event
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
+from labrys.control._secrets.masking import masked
 from labrys.control._terminal.status import status
 from labrys.control.forking import Died
 from labrys.control.run._experiments.needed_faults import INTERRUPTED, needs_in_words, prove_cause
@@ -13,6 +14,8 @@ from labrys.control.run._experiments.second_run import Repetition, repetition_of
 from labrys.control.run._experiments.workers import Workers
 from labrys.control.shrinking._regression import RegressionTest, regression_test
 from labrys.control.store.run_directory import RunDirectory
+
+_T = TypeVar("_T")
 
 
 class Examined(NamedTuple):
@@ -38,22 +41,28 @@ def examine(
     whole run is compared instead.
     """
     with status("finding out which faults the failure needs"):
-        answer = workers.call(partial(_why_no_cause, run, name))
-    no_cause = answer if isinstance(answer, str) else _why_no_answer(answer)
+        no_cause = _in_worker(workers, partial(_why_no_cause, run, name))
     cause = needs_in_words(run.read_results() or {}, name)
     say(f"  cause      {cause or f'not determined, because {no_cause}'}")
     with status("making a regression test"):
-        made = workers.call(partial(_test, run, name, may_repeat))
-    if not isinstance(made, tuple):
-        made = RegressionTest(why_not=_why_no_answer(made)), Repetition()
-    test, repetition = made
+        made = _in_worker(workers, partial(_test, run, name, may_repeat))
+    test, repetition = (
+        (RegressionTest(why_not=made), Repetition()) if isinstance(made, str) else made
+    )
     for line in (*test.lines(), *repetition.lines()):
         say(line)
     return Examined("" if cause else no_cause, test, repetition)
 
 
-def _why_no_answer(died: Died[Any] | None) -> str:
-    return INTERRUPTED if died is None else f"the process of a rerun died: {died}"
+def _in_worker(workers: Workers[Any], work: Callable[[Player], _T]) -> _T | str:
+    """Return the result of some experiments, or the reason why there is none."""
+    try:
+        answer = workers.call(work)
+    except Exception as error:  # An error in an experiment never changes a verdict.
+        return masked(f"an experiment raised {type(error).__name__}: {error}")
+    if isinstance(answer, Died):
+        return f"the process of a rerun died: {answer}"
+    return INTERRUPTED if answer is None else answer
 
 
 def _why_no_cause(run: RunDirectory, name: str, player: Player) -> str:

@@ -1,6 +1,7 @@
 """The size of a test, as it is compared and printed."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 import msgspec
@@ -9,6 +10,7 @@ from labrys.checkers._promises.promise import Promise
 from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.history import FINAL, History, Operation
 from labrys.checkers.text import counted
+from labrys.control.errors import LabrysError
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.run._experiments.promises import phases_of, promise_of
 from labrys.control.run._experiments.sightings import failure_of, sighting_of
@@ -61,9 +63,10 @@ def tries_text(count: int) -> str:
 
 def _size_of_failed(run: RunDirectory, results: Mapping[str, Any]) -> tuple[int, int]:
     """Return the faults and operations of a failed run, as `labrys shrink` would count them."""
-    if (failure := failure_of(results)) and (sighting := sighting_of(failure, run, results)):
-        size = size_of_run(run, sighting)
-        return size.faults, size.operations
+    with suppress(LabrysError):  # A run whose steps cannot be listed is still a finding.
+        if (failure := failure_of(results)) and (sighting := sighting_of(failure, run, results)):
+            size = size_of_run(run, sighting)
+            return size.faults, size.operations
     counts = counts_of(results)
     return sum(counts.faults.values()), counts.operations
 

@@ -44,6 +44,8 @@ def taken(link: Path) -> RunDirectory | None:
 def tried_until_stop(results: Mapping[str, Any]) -> str:
     """Say what a run that was stopped had tried, given that it is not a finding."""
     operations, faults = counts_of(results)
+    if not results["checkers"]:
+        return "it was stopped before anything could be checked"
     if not (operations or faults):
         return "it had not sent any operation yet"
     kinds = ", ".join(f"{kind} {count}" for kind, count in faults.items())
