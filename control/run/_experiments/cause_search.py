@@ -108,8 +108,14 @@ class CauseSearch:
         results: Mapping[str, Any],
         finding: Finding,
         known: Needs | None = None,
+        *,
+        expects_race: bool = False,
     ) -> None:
-        """`known` is what experiments have shown about the same failure in a larger run."""
+        """`known` is what experiments have shown about the same failure in a larger run.
+
+        `expects_race` says that the user knows the failure under the name of a race.
+        """
+        self._expects_race = expects_race
         is_single = known is not None and len(known.kinds) == 1
         self._sufficient = (*known.kinds, *known.also_with) if known and is_single else ()
         """The kinds of faults that have each caused it alone. A later miss does not undo that."""
@@ -298,7 +304,9 @@ class CauseSearch:
                 shown = [each.kind for each in group]
                 group += [Trigger(each, ()) for each in self._sufficient if each not in shown]
             groups.append(group)
-        raced = self._raced(found.spec)
+        # No burst interrupts a creation, so it could only show another bug, and it costs a set-up.
+        skips_race = self._may_look_early and not (is_complete or self._expects_race)
+        raced = Tried() if skips_race else self._raced(found.spec)
         if is_complete and found.spec.moves is not None:
             # In a cluster, another fault often has the same effect at a slightly different step.
             drawn = filter(None, (moves_without(found.spec, kind) for kind in kinds))

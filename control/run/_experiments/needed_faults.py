@@ -13,6 +13,7 @@ from labrys.control.errors import LabrysError
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.names import (
     LABEL,
+    RACE,
     Failure,
     Named,
     broader_name,
@@ -71,6 +72,7 @@ def prove_cause(
     is_variant: bool = False,
     known: Needs | None = None,
     player: Player | None = None,
+    given: Collection[str] = (),
     why_not: Callable[[str], object] = lambda reason: None,
 ) -> str | None:
     """Put the cause of a run's failure into its headline, and return that; None without a cause.
@@ -78,7 +80,8 @@ def prove_cause(
     A `runner` that has shrunk the run already has its snapshots, and knows some of the answers.
     `is_variant` says that the run is itself a changed form of another with the same failure, and
     `known` is what experiments on that other run have shown. A worker passes the `player` that has
-    its snapshots. If there is no cause, `why_not` gets the reason.
+    its snapshots. If there is no cause, `why_not` gets the reason. The names that the user has
+    `given` get every experiment that could confirm them.
     """
     try:
         results, failure = examinable(run, name)
@@ -87,7 +90,9 @@ def prove_cause(
             with (
                 nullcontext(runner) if runner else runner_of(results, failure, stop, player) as runs
             ):
-                cause = CauseSearch(runs, run, results, finding, known).find(is_variant=is_variant)
+                is_race = f"{name}:{RACE}" in given
+                search = CauseSearch(runs, run, results, finding, known, expects_race=is_race)
+                cause = search.find(is_variant=is_variant)
             if not cause.sentence():
                 raise NoCause("the run failed without any fault")
             _amend(run, results, failure, cause.needs, masked(cause.sentence()), cause.label())
@@ -159,7 +164,9 @@ def with_narrow_names(
 ) -> Outcome:
     """Find the causes of those failures of a run that the user has `given` narrower names for."""
     due = unexplained(outcome.results, given)
-    if not [name for name in due if prove_cause(outcome.run, name, stop, player=player)]:
+    if not [
+        name for name in due if prove_cause(outcome.run, name, stop, player=player, given=given)
+    ]:
         return outcome
     return msgspec.structs.replace(outcome, results=outcome.run.read_results() or outcome.results)
 

@@ -40,6 +40,7 @@ def test_the_number_of_experiments_follows_from_the_simulated_work_of_the_run():
     assert [work_allowed(work, 2) for work in (500, 5_000, 50_000)] == [8_000, 30_000, 150_000]
 
 
+@pytest.mark.integration
 def test_work_counts_restarts_but_not_hours_of_waiting(tmp_path):
     def played(kind):
         fields = {"env": "sim", "nodes": 1, "seed": 1, "time_limit": 1, "rate": 10}
@@ -57,14 +58,20 @@ def test_work_counts_restarts_but_not_hours_of_waiting(tmp_path):
 
 
 @pytest.mark.integration
-def test_a_half_made_object_is_examined_without_the_wait_for_late_changes(tmp_path, monkeypatch):
+@pytest.mark.parametrize("label", ["after-kill", "in-a-race"])
+def test_a_half_made_object_is_examined_without_the_wait_for_late_changes(
+    tmp_path, monkeypatch, label
+):
     monkeypatch.setattr(haste, "has_background_work", lambda *_: False)
     run = RunDirectory(checkouts(tmp_path, "halves", DURING_CREATION).path)
     results, stop = run.read_results(), threading.Event()
     failure = next(iter(failures_of(results)))
     with runner_of(results, failure, stop, None) as runner:
         monkeypatch.setattr(runner, "examine", examine := Mock(wraps=runner.examine))
-        assert "a kill of" in prove_cause(run, failure.name, stop, runner)
+        given = [f"{failure.name}:{label}"]
+        assert "a kill of" in prove_cause(run, failure.name, stop, runner, given=given)
+    has_burst = any(each.args[0].operations is None for each in examine.call_args_list)
+    assert has_burst == (label == "in-a-race")
     assert {each.kwargs["is_hasty"] for each in examine.call_args_list} == {True}
 
 
