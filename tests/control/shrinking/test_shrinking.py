@@ -615,7 +615,7 @@ def test_story_of_a_long_run_has_what_shows_the_failure_and_counts_the_rest(
     assert len([each for each in operations if each.key == seen.key]) > 100
     for each in operations:
         if each.call in seen.ops:
-            who = f"process {each.process}: {each.f} {each.key}"
+            who = f"client {each.process}: {each.f} {each.key}"
             value = f" {each.invoke.value}," if each.f == "write" else f" -> {each.value},"
             assert [line for line in lines if f"{who}{value}" in line], f"{who}{value}"
     told = sum(": client " in line for line in lines)
