@@ -157,7 +157,7 @@ RESETS: Final = Purpose(
 )
 KILLS: Final = Purpose({"kill": 2})
 RACES: Final = Purpose(
-    {"pause": 1.5, "delay": 0.5}, needs_faults=False, rate=300, delays_threads=True
+    {"pause": 2, "delay": 0.5}, needs_faults=False, rate=300, delays_threads=True
 )
 COMMANDS: Final = Purpose({_OWN: 6}, has_kill=True)
 BUSY_STOPS: Final = Purpose({"restart": 1.5}, Subject.workers)

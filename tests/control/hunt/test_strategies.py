@@ -35,8 +35,8 @@ def strategies(count, first=1, **fields):
 @pytest.mark.parametrize(
     ("fields", "expected", "within"),
     [
-        ({"system": CARDS}, EVERYWHERE, 20),
-        ({"system": JOURNAL}, EVERYWHERE | WITH_DISK | {"crashes"}, 30),
+        ({"system": CARDS}, EVERYWHERE, 22),
+        ({"system": JOURNAL}, EVERYWHERE | WITH_DISK | {"crashes"}, 31),
         ({"system": MAIL}, EVERYWHERE | WITH_DISK, 30),
         ({"system": MYDB}, EVERYWHERE | WITH_DISK | {"moves", "pairs"}, 60),
         ({"system": MAIL, "roles": {"store": 3}}, EVERYWHERE | WITH_DISK | {"moves", "pairs"}, 65),
