@@ -104,6 +104,8 @@ class FinalPhase:
         self.is_stalled = False
         self.progress = 0
         """How many calls have succeeded after they had failed."""
+        self.jobs_done = 0
+        """How many conditions have come to hold. An answer after a timeout does not count."""
         for op in recorded:
             if op.is_client and op.f in marks and op.type in (OpType.OK, OpType.INFO):
                 self._learn(op)
@@ -159,6 +161,7 @@ class FinalPhase:
             self._learn(completion)
             if call.failed_ns is not None:
                 self.progress, self._failures = self.progress + 1, 0
+                self.jobs_done += 1
             if call.failed_ns is not None or kind in WRITES:
                 self._deadline_ns = max(self._deadline_ns, completion.time + self._within_ns)
                 self._failed += self._overdue

@@ -76,12 +76,11 @@ class MarkedChecks:
         while (stuck := planner.unanswered or planner.overdue) or planner.is_stalled:
             awaited = Awaited.RECOVERY if planner.unanswered else Awaited.WORK
             glance = partial(self._has_changed_for_better, stuck, awaited)
+            retry = partial(self._retry if planner.unanswered else self._retry_jobs, planner)
             if not stuck:
                 planner.go_on(self._unchanged_keys)
                 self._begin_work()
-            elif not (
-                patience and patience.outlast(awaited, partial(self._retry, planner), glance)
-            ):
+            elif not (patience and patience.outlast(awaited, retry, glance)):
                 return False
             elif awaited is Awaited.WORK:
                 self._has_waited = True
@@ -114,6 +113,14 @@ class MarkedChecks:
         planner.retry(is_complete=is_last and not planner.unanswered)
         self._calls.play(Planning(planner))
         return planner.progress > before
+
+    def _retry_jobs(self, planner: FinalPhase, is_last: bool) -> bool:
+        """Only a finished job ends this wait, or occasional timeouts would renew it forever."""
+        before = planner.jobs_done
+        if planner.unanswered:
+            self._retry(planner, is_last=False)
+        self._retry(planner, is_last)
+        return planner.jobs_done > before
 
     def _has_changed_for_better(self, stuck: Sequence[Op], awaited: Awaited) -> bool:
         tries = self._calls.play_unrecorded([*map(again, stuck)])

@@ -43,6 +43,13 @@ def test_a_worker_that_hangs_is_found_before_a_restart_cures_it(tmp_path):
     assert kinds == ["pause"]
 
 
+@pytest.mark.parametrize(("style", "verdict"), [("hangs", "invalid"), ("backs-off", "valid")])
+def test_the_wait_for_jobs_ends_although_some_final_reads_time_out(tmp_path, style, verdict):
+    """Eight clients overflow the server's queue of five connections."""
+    results, _ = run(tmp_path, style, STALLS, concurrency=8)
+    assert results["verdict"] == verdict
+
+
 @pytest.mark.parametrize(("style", "faults"), [("retries", 8), ("batches", 8), ("backs-off", 1)])
 def test_correct_workers_pass_however_slow_they_are(tmp_path, style, faults):
     results, kinds = run(tmp_path, style, THEN_RESTARTS)
