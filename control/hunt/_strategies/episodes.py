@@ -25,6 +25,8 @@ _SURE: Final = ("kill", "pause", "restart")
 """These kinds always have an effect. The others need traffic between nodes, or writes to a disk."""
 _NOT_TO_CLIENTS: Final = {"to_clients": False}
 """The clients are part of the test, and need not cope with responses that arrive in pieces."""
+_ERRORS: Final = {"modes": [fuse.ERROR, fuse.FULL, fuse.READONLY]}
+_OPTIONS: Final[Mapping[str, Fields]] = {"fragment": _NOT_TO_CLIENTS, "disk": _ERRORS}
 _ROUNDS_MIN: Final = 4
 _APPLICATION_COST: Final = 2
 """With roles or background jobs, an operation costs several times as much."""
@@ -42,9 +44,9 @@ class Purpose(NamedTuple):
     """By kind of fault, for each role. A single role counts as two."""
     roles: Callable[[Subject], Collection[str]] = lambda subject: ()
     """The roles that the faults hit. If there are none, they hit all."""
-    options: Mapping[str, Fields] = {}
-    answer_modes: tuple[str, ...] = ()
-    """The modes of `answers`, where responses can be cut."""
+    age_steps: int = 0
+    cuts: bool = False
+    """Whether every second `answers` cuts the responses, where that is possible."""
     has_kill: bool = False
     """Whether a kill is added, which can then interrupt or follow the other faults."""
     needs_faults: bool = True
@@ -139,10 +141,11 @@ class Purpose(NamedTuple):
             options["first_start"] = True
         if self.is_fresh and kind == "power" and subject.can_lose_set_up:
             options["flush_set_up"] = False
-        if kind == "answers" and self.answer_modes and subject.can_cut_responses:
-            options |= {"modes": [*self.answer_modes], **_NOT_TO_CLIENTS}
-        is_named_age = kind == AGE and "faults" in subject.asked_for
-        return options if is_named_age else options | self.options.get(kind, {})
+        if kind == "answers" and self.cuts and subject.can_cut_responses:
+            options |= {"modes": ["drop", "cut"], **_NOT_TO_CLIENTS}
+        if kind == AGE and self.age_steps and "faults" not in subject.asked_for:
+            options["steps_max"] = self.age_steps
+        return options | _OPTIONS.get(kind, {})
 
 
 def _kinds(subject: Subject, word: str) -> list[str]:
@@ -152,9 +155,7 @@ def _kinds(subject: Subject, word: str) -> list[str]:
     return [kind for kind in subject.kinds() if word == (kind if kind in _KINDS else _OWN)]
 
 
-RESETS: Final = Purpose(
-    {"reset": 3, "answers": 3, "pause": 1, "partition": 0.3}, answer_modes=("drop", "cut")
-)
+RESETS: Final = Purpose({"reset": 3, "answers": 3, "pause": 1, "partition": 0.3}, cuts=True)
 KILLS: Final = Purpose({"kill": 2})
 RACES: Final = Purpose(
     {"pause": 2, "delay": 0.5}, needs_faults=False, rate=300, delays_threads=True
@@ -166,22 +167,14 @@ PAUSES: Final = Purpose({"pause": 3, "answers": 2, "partition": 1}, rate=40)
 POWER: Final = Purpose({"power": 2}, lambda subject: subject.roles_with_data, has_kill=True)
 RACING_CRASHES: Final = Purpose({"kill": 1, "power": 1.5}, rate=40, delays_threads=True)
 OVERLOAD: Final = Purpose({"pause": 1.5, "kill": 1.5}, Subject.dependencies, overloads=True)
-DISK_ERRORS: Final = POWER._replace(
-    episodes={"disk": 2},
-    options={"disk": {"modes": [fuse.ERROR, fuse.FULL, fuse.READONLY]}},
-    has_large_values=True,
-)
+DISK_ERRORS: Final = POWER._replace(episodes={"disk": 2}, has_large_values=True)
 PIECES: Final = Purpose(
-    {"fragment": 1, "answers": 1.5},
-    Subject.dependencies,
-    {"fragment": _NOT_TO_CLIENTS},
-    answer_modes=("cut",),
-    has_large_values=True,
+    {"fragment": 1, "answers": 2}, Subject.dependencies, cuts=True, has_large_values=True
 )
 SILENCE: Final = Purpose({"silence": 1, "clock": 1})
 FIRST_START: Final = Purpose({"kill": 0.3, "power": 0.5}, is_fresh=True)
-HOURS: Final = Purpose({AGE: 1}, options={AGE: {"steps_max": 1500}}, has_kill=True)
-DAY: Final = HOURS._replace(options={AGE: {"steps_max": 8000}})
+HOURS: Final = Purpose({AGE: 1}, age_steps=1500, has_kill=True)
+DAY: Final = HOURS._replace(age_steps=8000)
 PAGE: Final = Purpose({"kill": 0.5}, grow_to=130)
 BATCH: Final = PAGE._replace(grow_to=2100)
 """Their objects pass the usual sizes of a page, and of a batch."""

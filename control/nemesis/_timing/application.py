@@ -195,9 +195,7 @@ class ApplicationRounds(TakingTurns):
         """Start a request or a job, and return the plan of the fault that interrupts it."""
         pace, load, aiming = self._pace, self._load, self._aiming
         if not (pace.keeps_rate or is_overload) and (event := self._event_of_job(package, nodes)):
-            yield from load.send(2)
-            if event == events.TIME:
-                yield from load.await_middle_of_job()
+            yield from load.await_middle_of_job() if event == events.TIME else load.send(2)
             return aiming.during(events.JOB, package, plan, event, _ACTIVE_S)
         within_s = min(_REQUESTS_AWAITED / load.begin_requests(), _ACTIVE_S)
         within_s = max(min(within_s, self._spare_ns() / SECOND_NS), _WITHIN_MIN_S)

@@ -190,10 +190,11 @@ class Load:
                 self._job_ns = None
 
     def await_middle_of_job(self) -> Steps:
-        """Wait until the jobs of the last requests have probably begun, but not ended."""
-        return self._pace.sleep(
-            round((self._job_ns or _JOB_MIN_NS) * self._pace.rng.uniform(0.3, 1))
-        )
+        """Start jobs one after another, so that some have probably begun but not ended."""
+        length_ns = round((self._job_ns or _JOB_MIN_NS) * self._pace.rng.uniform(0.3, 1))
+        for part in (2, 4, 4):
+            yield from self.send(1)
+            yield from self._pace.sleep(length_ns // part)
 
     def await_job(self, patience_ns: int) -> Generator[Op | Pending, None, bool]:
         """Wait until the job of a new object is done, and return False if none was in time.
