@@ -50,4 +50,5 @@ def test_the_commands_print_what_the_guide_shows(tmp_path: Path, is_whole: bool)
                 continue
             typed = command if is_whole else re.sub(r"--seeds \d+", "--seeds 1", command)
             printed = "\n".join(output_of(typed.replace(" hunt", " hunt --jobs 1"), tmp_path))
+            printed = printed if typed == command else printed.partition("  (never ran")[0]
             assert re.fullmatch(pattern_of(shown), without_numbers(printed), re.DOTALL), printed

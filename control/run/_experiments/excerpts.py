@@ -6,6 +6,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from labrys.checkers._promises.promise import Kind
 from labrys.checkers.history import MAIN, Operation
 from labrys.checkers.verdict import Finding
 from labrys.checkers.wording import ended
@@ -48,6 +49,7 @@ class Excerpts:
         self._has_no_effect = Scenario.of(listed).workload.has_no_effect
         self._waits = [event for event in read_ledger(run.ledger) if event.at]
         evidence = {each.key for each in history.operations if each.call in finding.ops}
+        self._evidence = finding.ops
         self._keys = {*evidence, finding.key} - {None}
 
     @property
@@ -113,8 +115,28 @@ class Excerpts:
             took_s = self._durations_s[op.at_s, op.worker]
             room_s = 2 * took_s if is_patient else min(took_s, _DURATION_MAX_S)
             free_s = op.at_s + late_s + room_s + _GAP_S
+        for op, took_s in self._final_writes():
+            spaced.append(replace(op, at_s=round(free_s, 6)))
+            free_s += 2 * took_s + _GAP_S
         spec = self._excerpt([], spaced)
         return without_delays(spec) if is_patient else spec
+
+    def _final_writes(self) -> Iterator[tuple[PlannedOperation, float]]:
+        """Yield the marked writes of the final phase that the proof needs, with their durations.
+
+        The final phase of an excerpt would draw other arguments.
+        """
+        promise = Scenario.of(self._listed).declared.promise
+        methods = promise.of_kind(Kind.OPERATION) if promise else ()
+        plain = {
+            each.name: each.parameters for each in methods if not (each.sources or each.others)
+        }
+        listed_keys = {op.key for op, _ in self._played}
+        for one in self._history.operations[len(self._played) :]:
+            if one.call in self._evidence and one.f in plain and one.key in listed_keys:
+                value = {name: one.invoke.value[name] for name in plain[one.f]}
+                op = PlannedOperation(at_s=0, worker=0, f=one.f, key=one.key, value=value)
+                yield op, (ended(one).time - one.invoke.time) / 1e9
 
     @cached_property
     def _placed(self) -> list[PlannedFault]:
