@@ -124,5 +124,5 @@ def test_raftkv_plays_moves_only_without_its_invariants_and_keeps_its_aims():
 
 
 def test_the_moves_of_a_single_server_only_crash_it():
-    spec = next(each for each in seeds(range(7), nodes=1) if each.moves)
+    spec = next(each for each in seeds(range(12), nodes=1) if each.moves)
     assert {*spec.fault_kinds} == {"kill", "power"}
