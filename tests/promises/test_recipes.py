@@ -31,7 +31,8 @@ def test_the_page_shows_the_whole_file(name):
 @pytest.mark.parametrize(("style", "verdict"), [("careless", "invalid"), ("careful", "valid")])
 @pytest.mark.parametrize("name", FAULTS)
 def test_only_the_careless_style_fails(tmp_path, name, style, verdict):
-    words = ("--env", "sim", "--system-option", f"style={style}", "--fault-rounds", "6")
+    rounds = "6" if verdict == "valid" else "20"  # A run ends at its first violation.
+    words = ("--env", "sim", "--system-option", f"style={style}", "--fault-rounds", rounds)
     results, output = run(tmp_path, RECIPES / f"{name}.py", *words, *FAULTS[name])
     assert results["verdict"] == verdict, output
 

@@ -4,6 +4,7 @@ import json
 import os
 import platform
 import pty
+import re
 import shutil
 import signal
 import subprocess
@@ -55,6 +56,10 @@ def by_seed(lines: list[str]) -> dict[int, dict[str, Any]]:
     return {each["seed"]: {**each, "path": None} for each in told}
 
 
+def without_paths(line: str) -> Any:
+    return json.loads(re.sub(r'[^" ]*/register-lose-tail-kill/[^" /]*', "RUN", line))
+
+
 def test_a_worker_that_is_killed_loses_no_seed(cluster: DaskCluster, tmp_path: Path) -> None:
     words = ("--seeds", "12", "--findings", "0", "--json")
     alone = labrys("hunt", "--runs-dir", str(tmp_path / "alone"), *SHORT, *words, "--jobs", "1")
@@ -68,7 +73,7 @@ def test_a_worker_that_is_killed_loses_no_seed(cluster: DaskCluster, tmp_path: P
     *rest, told = out.splitlines()
     assert (hunt.returncode, alone.returncode) == (1, 1), err + alone.stderr
     assert by_seed([first, *rest]) == by_seed(lines)
-    assert json.loads(told) == json.loads(facts)
+    assert without_paths(told) == without_paths(facts)
     assert (doomed.wait(), other.poll()) == (-signal.SIGKILL, None)
 
     found = [json.loads(line) for line in (first, *rest) if '"invalid"' in line]
@@ -84,15 +89,15 @@ def test_a_worker_that_is_killed_loses_no_seed(cluster: DaskCluster, tmp_path: P
     assert {str(path) for path in (tmp_path / "runs").glob("*/*Z-*")} == kept
 
 
-def test_a_worker_tells_what_its_seed_is_doing_and_what_it_has_found(monkeypatch) -> None:
+def test_a_worker_tells_what_its_seed_is_doing(monkeypatch) -> None:
     fields = {"env": "sim", "bug": "lose-tail", "faults": ["kill"], "fault_interval": 0.5}
     trial = Trial(resolve({**fields, "nodes": 3, "rate": 50, "time_limit": 3, "seed": 1}))
     told = []
     monkeypatch.setattr(trials, "write_report", lambda path: told.append(dask_pool._progress("")))
     tried = (dask_pool.try_seed(trial, fingerprint(), seed)[0] for seed in range(1, 13))
     finding = next(each for each in tried if each.is_finding)
-    ((seed, words, found),) = told
-    assert (seed, found.why) == (finding.seed, finding.why)
+    ((seed, words),) = told
+    assert seed == finding.seed
     assert words.startswith(f"seed {seed}: checking (kill ")
     assert dask_pool._progress("") is None
 

@@ -132,7 +132,7 @@ def search(tmp_path, monkeypatch):
                     "interrupted": False,
                     "errors": [],
                 },
-                **{"nodes": ["n1", "n2", "n3"], "duration_s": duration_s},
+                **{"nodes": ["n1", "n2", "n3"], "duration_s": duration_s, "timings": {}},
                 "checkers": msgspec.to_builtins(
                     dict(zip(("coverage", "stats"), checks, strict=False))
                 ),
@@ -175,7 +175,8 @@ def test_variations_are_judged_like_the_seeds_of_a_hunt(search, ends, verdict, c
 
 
 def test_the_number_of_variations_follows_from_their_simulated_work(search):
-    assert [len(search(VALID, duration_s=s)[1]) for s in (1, 50, 300)] == [16, 5, 3]
+    assert [len(search(VALID, duration_s=s)[1]) for s in (1, 20, 50)] == [16, 9, 5]
+    assert len(search(VALID, duration_s=30_000)[1]) == 5  # Idle hours cost next to nothing.
 
 
 def test_a_search_says_what_a_known_bug_has_hidden(search, tmp_path):
