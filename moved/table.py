@@ -281,6 +281,7 @@ NAMES: Final = {
         "labrys.control.heal.leftovers.remove_leftovers"
     ),
     "labrys.control.hunt.command.TELL_EVERY_S": "labrys.control.hunt.command.PROGRESS_EVERY_S",
+    "labrys.control.shrinking.command.Size": "labrys.control.shrinking.size.Size",
     "labrys.control.hunt.swarm.AIMED": "labrys.control.hunt._strategies.steady.AIMED",
     "labrys.control.hunt.swarm.AT_ONCE_MAX": "labrys.control.hunt._strategies.steady.AT_ONCE_MAX",
     "labrys.control.hunt.swarm.CONCURRENCY": "labrys.control.hunt._strategies.steady.CONCURRENCY",

@@ -61,7 +61,7 @@ def test_workers_of_a_killed_hunt_end(tmp_path):
     def others():
         """The processes of its session."""
         found = []
-        for stat in Path("/proc").glob("[0-9]*/stat"):
+        for stat in (Path("/proc", pid, "stat") for pid in os.listdir("/proc") if pid.isdigit()):
             try:
                 facts = stat.read_text().rpartition(")")[2].split()
             except OSError:

@@ -43,7 +43,7 @@ class Purpose(NamedTuple):
     episodes: Mapping[str, float]
     """By kind of fault, for each role. A single role counts as two."""
     roles: Callable[[Subject], Collection[str]] = lambda subject: ()
-    """The roles that the faults hit. If there are none, they hit all."""
+    """The roles that the faults hit. If there are none they hit all, as `fragment` always does."""
     age_steps: int = 0
     cuts: bool = False
     """Whether every second `answers` cuts the responses, where that is possible."""
@@ -135,7 +135,7 @@ class Purpose(NamedTuple):
         options: Fields = {"weight": episodes} if has_rounds and episodes > 1 else {}
         if kind not in _SURE and "faults" not in subject.asked_for:
             options["optional"] = True
-        if roles := subject.targets_among(kind, self.roles(subject)):
+        if kind != "fragment" and (roles := subject.targets_among(kind, self.roles(subject))):
             options["targets"] = [word for role in roles for word in (f"{role}.one", role)]
         if self.is_fresh and kind == "kill" and subject.can_crash_first_start:
             options["first_start"] = True

@@ -84,7 +84,6 @@ MAINTENANCE: Final = Strategy(
 ROUNDS: Final = Strategy("rounds", rounds.draw, Subject.kinds, _NOT_ROUNDS, rounds.workloads)
 STEADY: Final = Strategy("steady", steady.draw, lambda subject: True, (*_OWN_TIMING, APPLICATION))
 FULL: Final = Strategy("full", full.draw, full.fits, _NOT_FULL)
-
 EPISODES: Final = "episodes"
 _QUICK, _CLUSTER = Has.QUICK_ANSWERS, Has.ONLY_PEERS
 

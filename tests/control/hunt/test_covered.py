@@ -67,7 +67,7 @@ def test_the_summary_adds_up_the_seeds():
         ({"system": CARDS, "env": "netns"}, FileOperations(), "use --env sim"),
         ({"system": MAIL}, FileOperations(1), "check that the program keeps its data there"),
         ({"system": MAIL}, FileOperations(1, ["write log"]), "lower its thresholds"),
-        ({"system": MAIL}, FileOperations(), "run 1"),
+        ({"system": MAIL}, FileOperations(), "run 2"),
     ],
 )
 def test_each_gap_comes_with_its_cure(fields, files, cure):

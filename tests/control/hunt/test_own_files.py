@@ -179,7 +179,8 @@ def test_a_finding_is_that_of_the_users_files_and_nothing_stays(
     service.write_text(service.read_text().replace("] - amount", "] - amount - 1"))
     edited = labrys(*words, "--cluster", remote.address)
     assert edited.returncode == 1, edited
-    assert "--system ./cards_model.py" in edited.stdout
+    results = json.loads(Path("runs/latest/results.json").read_text())
+    assert "--system ./cards_model.py" in results["rerun"]
     tested = json.loads(Path("runs/latest/tested.json").read_text())
     assert (tested["project"], tested["commit"]) == (str(project), git("rev-parse", "HEAD"))
     assert tested["dirty_files"] == ["cards_service.py"]

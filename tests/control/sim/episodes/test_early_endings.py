@@ -23,7 +23,7 @@ TEST = {
     "concurrency": 2,
     "seed": 1,
 }
-STALLS = {"pause": {"targets": ["app"], "hold_s": 1.5}}
+STALLS = {"pause": {"targets": ["app"], "hold_s": 1.5, "at": ["time"]}}
 THEN_RESTARTS = {**STALLS, "restart-storm": {"targets": ["worker"], "optional": True}}
 """The restarts come last, and would cure the worker."""
 
