@@ -1,0 +1,45 @@
+"""Bounds the work of the default hunt for a dozen kinds of bugs.
+
+Counts do not depend on the load of the machine. If a change exceeds a bound, compare the hits of
+the seed that it has changed, as `benchmarks.counts` describes, before you blame bad luck.
+"""
+
+import pytest
+from benchmarks._measuring.rig import Labrys
+from benchmarks.counts import BUGS, Work, hunt
+
+pytestmark = pytest.mark.integration(needs="native")
+
+BOUNDS = {
+    "half-transfer": (Work(3, 10, 300, 3), Work(14, 30, 1500, 14)),
+    "job-runs-twice": (Work(3, 12, 300, 3), Work(20, 50, 1500, 20)),
+    "race": (Work(3, 12, 600, 3), Work(16, 25, 1500, 16)),
+    "expired-lease": (Work(6, 20, 1400, 5), Work(24, 40, 2500, 24)),
+    "cut-response": (Work(3, 8, 300, 3), Work(20, 45, 800, 20)),
+    "stuck-worker": (Work(4, 10, 1800, 3), Work(17, 36, 5000, 16)),
+    "leaked-lock": (Work(3, 8, 1800, 3), Work(28, 56, 16_000, 28)),
+    "large-write": (Work(7, 55, 2600, 7), Work(48, 200, 11_000, 48)),
+    "crash-in-command": (Work(5, 25, 800, 5), Work(60, 120, 3800, 60)),
+    "crash-in-recovery": (Work(5, 25, 800, 5), Work(60, 120, 3800, 60)),
+    "first-start": (Work(10, 75, 3000, 10), Work(48, 190, 4000, 48)),
+    "replication": (Work(3, 100, 3000, 3), Work(48, 400, 12_000, 48)),
+}
+"""The most work until the finding, and until the end of the hunt."""
+FIRST_SEEDS = {"half-transfer": (1, 1001, 2001), "job-runs-twice": (1, 1001, 2001)}
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.nightly_cases("001|lease|worker|lock|write|crash|start|replication")
+@pytest.mark.parametrize(
+    ("bug", "first"), [(bug, first) for bug in BUGS for first in FIRST_SEEDS.get(bug, (1,))]
+)
+def test_a_hunt_finds_a_bug_and_ends_within_its_bounds(bug, first):
+    hits, *counted = hunt(Labrys(), bug, first, seeds=BOUNDS[bug][0].runs)
+    assert hits == 1
+    for work, bound in zip(counted, BOUNDS[bug], strict=True):
+        assert all(0 < n <= most for n, most in zip(work, bound, strict=True)), repr(counted)
+
+
+@pytest.mark.nightly
+def test_one_place_of_the_list_can_be_played_again_and_again():
+    assert hunt(Labrys(), "half-transfer", 1, seeds=3, place=2).hits == 0  # Races have no kills.
