@@ -21,8 +21,8 @@ BOUNDS = {
     "large-write": (Work(7, 55, 2600, 7), Work(48, 200, 11_000, 48)),
     "crash-in-command": (Work(5, 25, 800, 5), Work(60, 120, 3800, 60)),
     "crash-in-recovery": (Work(5, 25, 800, 5), Work(60, 120, 3800, 60)),
-    "first-start": (Work(10, 75, 3000, 10), Work(48, 190, 4000, 48)),
-    "replication": (Work(3, 100, 3000, 3), Work(48, 400, 12_000, 48)),
+    "first-start": (Work(10, 65, 1700, 10), Work(24, 90, 2300, 24)),
+    "replication": (Work(4, 100, 800, 4), Work(30, 200, 1500, 30)),
 }
 """The most work until the finding, and until the end of the hunt."""
 FIRST_SEEDS = {"half-transfer": (1, 1001, 2001), "job-runs-twice": (1, 1001, 2001)}

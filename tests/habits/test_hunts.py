@@ -5,7 +5,8 @@ from tests.habits.hunts import NAMES, hunt
 
 pytestmark = [pytest.mark.nightly, pytest.mark.integration(needs="simulator")]
 
-_SEEDS = 10
+_SEEDS = 16
+"""Enough to reach the overload and the passing of time."""
 
 
 @pytest.mark.timeout(1800)

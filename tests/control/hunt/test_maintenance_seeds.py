@@ -21,7 +21,7 @@ def under_load(count: int, **fields):
 
 
 @pytest.mark.parametrize("first", [1, 1001])
-def test_a_single_server_gets_them_after_the_small_seeds_and_their_faults_and_places_take_turns(first):
+def test_a_single_server_gets_them_soon_and_their_faults_and_places_take_turns(first):
     drawn = under_load(50, seed=first, **SERVER)
     assert min(drawn) <= 11
     kinds = [spec.fault_kinds for spec in drawn.values()]
