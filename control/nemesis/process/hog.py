@@ -10,6 +10,7 @@ and frees it once the process is gone. STATS is the file for the amount.
 """
 
 import json
+import mmap
 import os
 import signal
 import sys
@@ -19,6 +20,8 @@ from contextlib import suppress
 
 _MIB = 1 << 20
 _LIMITS = ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "/sys/fs/cgroup/memory.max")
+_USAGES = ("/sys/fs/cgroup/memory/memory.usage_in_bytes", "/sys/fs/cgroup/memory.current")
+_COUNTERS = ("/sys/fs/cgroup/memory/memory.stat", "/sys/fs/cgroup/memory.stat")
 """For cgroup v1 and v2."""
 _WAITS_S = 30.0
 """How long it keeps the memory, in case the process reaches the limit later."""
@@ -35,28 +38,40 @@ def main(argv: list[str]) -> None:
     process = os.open(f"/proc/{pid}", os.O_RDONLY)
     with suppress(OSError), open(f"/proc/{pid}/oom_score_adj", "w") as file:
         file.write("1000")
-    limit = before = _limit()
+    limit = before = _read(_LIMITS)
     _write(stats, 0)
-    taken: list[bytearray] = []
+    taken: list[mmap.mmap] = []
+    taken_mib = 0
     deadline = time.monotonic() + _WAITS_S
     while _lives(process) and not stopping.is_set() and time.monotonic() < deadline:
         if limit == before:
             stopping.wait(_POLL_S)
-            limit = _limit()
-        elif len(taken) < int(mib_max):
-            taken.append(bytearray(os.urandom(1)) * _MIB)  # written to, so that it is allocated
+            limit = _read(_LIMITS)
+        elif taken_mib < int(mib_max):
+            # One system call takes all that is available. Python cannot run well once its code has
+            # been evicted from the cache, so small steps would leave the node thrashing.
+            mib = 1 if taken else min(_available_mib(limit) + 1, int(mib_max))
+            taken.append(mmap.mmap(-1, mib * _MIB, mmap.MAP_PRIVATE | mmap.MAP_POPULATE))
+            taken_mib += mib
         else:
             stopping.wait(_POLL_S)
     with suppress(OSError), open(f"/proc/{pid}/oom_score_adj", "w") as file:
         file.write("0")
-    _write(stats, len(taken))
+    _write(stats, taken_mib)
 
 
-def _limit() -> str:
-    for path in _LIMITS:
+def _available_mib(limit: str) -> int:
+    """Return the free memory below a limit, together with the cache that the kernel can drop."""
+    counters = dict(line.split() for line in _read(_COUNTERS).splitlines())
+    used = int(_read(_USAGES)) - int(counters["active_file"]) - int(counters["inactive_file"])
+    return max(0, round((int(limit) - used) / _MIB)) if limit.strip().isdecimal() else 0
+
+
+def _read(paths: tuple[str, str]) -> str:
+    for path in paths:
         with suppress(OSError), open(path) as file:
             return file.read()
-    raise SystemExit(f"no memory limit found in {' or '.join(_LIMITS)}")
+    raise SystemExit(f"cannot read {' or '.join(paths)}")
 
 
 def _lives(process: int) -> bool:

@@ -18,7 +18,7 @@ from labrys.control.environments import process
 from labrys.control.environments.base import Environment, MemoryLimited, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import _note_fault
-from labrys.control.errors import MachineError, UsageError
+from labrys.control.errors import ClusterError, MachineError, UsageError
 from labrys.control.nemesis._timing.polling import poll_state
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.helper import Helper
@@ -28,6 +28,8 @@ from labrys.control.systems.base import System
 
 DIES_WITHIN_S: Final = 2.0
 """How long to wait for the kill; the kernel may also kill the process later."""
+_WITH_DISK_S: Final = 20.0
+"""The same on a faulty disk, where the shortage ends with this wait."""
 _POLL_S: Final = 0.02
 _HOG_MORE_MIB: Final = 64
 """How much more than `room_mib` the hog may take: the kernel frees caches first."""
@@ -114,7 +116,7 @@ class Oom(AimedFault):
         """Remove all limits and hogs."""
         on_nodes(self.env.nodes, self._let_go)
 
-    def _fill(self, node: str, room_mib: float) -> State:
+    def _fill(self, node: str, room_mib: float) -> str:
         """Use up the memory of one node; wait for the kill and return the database's state."""
         name = self.system.process_name
         _note_fault(self.env, name, node, OOM, is_in_force=True)
@@ -122,10 +124,15 @@ class Oom(AimedFault):
             mib_max = str(round(room_mib) + _HOG_MORE_MIB)
             self._hog.start(node, process.pid_file(self.env, node, name), mib_max)
         self._killed[node] = self._limit(node, round(room_mib * (1 << 20)))
-        state = poll_state(self.system, node, State.DEAD, DIES_WITHIN_S, _POLL_S)
-        if state is State.DEAD and layer.NEED in getattr(self.env, "_needs", ()):
-            self._limit(node, None)  # The server of the faulty disk would be the next victim.
-        return state
+        has_disk = layer.NEED in getattr(self.env, "_needs", ())
+        within_s = _WITH_DISK_S if has_disk else DIES_WITHIN_S
+        try:
+            return str(poll_state(self.system, node, State.DEAD, within_s, _POLL_S))
+        except ClusterError:  # The node's shell is out of memory too. The undo counts the kills.
+            return "on a node that does not respond"
+        finally:
+            if has_disk:
+                self._limit(node, None)  # The server of the faulty disk would be the next victim.
 
     def _let_go(self, node: str) -> Mapping[str, Any]:
         """Remove the limit of one node; return how many processes were killed, if it had one."""

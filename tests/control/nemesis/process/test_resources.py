@@ -156,6 +156,21 @@ def test_memory_is_limited_and_the_dead_are_started() -> None:
     assert oom.undo().bit is None
 
 
+@pytest.mark.parametrize("has_disk", [False, True])
+def test_a_node_without_memory_need_not_respond_and_keeps_its_faulty_disk(has_disk) -> None:
+    env, system = LimitedEnvironment(), FakeSystem()
+    env._needs = {"fuse"} if has_disk else set()
+
+    def state(node):
+        if env.limits[node]:
+            raise ClusterError(f"{node}: its shell failed")
+        return State.DEAD
+
+    system.state = state
+    assert Oom(env, system, OomOptions()).apply(Planned(("n2",), {"room_mib": 4.0})).errors == {}
+    assert env.limits["n2"] == [4 << 20, *[None] * has_disk]
+
+
 def test_environment_without_limits_says_so_before_there_are_nodes() -> None:
     told = (
         "oom: not available with --env netns on this machine: this environment cannot limit "
