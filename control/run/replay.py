@@ -23,9 +23,10 @@ from labrys.control.errors import UsageError
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report.text import reason
 from labrys.control.run._diagnostics.supplies import assert_can_repeat
+from labrys.control.run._experiments.listed import in_environment
 from labrys.control.run.command import run_and_print
 from labrys.control.run.versions import _changed, _installs_differ, _listed, _why
-from labrys.control.spec.spec import ENVIRONMENTS, Spec, _native_fields, resolve
+from labrys.control.spec.spec import ENVIRONMENTS, Spec
 from labrys.control.store._files.digests import first_difference, read_digests
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of
 from labrys.control.store.run_directory import SHRUNK, RunDirectory, find_run
@@ -135,19 +136,15 @@ def after_invalid(
 
 def as_recorded(run: RunDirectory, env: str) -> Spec:
     """Return the test with the recorded faults and operations of a run, for `env`."""
-    recorded: dict[str, Any] = {
-        "faults": [],
-        "moves": None,
-        "fault_plan": faults_in(run),
-        "operations": operations_in(run),
-        "time_limit": time_limit_of(run),
-    }
-    if not backend_of(env).is_simulated:
-        recorded |= {field: getattr(Spec(), field) for field in _native_fields(run.spec())}
-        recorded["date"] = None
-    else:
-        recorded["capture_packets"] = False
-    return resolve({**msgspec.to_builtins(run.spec()), **msgspec.to_builtins(recorded), "env": env})
+    recorded = msgspec.structs.replace(
+        run.spec(),
+        faults=[],
+        moves=None,
+        fault_plan=faults_in(run),
+        operations=operations_in(run),
+        time_limit=time_limit_of(run),
+    )
+    return in_environment(recorded, env)
 
 
 def compared(before: RunDirectory, after: RunDirectory) -> str:

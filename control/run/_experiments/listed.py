@@ -1,8 +1,10 @@
 """Turns a recorded run into a test whose steps can be changed one by one."""
 
+import msgspec
 from msgspec.structs import replace
 
-from labrys.control.spec.spec import Spec
+from labrys.control.environments._backends.table import backend_of
+from labrys.control.spec.spec import Spec, _native_fields, resolve
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of
 from labrys.control.store.run_directory import RunDirectory
 
@@ -29,3 +31,12 @@ def with_listed_steps(run: RunDirectory) -> Spec:
         moves=default.moves,
         rate=default.rate,
     )
+
+
+def in_environment(spec: Spec, env: str) -> Spec:
+    """Return a resolved test for `env`, without the settings that it lacks. Raises UsageError."""
+    lacking = [*_native_fields(spec), "date"]
+    if backend_of(env).is_simulated:
+        lacking = ["capture_packets"]
+    defaults = {field: getattr(Spec(), field) for field in lacking}
+    return resolve(msgspec.to_builtins(spec) | defaults | {"env": env})

@@ -1,0 +1,157 @@
+"""`labrys replay RUN --env ENV` for a simulated finding: repeats it on real processes.
+
+The tries stop at the first one that fails in the same way. The run keeps their count, and a later
+replay continues it with further tests.
+"""
+
+import shlex
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
+from itertools import islice
+from pathlib import Path
+from typing import Final
+
+import click
+import msgspec
+from msgspec.structs import replace
+
+from labrys.checkers.verdict import Verdict, combine
+from labrys.control._secrets.masking import masked
+from labrys.control.environments import registry as environments
+from labrys.control.environments._backends.table import backend_of
+from labrys.control.errors import EXIT_INTERRUPTED, MachineError, UsageError
+from labrys.control.interruption import Interruption
+from labrys.control.judging._failures.conclusion import from_current_folder
+from labrys.control.judging._failures.names import failures_of
+from labrys.control.judging.judge import EXIT_CODES
+from labrys.control.run._diagnostics.supplies import assert_can_repeat
+from labrys.control.run._experiments.real_steps import RealSteps
+from labrys.control.run.attempt import Ended, run_forked
+from labrys.control.run.command import _facts, without_impossible
+from labrys.control.run.replay import ended_early
+from labrys.control.run.versions import _changed, _listed
+from labrys.control.spec.spec import ENVIRONMENTS, Spec, read_spec, resolve
+from labrys.control.store._files.real_tries import REAL_TRIES, RealTries, RealTry, read_real_tries
+from labrys.control.store.run_directory import _REGRESSION, RunDirectory, write_atomically
+from labrys.control.temporary import temporary_folder
+
+_TRIES: Final = 10
+_WITHIN_S: Final = 600.0
+"""Unless the user has given a count, no try begins after this time."""
+
+
+def can_confirm(run: RunDirectory, env: str) -> bool:
+    """Whether a run is a simulated finding, and `env` has real processes."""
+    if env not in ENVIRONMENTS or not run.has_spec or backend_of(env).is_simulated:
+        return False
+    return backend_of(run.spec().env).is_simulated and bool(failures_of(run.read_results() or {}))
+
+
+def confirm_and_print(
+    run: RunDirectory, runs_dir: Path, env: str, *, count: int | None, as_json: bool
+) -> int:
+    """Try a finding until it recurs; return the exit code of all tries together."""
+
+    def say(line: str) -> None:
+        click.echo(f"replay     {line}", err=as_json)
+
+    assert_can_repeat(run, say)
+    confirmation = _Confirmation(run, environments.choose(env, say), say)
+    has_lines, endings = count not in (None, 1), list[Ended]()
+    with Interruption().installed() as interruption:
+        for ended, line in confirmation.tries(runs_dir, count, interruption):
+            endings.append(ended)
+            click.echo(f"{len(endings):>4}  {line}", err=as_json)
+            if as_json and has_lines:
+                click.echo(msgspec.json.encode(ended))
+    if interruption.count:
+        return EXIT_INTERRUPTED
+    verdict = combine([ended.verdict for ended in endings])
+    deciding, code = [each for each in endings if each.verdict is verdict][-1], EXIT_CODES[verdict]
+    if deciding.path is None:
+        raise MachineError(deciding.why)
+    again = RunDirectory(Path(deciding.path))
+    again.call_latest()
+    if sentence := confirmation.record.sentence():
+        say(sentence)
+    if changed := _changed(run, again):
+        say(f"changed since then: {_listed(changed)}")
+    tell = partial(click.echo, err=as_json)
+    tell(f"details    {shlex.join(['labrys', 'show', from_current_folder(again.path)])}")
+    invalid = sum(ended.verdict is Verdict.INVALID for ended in endings)
+    tell(f"labrys: invalid in {invalid} of {len(endings)} replays  exit {code}")
+    if as_json and not has_lines:
+        facts = _facts(again, again.read_results() or {}, code)
+        click.echo(msgspec.json.encode(facts | {"real_tries": confirmation.record}))
+    return code
+
+
+class _Confirmation:
+    """Plays the tries of one command, and adds them to the run's record."""
+
+    def __init__(self, run: RunDirectory, env: str, say: Callable[[str], None]) -> None:
+        self._run, self._env, self._say = run, env, say
+        self._results = run.read_results() or {}
+        self._is_fixed = False
+        self.record = read_real_tries(run.path)
+
+    def tries(
+        self, runs_dir: Path, count: int | None, interruption: Interruption
+    ) -> Iterator[tuple[Ended, str]]:
+        """Yield how each try has ended, with a line for people. Raises UsageError."""
+        until_s, to_the_end = time.monotonic() + _WITHIN_S, not ended_early(self._results)
+        for test in islice(self._tests(interruption), count or _TRIES):
+            if not interruption.count:
+                ended = run_forked(test, runs_dir, interruption, to_the_end=to_the_end)
+            if interruption.count:
+                return
+            tried = RealTry(self._env, ended.path, self._has_recurred(ended), not test.regression)
+            if ended.verdict is not Verdict.ERROR:
+                self._store(replace(self.record, tries=(*self.record.tries, tried)))
+            is_other = ended.verdict is Verdict.INVALID and not tried.has_recurred
+            how = "under load" if tried.is_under_load else "as listed"
+            why = "another failure: " * is_other + ended.why
+            yield ended, f"{ended.verdict.shown:<9}{how:<12}{why}".rstrip()
+            is_late = count is None and time.monotonic() > until_s
+            if tried.has_recurred or is_late or ended.verdict is Verdict.ERROR:
+                return
+
+    def _tests(self, interruption: Interruption) -> Iterator[Spec]:
+        """Yield the tests that no earlier replay has played."""
+        try:
+            with temporary_folder("replay") as folder:
+                steps = RealSteps(self._small_run(folder, interruption), self._env)
+            self.record = replace(self.record, limits=tuple(steps.limits()), refusal=None)
+            for test in islice(steps.tests(), len(self.record.tries), None):
+                yield without_impossible(test, self._say)
+        except UsageError as error:
+            self._store(replace(self.record, refusal=masked(str(error)).partition("; ")[0]))
+            raise
+
+    def _small_run(self, folder: Path, interruption: Interruption) -> RunDirectory:
+        """Return a run of the test that a hunt has written, or else the run itself."""
+        if (file := self._run.path / _REGRESSION).exists():
+            ended = run_forked(resolve(read_spec(file)), folder, interruption)
+            if ended.path is not None and ended.verdict is not Verdict.ERROR:
+                self._say(f"trying {from_current_folder(file)} in {self._env} until it fails")
+                if not self._has_recurred(ended):
+                    self._say("it no longer fails in the simulator, so the tries are not stored")
+                    self.record, self._is_fixed = RealTries(), True
+                return RunDirectory(Path(ended.path))
+        self._say(f"trying the steps of this run in {self._env} until they fail")
+        return self._run
+
+    def _has_recurred(self, ended: Ended) -> bool:
+        results = RunDirectory(Path(ended.path)).read_results() if ended.path else None
+        failures = failures_of(results or {})
+        return any(own.is_shown_by(each) for own in failures_of(self._results) for each in failures)
+
+    def _store(self, record: RealTries) -> None:
+        self.record = record
+        if self._is_fixed:
+            return
+        try:
+            write_atomically(self._run.path / REAL_TRIES, msgspec.json.encode(record))
+        except (OSError, MachineError) as error:  # A read-only run can still be replayed.
+            self._say(f"the count of tries is not stored: {error}")

@@ -1,0 +1,58 @@
+"""`real-tries.json`: how often the failure of a simulated run has recurred on real processes."""
+
+from pathlib import Path
+from typing import Final, Literal
+
+import msgspec
+
+from labrys.control.errors import UsageError
+from labrys.control.stored_file import read_stored
+
+REAL_TRIES: Final = "real-tries.json"
+_LIMITS_SHOWN: Final = 3
+
+
+class RealTry(msgspec.Struct, frozen=True):
+    """One run on real nodes."""
+
+    env: str
+    path: str | None
+    has_recurred: bool
+    is_under_load: bool
+    """Whether the workload drew the operations, instead of sending the listed ones."""
+
+
+class RealTries(msgspec.Struct, frozen=True):
+    """The tries of all replays of a run."""
+
+    format: Literal[1] = 1
+    tries: tuple[RealTry, ...] = ()
+    limits: tuple[str, ...] = ()
+    """What real nodes cannot do, in words that continue "labrys cannot"."""
+    refusal: str | None = None
+    """Why the last replay could not try at all."""
+
+    def sentence(self) -> str | None:
+        """Return the outcome for people, or None if the run has not been replayed."""
+        if not self.tries:
+            return self.refusal and f"It could not be tried on real processes: {self.refusal}."
+        tries = f"{len(self.tries)} {'try' if len(self.tries) == 1 else 'tries'}"
+        if hits := [each for each in self.tries if each.has_recurred]:
+            needs_load = all(each.is_under_load for each in hits)
+            how = ", with a steady load in place of the listed requests" * needs_load
+            return f"It was reproduced on real processes in {len(hits)} of {tries}{how}."
+        why = "Their timing differs, and a cluster may elect other leaders."
+        if self.limits:
+            why = f"There, labrys cannot {', or '.join(self.limits[:_LIMITS_SHOWN])}."
+        return f"It did not recur on real processes in {tries}. {why}"
+
+
+def read_real_tries(run_dir: Path) -> RealTries:
+    """Return the tries of a run, of which there may be none. Raises UsageError."""
+    path = run_dir / REAL_TRIES
+    try:
+        return msgspec.json.decode(read_stored(path), type=RealTries)
+    except FileNotFoundError:
+        return RealTries()
+    except (OSError, ValueError, RecursionError) as error:
+        raise UsageError(f"{path}: cannot be read: {error}; remove it to count anew") from error

@@ -1,0 +1,180 @@
+"""`labrys replay RUN --env ENV`: a simulated finding on real processes."""
+
+import json
+import re
+import shutil
+from itertools import islice
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+from tests.whole_runs import labrys
+
+from labrys.checkers.op import OpType
+from labrys.checkers.verdict import Verdict
+from labrys.control.commands.replay import replay
+from labrys.control.errors import UsageError
+from labrys.control.interruption import Interruption
+from labrys.control.run._confirmation import can_confirm, confirm_and_print
+from labrys.control.run._experiments.real_steps import RealSteps, _file_pattern
+from labrys.control.run.attempt import Ended
+from labrys.control.run.lifecycle import run_test
+from labrys.control.spec.spec import resolve
+from labrys.control.store._files.real_tries import REAL_TRIES, read_real_tries
+from labrys.control.store.plans import faults_in
+from labrys.control.store.run_directory import RunDirectory
+
+pytestmark = pytest.mark.integration(needs="simulator")
+
+COMPACTING = str(Path(__file__).parents[1] / "sim/episodes/compacting.py")
+STEPS = {
+    "system": COMPACTING,
+    "workload": "append",
+    "regression": True,
+    "time_limit": 4,
+    "operations": [{"at_s": 0.1, "worker": 0, "f": "append", "key": "k0", "value": 1}],
+}
+N1 = {"targets": "named", "nodes": ["n1"]}
+CRASH_IN_COMPACTION = [
+    {"at_s": 1, "hold_s": 2, "kind": "compact", "plan": N1 | {"background": True, "delay_s": 1}},
+    {
+        "at_s": 1.01,
+        "hold_s": 2,
+        "kind": "kill",
+        "plan": N1 | {"at": "file", "matching": "^before write"},
+    },
+]
+
+
+def simulated(folder, **fields):
+    spec = resolve({"env": "sim", "seed": 1, **fields})
+    return run_test(spec, folder, interruption=Interruption(), say=print, draw=False).run
+
+
+def lost_write(folder, *more):
+    plan = [*CRASH_IN_COMPACTION, *more]
+    return simulated(folder, **STEPS, fault_plan=plan, system_options={"style": "in-place"})
+
+
+@pytest.fixture(scope="module")
+def stored(tmp_path_factory):
+    """Runs that stand in for tries: the same failure, another one, and none."""
+    folder = tmp_path_factory.mktemp("runs")
+    stale = {"nodes": 3, "time_limit": 2, "workload_options": {"consistency": "stale"}}
+    return {
+        "s": lost_write(folder),
+        "o": simulated(folder, **stale),
+        "v": simulated(folder, **STEPS),
+    }
+
+
+@pytest.fixture
+def finding(stored, tmp_path):
+    return RunDirectory(Path(shutil.copytree(stored["s"].path, tmp_path / "finding")))
+
+
+@pytest.fixture
+def tries(stored, monkeypatch):
+    """Replaces real runs by the outcomes that a test appends, and records their tests."""
+    outcomes, played = [], []
+
+    def run_forked(spec, *others, to_the_end):
+        played.append(spec)
+        if (letter := outcomes.pop(0)) == "e":
+            return Ended(Verdict.ERROR, path=str(stored["v"].path))
+        return Ended(stored[letter].stored_results().verdict, path=str(stored[letter].path))
+
+    monkeypatch.setattr("labrys.control.run._confirmation.run_forked", run_forked)
+    monkeypatch.setattr("labrys.control.environments.registry.choose", lambda env, say: env)
+    return outcomes, played
+
+
+@pytest.mark.integration(needs=("netns", "fuse"))
+@pytest.mark.timeout(900)
+def test_a_crash_at_a_file_operation_recurs_on_real_processes(finding, tmp_path):
+    words = ("--env=netns", "--json", f"--runs-dir={tmp_path}")
+    done = labrys("replay", str(finding.path), *words, timeout_s=850)
+    facts = json.loads(done.stdout)
+    assert (done.returncode, facts["results"]["environment"]) == (1, "netns"), done.stderr
+    assert facts["real_tries"]["tries"][-1]["has_recurred"]
+
+
+@pytest.mark.parametrize(
+    ("replays", "code", "said"),
+    [
+        (["vvs"], 1, "reproduced on real processes in 1 of 3 tries."),
+        (["vs"], 1, "1 of 2 tries, with a steady load"),
+        (["os"], 1, "1 of 2 tries"),
+        (["s", "vs"], 1, "2 of 3 tries."),
+        (["v" * 10], 0, "did not recur on real processes in 10 tries"),
+        (["ve"], 4, "did not recur on real processes in 1 try"),
+    ],
+)
+def test_only_the_same_failure_counts_and_replays_add_up(finding, tries, replays, code, said):
+    outcomes, played = tries
+    for letters in replays:
+        outcomes += letters
+        ended = confirm_and_print(finding, finding.path, "netns", count=None, as_json=False)
+        assert (ended, outcomes) == (code, [])
+    assert said in read_real_tries(finding.path).sentence()
+    assert len({repr(spec) for spec in played}) == len(played)
+
+
+def test_a_count_limits_the_tries_and_prints_a_json_line_for_each(finding, tries):
+    tries[0].extend("vv")
+    done = CliRunner().invoke(replay, [str(finding.path), "--env=netns", "--count=2", "--json"])
+    lines = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
+    assert [line["verdict"] for line in lines] == ["valid", "valid"]
+
+
+def test_other_replays_are_not_confirmations(stored):
+    assert can_confirm(stored["s"], "docker")
+    assert not can_confirm(stored["s"], "sim")
+    assert not can_confirm(stored["v"], "docker")
+
+
+def test_a_fault_that_cannot_be_real_is_refused_by_name(tmp_path, tries):
+    run = lost_write(tmp_path, {"at_s": 0, "hold_s": 0.5, "kind": "fragment"})
+    with pytest.raises(UsageError, match="fragment"):
+        confirm_and_print(run, tmp_path, "netns", count=None, as_json=False)
+    assert re.match("It could not be tried .*fragment", read_real_tries(run.path).sentence())
+
+
+def test_a_damaged_count_is_not_overwritten(finding, tries):
+    (finding.path / REAL_TRIES).write_text("{")
+    with pytest.raises(UsageError, match="remove it to count anew"):
+        confirm_and_print(finding, finding.path, "netns", count=None, as_json=False)
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"nodes": 3, "moves": 12, "faults": ["partition", "kill", "pause"], "follow_leader": True},
+        {
+            "system": COMPACTING,
+            "faults": {"kill": {"first_start": True}, "pause": {}, "answers": {}, "compact": {}},
+            "fault_timing": "application",
+            "fault_rounds": 12,
+            "rate": 20,
+        },
+    ],
+    ids=["moves", "episodes"],
+)
+def test_real_steps_keep_the_faults_their_order_and_the_nodes_of_requests(tmp_path, fields):
+    run = simulated(tmp_path, workload="append", **fields)
+    kinds = [fault.kind for fault in faults_in(run)]
+    sent = [op.node for op in run.read_history().ops if op.type is OpType.INVOKE]
+    for test in islice(RealSteps(run, "netns").tests(), 0, 10, 2):
+        assert [each.kind for each in sorted(test.fault_plan, key=lambda one: one.at_s)] == kinds
+        nodes = [test.node_names[op.worker % test.nodes] for op in test.operations]
+        assert nodes
+        assert nodes == sent[: len(nodes)]
+
+
+def test_a_place_of_the_python_guest_matches_that_of_a_real_disk():
+    place = "before change a name, after write db and change a name"
+    exact, loose = (_file_pattern(place, is_loose=each) for each in (False, True))
+    assert re.search(exact, "before create db-journal, after write db and remove db-journal")
+    assert not re.search(exact, "before create db-journal")
+    assert re.search(loose, "before create db-journal")
+    assert not re.search(loose, "before write db")
