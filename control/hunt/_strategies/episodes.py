@@ -18,7 +18,7 @@ from labrys.control.spec._scenario.timing import APPLICATION
 from labrys.control.systems.registry import workloads_for
 
 _OWN, _RARE = "<own>", "<rare>"
-"""These stand for the system's own kinds of faults, and for those that no other purpose has."""
+"""These stand for the system's own kinds of faults, and for built-in kinds outside `_USUAL`."""
 _USUAL: Final = ("kill", "power", "restart", "disk", "pause", "answers", "fragment", AGE)
 _RARE_AT_ONCE: Final = 4
 _SURE: Final = ("kill", "pause", "restart")

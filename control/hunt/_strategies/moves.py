@@ -16,16 +16,15 @@ from labrys.control.nemesis.package import deal
 
 _APPEND: Final = {"append": 300}
 """How much more often than others. A lost write shows only if no other overwrites it."""
-_NODES: Final = (3, 3, 5)
+_NODES: Final = (3, 3, 5, 3, 3)
 """These take turns. A move on five nodes costs more CPU time."""
-_ANY_WORKLOAD_FROM: Final = (math.inf, 4, 11)
-"""For each of those three seeds: the turn from which it no longer prefers `append`. A bug in a cas
+_ANY_WORKLOAD_FROM: Final = (math.inf, 11, 12, math.inf, 4)
+"""For each of those five seeds: the turn from which it no longer prefers `append`. A bug in a cas
 or a transaction shows only in a workload that has them."""
 _MOVES: Final = {3: 48, 5: 20}
 _CRASHES: Final = (moves.KILL, moves.POWER)
-_ROUTINE_EVERY: Final = 10
-"""The interval between the turns of a cluster that have routine events. Hours that pass cost about
-as much as the rest of a seed."""
+_ROUTINE_EVERY: Final = 11
+"""The interval between a cluster's turns with routine events, which double the cost of a seed."""
 _PLAIN_TURNS: Final = 3
 _WITH_OTHERS: Final = 0.7
 """After the plain turns of a single server: how often other kinds of faults take part."""

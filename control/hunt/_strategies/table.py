@@ -124,6 +124,7 @@ TABLE: Final = (
     _small(episodes.PAUSES, unless=_CLUSTER),
     _small(episodes.POWER, unless=_CLUSTER),
     *_PROTOCOL,
+    *[Row(MOVES, _QUICK | Has.STEPS | _CLUSTER)] * 3,
     _small(episodes.HOURS, Has.DEPENDENCY),
     _small(episodes.DISK_ERRORS),
     _small(episodes.STOPS),

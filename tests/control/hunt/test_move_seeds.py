@@ -54,9 +54,9 @@ def held_kinds(spec):
 
 
 def test_the_moves_of_a_cluster_get_the_costly_routine_events_only_later():
-    *plain, tenth = [spec for name, spec in strategies(30, system=MYDB) if name == "moves"][:10]
+    *plain, later = [spec for name, spec in strategies(30, system=MYDB) if name == "moves"][:11]
     assert not any(map(held_kinds, plain))
-    assert held_kinds(tenth) == {"restart", "age", "fragment"}
+    assert held_kinds(later) == {"restart", "age", "fragment"}
 
 
 @pytest.mark.parametrize("env", ["sim", "netns"])

@@ -49,7 +49,7 @@ def disks_of(system: str, **given: object) -> list[tuple[bool | None, float | No
 
 
 def test_only_a_few_seeds_can_lose_old_data_and_the_files_of_the_set_up():
-    assert disks_of(mydb.__file__) == [(None, 30)] * 4 + [(False, None)] + [(None, 30)] * 5
+    assert disks_of(mydb.__file__) == ([(None, 30)] * 4 + [(False, None)]) * 2
     assert set(disks_of(mydb.__file__, flush_set_up=True, expire_s=5)) == {(True, 5)}
     assert set(disks_of("etcd")) == {(None, 30)}
     assert set(disks_of("raftkv")) == {(None, None)}
