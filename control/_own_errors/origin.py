@@ -11,7 +11,7 @@ _FROM_OUTSIDE: Final = (OSError, EOFError, MemoryError, ValueError)
 """Correct code raises these when a connection breaks or a response is garbled."""
 _FROM_ARGUMENTS: Final = (TypeError, AttributeError, LookupError, OverflowError, RecursionError)
 """Correct code raises these when it is called with the wrong arguments."""
-_SIMULATED_LIBRARY: Final = "labrys.control.sim.own.guest"
+_STAND_INS: Final = ("labrys.control.sim.own.guest", "labrys.control._transcript.socket_tap")
 """These modules replace parts of the standard library, and raise its errors on purpose."""
 
 
@@ -52,8 +52,7 @@ def _frames(error: BaseException) -> list[tuple[FrameType, int]]:
 
 
 def _is_standard_library(module: str) -> bool:
-    is_simulated = module.startswith(_SIMULATED_LIBRARY)
-    return is_simulated or module.partition(".")[0] in sys.stdlib_module_names
+    return module.startswith(_STAND_INS) or module.partition(".")[0] in sys.stdlib_module_names
 
 
 def _is_own(frame: FrameType) -> bool:

@@ -20,6 +20,7 @@ from labrys.checkers._responses.calls import Call
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _BAD_COMPLETION, ANSWERS
 from labrys.control._own_errors.watch import report_if_own
+from labrys.control._transcript.traffic import current_process
 from labrys.control.systems.own_file import in_words
 from labrys.workloads.client import (
     REFUSALS,
@@ -182,6 +183,7 @@ class ByClient(CarryOut):
         if op.process != self._process:
             self.close()  # the database may still be busy with the old process
             self._process = op.process
+            current_process.set(op.process)
         only_reads = self._is_read(op)
         try:
             if self._client is None:

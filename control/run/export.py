@@ -1,4 +1,4 @@
-"""`labrys export`: a run in the formats of other tools, or its report as a single file."""
+"""`labrys export`: a run in the formats of other tools, as its report, or as a bug report."""
 
 import shlex
 from functools import partial
@@ -12,13 +12,14 @@ from labrys.checkers.formats.jepsen_edn import jepsen_lines
 from labrys.checkers.history import History, HistoryError
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.judging.file_run import HistoryFile
+from labrys.control.report._bug_report.document import bug_report, report_of
 from labrys.control.report.page import file_page, report_page
 from labrys.control.report.trace import trace
 from labrys.control.store.run_directory import RunDirectory, find_run, is_stream, write_atomically
 from labrys.control.store.run_files import read_run
 from labrys.control.stored_file import assert_no_link_in_run
 
-FORMATS: Final = ("edn", "trace", "html")
+FORMATS: Final = ("edn", "trace", "html", "markdown")
 
 
 def export_run(
@@ -67,6 +68,8 @@ def _file_content(file: HistoryFile, form: str, key: str | None) -> bytes:
         return _as_edn(file.history(), file.name, key)
     if form == "trace":
         return msgspec.json.encode(trace(file.as_run())) + b"\n"
+    if form == "markdown":
+        return report_of(file.as_run()).encode()
     return file_page(file.as_run()).encode()
 
 
@@ -94,7 +97,11 @@ def _html(run: RunDirectory, key: str | None) -> bytes:
     return report_page(run.path).encode()
 
 
-_CONTENT: Final = {"edn": _edn, "trace": _trace, "html": _html}
+def _markdown(run: RunDirectory, key: str | None) -> bytes:
+    return bug_report(run.path).encode()
+
+
+_CONTENT: Final = {"edn": _edn, "trace": _trace, "html": _html, "markdown": _markdown}
 
 
 def _recheck(run: RunDirectory, output: Path, key: str | None) -> str:

@@ -16,6 +16,7 @@ from labrys.control._secrets.masking import masked
 from labrys.control.errors import LabrysError
 from labrys.control.judging._failures.conclusion import from_current_folder
 from labrys.control.judging._failures.names import failures_of
+from labrys.control.report._bug_report.case import keep_small_case
 from labrys.control.run._experiments.cause_search import TOO_LONG, NoCause, is_affordable
 from labrys.control.run._experiments.haste import can_hurry, is_half_made
 from labrys.control.run._experiments.needed_faults import (
@@ -94,6 +95,10 @@ def regression_test(
                 lines += ["", cause]
             file, size = run.path / _REGRESSION, size_of_run(small, sighting)
             write_atomically(file, in_yaml(small.spec(), failure, size, lines).encode())
+            for shown, finding in failures_of(small.read_results() or {}).items():
+                if failure.is_shown_by(shown):
+                    keep_small_case(run.path, small.path, failure.checker, finding, cause)
+                    break
     except (NoCause, LabrysError) as error:
         return RegressionTest(why_not=masked(str(error))), repetition
     command = shlex.join(

@@ -20,11 +20,14 @@ from typing import Any, Final
 import greenlet
 
 from labrys.control._own_errors.watch import report
+from labrys.control._transcript.traffic import Traffic
 from labrys.control.errors import InternalError
 from labrys.control.sim._inspection.tracer import Tracer
 from labrys.control.spec.spec import stream
+from labrys.control.store._files.transcript import PowerFailure
 
 SECOND_NS: Final = 1_000_000_000
+_POWER_FAILURES_MAX: Final = 50
 MS_NS: Final = 1_000_000
 
 
@@ -72,6 +75,9 @@ class World:
         """How far the fault `age` has put the clocks of all machines ahead."""
         self._tracer: Tracer | None = None
         """Is told what the nodes do, if a diagram is wanted."""
+        self._traffic = Traffic(lambda: self.now_ns)
+        self._power_failures: deque[PowerFailure] = deque(maxlen=_POWER_FAILURES_MAX)
+        """The clients' requests and the last power failures are kept for a bug report."""
         self._on_violation: Callable[[], None] = lambda: None
         """Is called when an invariant of the nodes is broken, which ends the run."""
         self._on_first_line: Callable[[str], None] | None = None

@@ -34,6 +34,7 @@ from labrys.control.run._diagnostics.log_files import LogFiles
 from labrys.control.run._diagnostics.packets import PacketCapture
 from labrys.control.run._diagnostics.resource_watch import ResourceWatch
 from labrys.control.run._diagnostics.tested import files_read_by, record_tested
+from labrys.control.run._diagnostics.transcriber import Transcriber
 from labrys.control.run.stage import make_stage
 from labrys.control.spec._project.secret_options import with_secrets
 from labrys.control.spec._scenario import lead_in, set_up
@@ -87,6 +88,7 @@ class Deployment:
         self.crashes = CrashWatch(stage, directory, self._log_files.local_copies, self._tell)
         self._capture = PacketCapture(scenario.backend, stage.system, self._tell)
         self._resources = ResourceWatch(stage, directory.path, lambda: self._ledger._active)
+        self.transcriber = Transcriber(stage, scenario.spec)
         self._is_harmed_by_text = False
         self._has_booted = False
         self._began_at = time.time()
@@ -146,6 +148,10 @@ class Deployment:
 
         Returns False if it gave up. For `on_first_start`, see `Stack`.
         """
+        with self.transcriber.set_up():
+            return self._boot(timeout_s, on_first_start)
+
+    def _boot(self, timeout_s: float, on_first_start: OnFirstStart) -> bool:
         scenario, system, env = self.scenario, self.system, self.stage.env
         if unused := _unused_command(scenario.system):
             self._tell(unused)

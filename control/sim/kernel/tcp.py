@@ -15,6 +15,7 @@ from random import Random
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from labrys.control._transcript.traffic import Exchange
 from labrys.control.nemesis.network.net import Counters, Mute, Rule, _Cut, _Fragment, _Silence
 from labrys.control.sim.kernel._cut_response import CutResponse
 from labrys.control.sim.kernel._held_ports import HeldPort, TimeWait
@@ -480,6 +481,8 @@ class Connection:
     """How many requests were answered."""
     _has_request = False
     """Whether the server's next write begins a response."""
+    _exchange: Exchange | None = None
+    """The last request, if the caller is a client of the test."""
     _cut: CutResponse | None = None
     _is_silent = False
 
@@ -560,6 +563,11 @@ class Connection:
             side = self._sides[sender]
             tracer.sent(side.outward, sender[0].name, side.peer[0].name, data, is_stream=True)
         is_local = self.ends[0][0].name == self.ends[1][0].name
+        if sender != self.ends[0]:
+            self._world._traffic.received(self._exchange, data)
+        elif sender[0].name == CLIENTS and not is_local:
+            server = self.ends[1][0]._machine.host, self._port.port
+            self._exchange = self._world._traffic.sent(self._exchange, *server, data)
         packet = _BURST_BYTES if is_local else _SEGMENT_BYTES
         while len(data) > packet:
             most = min(len(data) + packet - 1, _BURST_BYTES) // packet

@@ -80,7 +80,8 @@ class SimAdapter(BaseAdapter):
         # http://HOST:PORT/...
         place, slash, path = url[_SCHEME_LENGTH:].partition("/")
         read_s = timeout[1] if isinstance(timeout, tuple) else timeout
-        machine = self._machines.get(place.partition(":")[0])
+        host, _, port = place.partition(":")
+        machine = self._machines.get(host)
         process = machine.process if machine is not None else None
         world = self._world
         if process is None or not process.is_listening:
@@ -103,6 +104,9 @@ class SimAdapter(BaseAdapter):
         if world._tracer is not None:
             request = b"%s %s %s" % (method.encode(), call.url, call.body)
             world._tracer.sent(exchange, CLIENTS, process.name, request)
+        lines = "".join([f"{name}: {value}\r\n" for name, value in headers.items()])
+        head = f"{method} /{path} HTTP/1.1\r\n{lines}\r\n".encode()
+        noted = world._traffic.sent(None, host, int(port or 80), head + call.body)
         process.exchanges[exchange] = None
         world.call_at(process.client_due_ns(), process.deliver, exchange.begin, call)
         timeout_ns = float("inf") if read_s is None else read_s * SECOND_NS
@@ -113,7 +117,9 @@ class SimAdapter(BaseAdapter):
                 "('Connection aborted.', RemoteDisconnected('Remote end closed connection without "
                 "response'))"
             )
-        return SimResponse(url, exchange.answer)
+        answer = exchange.answer
+        world._traffic.received(noted, b"HTTP/1.1 %d\r\n\r\n%s" % (answer.status, answer.body))
+        return SimResponse(url, answer)
 
     def close(self) -> None:
         """Nothing to close."""

@@ -25,6 +25,7 @@ from labrys.control.sim.base_machine import Hold
 from labrys.control.sim.clock import Clock
 from labrys.control.sim.cpu import Cpu
 from labrys.control.sim.disk_fault import Crash
+from labrys.control.sim.kernel._file_log import FileLog
 from labrys.control.sim.kernel._programs.log_budget import LogBudget
 from labrys.control.sim.kernel._programs.observer import Observer
 from labrys.control.sim.kernel._programs.pids import first_pid
@@ -69,6 +70,7 @@ class Machine(Host, Protocol):
     home: Path
     inside: str
     files: Files
+    _file_log: FileLog
     unflushed: Unflushed
     data_dir: str
     condition: DiskCondition | None
@@ -353,6 +355,7 @@ class GuestProcess(ABC):
     def _carry_out(self) -> None:
         """Carry out its requests in order, up to an event at which it is stopped."""
         requests, holds, writes = self._requests, self.holds, self._machine.unflushed.writes
+        file_log = self._machine._file_log
         while requests and self.is_alive:
             if holds and Hold.EVENT in holds:
                 for request in [each for each in requests if each[0] in _DONE_ALREADY]:
@@ -368,6 +371,8 @@ class GuestProcess(ABC):
             if word in _MESSAGES:
                 self._machine.log_budget.add_message(*args)
             self._contacts += word in _CONTACTS
+            if word == "send" and file_log.awaits_response and self._target(word, *args) == CLIENTS:
+                file_log.responded()
             if self._traced is not None and word in _SENDS:
                 self._traced.look()
             (self._methods.get(word) or self._method(word))(*args)
@@ -485,6 +490,7 @@ class GuestProcess(ABC):
 
     def _on_wrote(self, inode: int, path: bytes) -> None:
         self._machine.unflushed.wrote(inode, _name(path))
+        self._machine._file_log.wrote(inode, path, self._machine.inside)
         if self._observer is not None:
             self._observer.has_written(self.name, _name(path))
         if self._traced is not None:
@@ -520,6 +526,8 @@ class GuestProcess(ABC):
         traced = self._traced if operation == FLUSH else None
         if traced is not None:
             traced.begins_flush(inode)
+        if operation == FLUSH:
+            self._machine._file_log.look_for_renames()
         self._at_disk.add(thread)
 
         def tell(answer: int) -> None:
@@ -531,6 +539,7 @@ class GuestProcess(ABC):
                 self._stalled_flushes.append(flushed)
             elif self.is_alive:
                 files._end_flush(inode, last, part=part, is_data_only=letter == "D")
+                self._machine._file_log.flushed(inode, has_failed=files.ignores_flushes)
                 if part is None or files.ignores_flushes or not files._is_dirty(inode):
                     self._machine.unflushed.flushed(inode, last_write)
                 if traced is not None:
@@ -564,6 +573,7 @@ class GuestProcess(ABC):
             except OSError as error:
                 if operation == FLUSH and error.errno == EIO:
                     files._end_flush(inode, last, fails=True, part=part)
+                    self._machine._file_log.flushed(inode, has_failed=True)
                 finish(-(error.errno or EIO))
 
         if condition is not None and is_data:

@@ -1,0 +1,100 @@
+"""Masks the credentials in requests and commands.
+
+A bug report is meant to be published, so this goes further than the masking of a history: any
+value is masked whose header, field or flag is named like a credential.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final
+from urllib.parse import unquote_plus
+
+from labrys.control._secrets import masking
+from labrys.control._secrets.credentials import is_distinctive, is_secret_name, is_setting
+
+_FIRST_NUMBER: Final = 101
+"""The lower numbers stand for other values in the history and the logs."""
+_NAME: Final = r"(?<![\w.-])([\w.-]{1,60})"
+_NAMED: Final = tuple(
+    re.compile(pattern)
+    for pattern in (
+        rf'"{_NAME}"\s*:\s*"((?:[^"\\]|\\.)+)',
+        rf'{_NAME}="([^"\n]+)',
+        rf"{_NAME}='([^'\n]+)",
+        rf"""{_NAME}=([^\s&;"']+)""",
+        r"""(?<!\S)--([\w-]+) +["']?([^\s"'-][^\s"']*)""",
+        rf'name="{_NAME}"\r\n\r\n([^\r]+)',
+        r"(?i)\b(password) '([^']+)",
+        r"(?:^|· |(?i:HELLO) \d )((?i:AUTH)) ([^·\n]+)",
+    )
+)
+"""Each matches a name and its value: in JSON, a form, a command, SQL or a Redis command."""
+_NO_SECRET: Final = re.compile(r"(?i)true|false|yes|no|on|off|none|null|\d{1,3}|\$\{?[A-Z_]+\}?")
+_SCHEME: Final = re.compile(r"(?i)(?:bearer|basic|token|digest) +")
+
+
+class Secrets:
+    """Gives a value the same label everywhere, once it has been seen under a secret name."""
+
+    def __init__(self) -> None:
+        self._masker = masking.Masker(_FIRST_NUMBER)
+        self._labels: dict[str, str] = {}
+
+    def text(self, text: str) -> str:
+        """Mask a URL, a body, a script or a message."""
+        text = re.sub(r"[^\s&=?/]+", _without_encoded, masking.with_labels(text))
+        for pattern in _NAMED:
+            text = pattern.sub(self._if_secret, text)
+        distinctive = {value: it for value, it in self._labels.items() if is_distinctive(value)}
+        return self._masker.text(masking.without(text, distinctive))
+
+    def header(self, name: str, value: str) -> str:
+        """Mask the value of a header."""
+        if name.lower() == "cookie":
+            pairs = re.findall(r"\s*([^=;]+=)?([^;]+)", value)
+            return "; ".join(key + self.label("cookie", its) for key, its in pairs)
+        if not _is_secret(name, value):
+            return self.text(value)
+        scheme = found[0] if (found := _SCHEME.match(value)) else ""
+        return scheme + self.label(name, value.removeprefix(scheme))
+
+    def command(self, words: Sequence[str]) -> Iterator[str]:
+        """Mask the words of a command."""
+        for before, word in zip(("", *words), words, strict=False):
+            name, _, value = word.partition("=")
+            if re.fullmatch(r"-[\w.-]+", before) and word[:1] != "-" and _is_secret(before, word):
+                yield self.label(before, word)
+            elif re.fullmatch(r"[\w.-]+", name) and _is_secret(name, value):
+                yield f"{name}={self.label(name, value)}"
+            else:
+                yield self.text(word)
+
+    def label(self, name: str, value: str) -> str:
+        """Return the label of a value that is certainly a credential."""
+        if masking.LABEL.fullmatch(known := masking.with_labels(value)):
+            return known
+        name = re.sub(r"[^\w.-]", "_", name.lower().strip("-"))
+        if f"{masking.MARK}{name}]" in self._labels.values():
+            name += f"-{len(self._labels) + 1}"
+        return self._labels.setdefault(value, f"{masking.MARK}{name}]")
+
+    def _if_secret(self, found: re.Match[str]) -> str:
+        if not _is_secret(found[1], found[2]):
+            return found[0]
+        return found[0].removesuffix(found[2]) + self.label(found[1], found[2])
+
+
+def _is_secret(name: str, value: str) -> bool:
+    name = name.strip("-")
+    if not value or _NO_SECRET.fullmatch(value):
+        return False
+    if re.search(r"(?i)(requirepass|auth|session[_-]?id|signature)$", name):
+        return True
+    return is_secret_name(name) and not is_setting(name, value)
+
+
+def _without_encoded(found: re.Match[str]) -> str:
+    """Mask a known credential in any URL encoding."""
+    decoded = unquote_plus(found[0])
+    is_hidden = decoded != found[0] and masking.has_known(decoded)
+    return masking.with_labels(decoded) if is_hidden else found[0]
