@@ -1,4 +1,4 @@
-"""Notes which files the code of a system reads: a run depends on them.
+"""Notes which files the code of a system reads, and what it does to its nodes.
 
 A system is code, and may take its program from anywhere. Only the interpreter sees all of that, so
 this uses its audit hook.
@@ -6,12 +6,13 @@ this uses its audit hook.
 
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import cache
 from typing import Any
 
 _listening: list[set[str]] = []
+_action_listeners: list[Callable[..., None]] = []
 
 
 @contextmanager
@@ -24,6 +25,22 @@ def files_read(into: set[str]) -> Iterator[None]:
     finally:
         _listening[:] = [each for each in _listening if each is not found]
         into |= found
+
+
+@contextmanager
+def actions_noted(listener: Callable[..., None]) -> Iterator[None]:
+    """Pass the calls of `note_action` from any thread to `listener` during this block."""
+    _action_listeners.append(listener)
+    try:
+        yield
+    finally:
+        _action_listeners.remove(listener)
+
+
+def note_action(node: str, kind: str, words: Iterable[str]) -> None:
+    """Note an upload, a script or a start for a bug report; see `store._files.transcript`."""
+    for listener in _action_listeners[-1:]:
+        listener(node, kind, words)
 
 
 @cache

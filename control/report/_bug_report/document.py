@@ -68,7 +68,12 @@ def _blocks(run: RunFiles, case: Case) -> Iterator[str]:
     sources = {name: text.decode(errors="replace") for name, text, _ in _members(run.path)}
     steps = Steps(case)
     headline, _, details = _with_steps(case.finding.message, steps).partition("\n")
-    instructions = ["## Set-up", *set_up(run, case), "## Steps to reproduce", *steps.blocks()]
+    instructions = [
+        "## Set-up",
+        *set_up(run, case, sources),
+        "## Steps to reproduce",
+        *steps.blocks(),
+    ]
     yield f"# {_title(run, case)}"
     yield (
         "This was found by labrys, a tool that sends concurrent requests, injects faults and "
@@ -95,7 +100,8 @@ def _title(run: RunFiles, case: Case) -> str:
     kinds = dict.fromkeys(fault.planned.kind for fault in case.faults)
     if 0 < len(kinds) <= 2 and kinds.keys() <= EFFECTS.keys() and not case.omitted_faults:
         return f"{title} after {' and '.join(EFFECTS[kind].noun for kind in kinds)}"
-    return title if kinds or run.read_as is not None else f"{title} without any fault"
+    may_have_faults = kinds or run.notices or run.read_as is not None
+    return title if may_have_faults else f"{title} without any fault"
 
 
 def _evidence(run: RunFiles, case: Case, details: str, steps: Steps) -> Iterator[str]:

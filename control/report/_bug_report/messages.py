@@ -14,8 +14,10 @@ from labrys.control.report._diagram import postgres, resp
 from labrys.control.store._files.transcript import Request
 
 _SHOWN_CHARS_MAX: Final = 1_000
+_REQUEST_CHARS_MAX: Final = 10_000
 _REQUEST_LINE: Final = re.compile(rb"([A-Z]+) (\S+) HTTP/1\.\d\r\n")
 _STATUS_LINE: Final = re.compile(rb"HTTP/1\.\d (\d{3}[ -~]*)\r\n")
+_SQL_QUERY: Final = re.compile(rb"Q\0...([^\0]*)\0", re.DOTALL)
 _CHUNK: Final = re.compile(rb"(?:\r\n)?([0-9a-fA-F]{1,8})[^\r]*\r\n")
 _LEFT_TO_CURL: Final = frozenset(
     {"content-length", "transfer-encoding", "connection", "accept-encoding", "user-agent"}
@@ -26,11 +28,14 @@ def request_of(exchange: Exchange, secrets: Secrets) -> Request | None:
     """Return None for a handshake, and for a binary protocol, whose secrets cannot be found."""
     where = exchange.sent_ns, exchange.host, exchange.port
     if (start := _REQUEST_LINE.match(exchange.request)) is None:
-        text = _described(exchange.request)
+        query = _SQL_QUERY.fullmatch(exchange.request)  # Its comments need their line breaks.
+        text = _readable(query[1]) if query else _described(exchange.request)
         if text is None or postgres.is_handshake(text):
             return None
         response = _described(exchange.response) or _as_text(exchange.response)
-        return Request(*where, _cut(secrets.text(text)), _cut(secrets.text(response)))
+        return Request(
+            *where, _cut(secrets.text(text), _REQUEST_CHARS_MAX), _cut(secrets.text(response))
+        )
     fields, body = _parts(exchange.request)
     headers, login = [], ""
     for name, value in fields:
@@ -89,7 +94,7 @@ def _http_response(data: bytes) -> tuple[str, str]:
     if headers.get("content-encoding") == "gzip":
         with suppress(zlib.error):
             body = zlib.decompressobj(zlib.MAX_WBITS | 16).decompress(body, MESSAGE_BYTES_MAX)
-    text = f"HTTP {status[1].decode().strip()}\n{_as_text(body)}"
+    text = f"HTTP {status[1].decode().strip()}\n{_as_text(body) or '(empty body)'}"
     return text.strip(), headers.get("server", "")
 
 
@@ -107,6 +112,6 @@ def _as_text(data: bytes) -> str:
     return f"({len(data)} bytes of binary data)" if text is None else text
 
 
-def _cut(text: str) -> str:
+def _cut(text: str, chars_max: int = _SHOWN_CHARS_MAX) -> str:
     text = text.encode(errors="replace").decode()
-    return text if len(text) <= _SHOWN_CHARS_MAX else f"{text[:_SHOWN_CHARS_MAX]}…"
+    return text if len(text) <= chars_max else f"{text[:chars_max]}…"

@@ -27,7 +27,7 @@ def power_failures(case: Case) -> Iterator[str]:
     later = [loss for loss in losses if since_ns and faults[loss.fault].applied.time >= since_ns]
     for loss in later[:_LOSSES_MAX] or losses[-_LOSSES_MAX:]:
         yield from _of_loss(case, loss, faults[loss.fault])
-    if losses:
+    if any(not faults[loss.fault].planned.plan.get("lie") for loss in losses):
         yield "### Checking this without a power failure"
         yield (
             "Killing the process does not have this effect, because the kernel keeps unflushed "
@@ -37,7 +37,8 @@ def power_failures(case: Case) -> Iterator[str]:
         yield fenced(_STRACE, "sh")
         yield (
             "To see the consequence, kill the server, change the files as described above, and "
-            "continue with the steps. Generated file names may differ."
+            "continue with the steps. To restore an earlier file, copy it before the request. "
+            "Generated file names may differ."
         )
 
 
@@ -50,7 +51,10 @@ def _of_loss(case: Case, loss: PowerLoss, fault: Fault) -> Iterator[str]:
     )
     files = loss.files[:_FILES_MAX]
     if operations := next(recorded, ()):
-        yield "These were the last file operations. A `!` marks the files that lost changes."
+        yield (
+            "These were the last writes, renames and flushes (`fsync` or an equivalent). A `!` "
+            "marks the files that lost changes."
+        )
         yield fenced(
             "\n".join(
                 [*_recorded(operations, loss), f"  {seconds(fault.applied.time):>9}  power failure"]
@@ -59,10 +63,13 @@ def _of_loss(case: Case, loss: PowerLoss, fault: Fault) -> Iterator[str]:
     else:
         yield "A comparison of the files shows that these operations had not been flushed:"
         yield fenced("\n".join(map(_inferred, files)))
-    if fault.planned.plan.get("lying") or any(each.planned.kind == "disk" for each in case.faults):
+    if fault.planned.plan.get("lie"):
+        yield "The disk ignored flushes in this test, so no flush could have prevented the loss."
+    elif any(each.planned.kind == "disk" for each in case.faults):
         yield "The disk was faulty too, so the program may have asked for a flush that failed."
     yield "The failure had these effects, of which some may be harmless:"
-    lines = [f"- {code(file.in_words())}. Missing flush: {_missing_flush(file)}." for file in files]
+    advice = "" if fault.planned.plan.get("lie") else " Missing flush: {}."
+    lines = [f"- {code(file.in_words())}.{advice.format(_missing_flush(file))}" for file in files]
     if more := len(loss.files) + loss.more - len(files):
         lines.append(f"- {counted(more, 'other file')} also lost changes.")
     yield "\n".join(lines)

@@ -43,6 +43,7 @@ _BY_CHECKER: Final = {
     "assertions": "The client's assertions about the responses always hold.",
     "promises": "Acknowledged changes are kept, and the client's conditions hold in the end.",
 }
+_STORE_METHODS: Final = {"read": "get", "write": "put"}
 _KEPT: Final = "Later reads see the acknowledged write, or a newer one."
 _RUNS: Final = "The process keeps running."
 _SAME: Final = "nodes have different states", "All nodes have the same state."
@@ -52,7 +53,10 @@ _BY_KIND: Final = {
     kinds.STALE: ("a read returns stale data", _KEPT),
     kinds.MISSING: ("a read misses an acknowledged write", _KEPT),
     kinds.DUPLICATED: ("an operation takes effect twice", "It takes effect at most once."),
-    kinds.UNWRITTEN: ("a read returns a value that nobody wrote", "Reads return written values."),
+    kinds.UNWRITTEN: (
+        "a read returns a value that was never written",
+        "Reads return written values.",
+    ),
     kinds.FAILED_WRITE: ("a refused write takes effect", "No read sees the refused write."),
     kinds.NO_ORDER: (
         "responses contradict each other",
@@ -76,7 +80,10 @@ def symptom(case: Case) -> str:
         return _BY_KIND[finding.kind][0]
     if finding.kind == FAILED_ASSERT and (name := _failing_method(case)):
         return f"the check {code(name)} fails"
-    return f"the {names([case.checker])} check finds {code(finding.kind or 'a violation')}"
+    if finding.kind == kinds.VIOLATION:
+        return f"the invariant {code(finding.data.get('promise'))} is violated"
+    what = code(finding.kind) if finding.kind else "a violation"
+    return f"the {names([case.checker])} check finds {what}"
 
 
 def promise(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[str]:
@@ -87,6 +94,7 @@ def promise(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[s
         yield f"The test requires {code(name)}."
     wanted = {_failing_method(case)}
     wanted |= {each.f for each in case.operations if not case.transcript.requests.get(each.call)}
+    wanted |= {_STORE_METHODS.get(name, name) for name in wanted}
     files = {
         PurePath(str(it)).name.partition(":")[0]
         for it in (run.results.system, run.results.workload)
@@ -95,7 +103,7 @@ def promise(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[s
     own = (text for name, text in sources.items() if PurePath(name).name in files)
     if methods := [method for text in own for method in _methods(text, wanted)]:
         yield "This is the relevant code of the test:"
-        yield fenced(Secrets().text("\n\n".join(methods)), "python")
+        yield fenced(Secrets().source("\n\n".join(methods)), "python")
 
 
 def expected(case: Case, step: int | None) -> str:
@@ -103,6 +111,8 @@ def expected(case: Case, step: int | None) -> str:
     finding, where = case.finding, f" in step {step}" if step else ""
     if finding.kind == FAILED_ASSERT and "text" in finding.data:
         return f"The response{where} passes this assertion: {code(finding.data['text'])}."
+    if "mismatch" in finding.data:
+        return f"The response{where} is the one that the model of the service returns (see below)."
     if finding.kind in _BY_KIND:
         return _BY_KIND[finding.kind][1]
     return _BY_CHECKER.get(case.checker, f"The check {code(case.checker)} finds no violation.")

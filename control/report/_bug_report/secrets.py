@@ -4,8 +4,10 @@ A bug report is meant to be published, so this goes further than the masking of 
 value is masked whose header, field or flag is named like a credential.
 """
 
+import base64
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from typing import Final
 from urllib.parse import unquote_plus
 
@@ -15,20 +17,22 @@ from labrys.control._secrets.credentials import is_distinctive, is_secret_name, 
 _FIRST_NUMBER: Final = 101
 """The lower numbers stand for other values in the history and the logs."""
 _NAME: Final = r"(?<![\w.-])([\w.-]{1,60})"
-_NAMED: Final = tuple(
-    re.compile(pattern)
-    for pattern in (
-        rf'"{_NAME}"\s*:\s*"((?:[^"\\]|\\.)+)',
-        rf'{_NAME}="([^"\n]+)',
-        rf"{_NAME}='([^'\n]+)",
-        rf"""{_NAME}=([^\s&;"']+)""",
-        r"""(?<!\S)--([\w-]+) +["']?([^\s"'-][^\s"']*)""",
-        rf'name="{_NAME}"\r\n\r\n([^\r]+)',
-        r"(?i)\b(password) '([^']+)",
-        r"(?:^|· |(?i:HELLO) \d )((?i:AUTH)) ([^·\n]+)",
-    )
+_QUOTED: Final = (
+    rf'"{_NAME}"\s*:\s*"((?:[^"\\]|\\.)+)',
+    rf"'{_NAME}'\s*:\s*'([^'\n]+)",
+    rf'{_NAME} ?= ?"([^"\n]+)',
+    rf"{_NAME} ?= ?'([^'\n]+)",
+    r"""\b(auth)=\([^,()]+, ["']([^"']+)""",
 )
-"""Each matches a name and its value: in JSON, a form, a command, SQL or a Redis command."""
+_UNQUOTED: Final = (
+    rf"""{_NAME}=([^\s&;"']+)""",
+    rf"""(?m)^ *{_NAME}(?::| =) ["']?([^\n"']+)""",
+    r"""(?<!\S)--([\w-]+) +["']?([^\s"'-][^\s"']*)""",
+    rf'name="{_NAME}"\r\n\r\n([^\r]+)',
+    r"(?i)\b(password) '([^']+)",
+    r"(?i)(?:^|· |HELLO \d )(AUTH) ([^·\n]+)",
+)
+"""Each matches a name and its value: in JSON, a form, a script, SQL or a Redis command."""
 _NO_SECRET: Final = re.compile(r"(?i)true|false|yes|no|on|off|none|null|\d{1,3}|\$\{?[A-Z_]+\}?")
 _SCHEME: Final = re.compile(r"(?i)(?:bearer|basic|token|digest) +")
 
@@ -43,10 +47,12 @@ class Secrets:
     def text(self, text: str) -> str:
         """Mask a URL, a body, a script or a message."""
         text = re.sub(r"[^\s&=?/]+", _without_encoded, masking.with_labels(text))
-        for pattern in _NAMED:
-            text = pattern.sub(self._if_secret, text)
-        distinctive = {value: it for value, it in self._labels.items() if is_distinctive(value)}
-        return self._masker.text(masking.without(text, distinctive))
+        text = re.sub(r"[A-Za-z0-9+/]{8,}={0,2}", _without_base64, text)
+        return self._by_name(text, _QUOTED + _UNQUOTED)
+
+    def source(self, text: str) -> str:
+        """Mask Python code, in which only a string can be a credential."""
+        return self._by_name(masking.with_labels(text), _QUOTED)
 
     def header(self, name: str, value: str) -> str:
         """Mask the value of a header."""
@@ -78,6 +84,12 @@ class Secrets:
             name += f"-{len(self._labels) + 1}"
         return self._labels.setdefault(value, f"{masking.MARK}{name}]")
 
+    def _by_name(self, text: str, patterns: Sequence[str]) -> str:
+        for pattern in patterns:
+            text = re.sub(pattern, self._if_secret, text)
+        distinctive = {value: it for value, it in self._labels.items() if is_distinctive(value)}
+        return self._masker.text(masking.without(text, distinctive))
+
     def _if_secret(self, found: re.Match[str]) -> str:
         if not _is_secret(found[1], found[2]):
             return found[0]
@@ -91,6 +103,13 @@ def _is_secret(name: str, value: str) -> bool:
     if re.search(r"(?i)(requirepass|auth|session[_-]?id|signature)$", name):
         return True
     return is_secret_name(name) and not is_setting(name, value)
+
+
+def _without_base64(found: re.Match[str]) -> str:
+    with suppress(ValueError):
+        if masking.has_known(base64.b64decode(f"{found[0]}==")):
+            return f"{masking.MARK}base64]"
+    return found[0]
 
 
 def _without_encoded(found: re.Match[str]) -> str:

@@ -9,7 +9,6 @@ from typing import Final
 from labrys.checkers.run._logs.marks import without_time
 from labrys.checkers.text import counted
 from labrys.control._secrets.masking import masked
-from labrys.control._transcript.set_up import Action
 from labrys.control.node_names import by_role
 from labrys.control.report._bug_report.case import Case
 from labrys.control.report._bug_report.markup import code, fenced, names
@@ -17,11 +16,13 @@ from labrys.control.report._bug_report.secrets import Secrets
 from labrys.control.report._bug_report.shell import Shell
 from labrys.control.report.labels import cut
 from labrys.control.spec._project.tested import read_tested
-from labrys.control.store._files.transcript import Request
+from labrys.control.store._files.transcript import Action, Request
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_files import RunFiles
 
 _LISTED_MAX: Final = 6
+_SOURCE_CHARS_MAX: Final = 3_000
+_WRAPPERS: Final = ("sh", "dash", "bash", "env")
 _FIRST_LINES: Final = 100
 _VERSION: Final = re.compile(
     r"(?i)(\bversion\W{1,3}|\b(?:starting \w+|server) |\bv)\d+\.\d+(\.\d+)?(?![.:]?\d)"
@@ -50,7 +51,8 @@ def versions(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[
             yield f"Commit of the project that has the test: {code(tested.commit)}{changes}"
         yield from (f"Image {code(name)}: {code(its)}" for name, its in tested.images.items())
         for path, checksum in islice(tested.programs.items(), _LISTED_MAX):
-            yield f"{code(PurePath(path).name)}, whose SHA-256 begins with {code(checksum)}"
+            if (name := PurePath(path).name) not in _WRAPPERS:
+                yield f"{code(name)}, whose SHA-256 begins with {code(checksum)}"
     imported = {name for text in sources.values() for name in _IMPORT.findall(text)}
     wanted = {"Python", "C library", "labrys", *imported}
     if used := [code(f"{n} {its}") for n, its in run.results.versions.items() if n in wanted]:
@@ -62,7 +64,7 @@ def versions(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[
             yield f"{title}: {', '.join(settings) or code(value)}"
 
 
-def set_up(run: RunFiles, case: Case) -> Iterator[str]:
+def set_up(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[str]:
     """Yield the instructions for starting the system, as Markdown."""
     transcript, shell = case.transcript, Shell(case.transcript.nodes)
     if case.nodes:
@@ -83,14 +85,17 @@ def set_up(run: RunFiles, case: Case) -> Iterator[str]:
         """Nodes are installed side by side, but a reader installs each just before its start."""
         return max(step.at_ns, started_ns.get(getattr(step, "node", ""), 0))
 
+    unshown = {PurePath(name).name: text for name, text in sources.items()}
     steps: list[Action | Request] = [*actions, *transcript.set_up_requests]
     for node, group in groupby(sorted(steps, key=due_ns), lambda each: getattr(each, "node", "")):
         own = [*group]
-        if node:
-            yield from _on_node(node, [each for each in own if isinstance(each, Action)], case)
-        else:
-            yield "When that is running, send:"
-            yield from shell.blocks([each for each in own if isinstance(each, Request)])
+        if on_node := [each for each in own if isinstance(each, Action)]:
+            yield from _files(node, on_node, unshown, shell)
+            yield from _commands(node, on_node, case)
+        requests = (each for each in own if isinstance(each, Request))
+        for (host, port), alike in groupby(requests, lambda each: (each.host, each.port)):
+            yield f"When {shell.loopback.get(host, '127.0.0.1')}:{port} is ready, send it this:"
+            yield from shell.blocks([*alike])
 
 
 def _nodes(case: Case, shell: Shell) -> Iterator[str]:
@@ -100,17 +105,33 @@ def _nodes(case: Case, shell: Shell) -> Iterator[str]:
     if len(shell.loopback) > 1:
         yield "These addresses stand for separate machines; replace them if ports collide."
     if any(each.kind == "start" for each in case.transcript.actions):
-        yield "Give each node its own terminal and an empty folder."
+        yield "Give each node its own terminal and an empty folder, and adapt the programs' paths."
 
 
-def _on_node(node: str, actions: list[Action], case: Case) -> Iterator[str]:
-    shell, place = Shell(case.transcript.nodes), case.transcript.nodes.get(node)
+def _files(
+    node: str, actions: list[Action], unshown: dict[str, str], shell: Shell
+) -> Iterator[str]:
+    """Name the uploaded files, and show the short ones. Each source is shown only once."""
     paths = (word for each in actions if each.kind == "upload" for word in each.words)
-    if files := [*dict.fromkeys("".join(path.partition("/")[:2]) for path in paths)]:
-        listed = ", ".join(map(code, files[:_LISTED_MAX])) + " and more" * (
-            len(files) > _LISTED_MAX
+    files = [*dict.fromkeys("".join(path.partition("/")[:2]) for path in paths)]
+    if files:
+        listed = [*map(code, files[:_LISTED_MAX]), *["and more"] * (len(files) > _LISTED_MAX)]
+        yield f"{names([node])} needs these files in its folder: {', '.join(listed)}."
+    texts = {
+        each.words[0]: each.words[1] for each in actions if each.kind == "file" and each.words[1:]
+    }
+    for name in files:
+        if 0 < len(source := unshown.pop(name, "")) <= _SOURCE_CHARS_MAX:
+            texts[name] = Secrets().source(source)
+    for name, text in texts.items():
+        yield f"This is {code(name)}:"
+        yield fenced(
+            shell.with_loopback(text).strip("\n"), "python" if name.endswith(".py") else "text"
         )
-        yield f"{names([node])} needs {listed} in its folder."
+
+
+def _commands(node: str, actions: list[Action], case: Case) -> Iterator[str]:
+    shell, place = Shell(case.transcript.nodes), case.transcript.nodes.get(node)
     commands: list[tuple[str, ...]] = []
     for each in actions:
         if each.kind == "script":

@@ -21,12 +21,16 @@ class Shell:
         addresses = dict.fromkeys(node.address for node in nodes.values() if node.address)
         self.loopback = {old: f"127.0.0.{number}" for number, old in enumerate(addresses, 1)}
 
+    def with_loopback(self, text: str) -> str:
+        """Replace the addresses of the nodes."""
+        return _ADDRESS.sub(lambda found: self.loopback.get(found[0], found[0]), text)
+
     def command(self, node: str, words: Iterable[str]) -> str:
         """Return a command that is to be run in the folder of its node."""
         home = self._nodes.get(node, Node()).home.rstrip("/")
 
         def quoted(word: str) -> str:
-            word = _ADDRESS.sub(lambda found: self.loopback.get(found[0], found[0]), word)
+            word = self.with_loopback(word)
             word = "python3" if _PYTHON.fullmatch(word) else word
             parts = re.split(rf"(?<![\w./]){re.escape(home)}(?![\w.-])", word) if home else [word]
             return '"$PWD"'.join(part and shlex.quote(part) for part in parts) or "''"
@@ -59,13 +63,18 @@ class Shell:
             return shlex.join([*words, "--data-raw", text])
         return f"printf '{_for_printf(body)}' | {shlex.join([*words, '--data-binary', '@-'])}"
 
-    def blocks(self, requests: list[Request], *, in_background: bool = False) -> Iterator[str]:
-        """Yield the requests of one step with their responses, as Markdown."""
+    def blocks(
+        self, requests: list[Request], *, in_background: bool = False, waits: bool = False
+    ) -> Iterator[str]:
+        """Yield the requests of one step with their responses, as Markdown.
+
+        A step that `waits` begins when the requests in the background have ended.
+        """
         if http := [each for each in requests if each.method]:
             lines = "\n".join(map(self.curl, http))
             if in_background:
                 lines = f"{lines} &" if len(http) == 1 else f"(\n{lines}\n) &"
-            yield fenced(lines, "sh")
+            yield fenced("wait\n" * waits + lines, "sh")
             if any(each.is_cut for each in http):
                 yield "The body of this request was not recorded completely."
             if any(each.response for each in http):

@@ -1,6 +1,7 @@
 """The numbered steps of a bug report: requests and faults in the order of their start."""
 
 from collections.abc import Iterator
+from itertools import starmap
 from typing import Any, Final, NamedTuple
 
 from labrys.checkers._promises.promise import KEY, call_text
@@ -10,7 +11,7 @@ from labrys.checkers.history import RETURNED, Operation
 from labrys.checkers.run.assertions import is_failed_assert
 from labrys.checkers.text import counted
 from labrys.control.report._bug_report.case import Case
-from labrys.control.report._bug_report.markup import code, names, numbered, seconds
+from labrys.control.report._bug_report.markup import code, fenced, names, numbered, seconds
 from labrys.control.report._bug_report.selection import Fault, last_event
 from labrys.control.report._bug_report.shell import Shell
 from labrys.control.report.labels import error_text, plan_text, value_text
@@ -29,6 +30,7 @@ _TIMING: Final = ("at", "within_s", "matching", "after_s", "seed", "targets", "r
 class _Step(NamedTuple):
     at_ns: int
     what: Operation | str
+    command: str = ""
 
 
 class Steps:
@@ -37,7 +39,7 @@ class Steps:
     def __init__(self, case: Case) -> None:
         self._case = case
         self._shell = Shell(case.transcript.nodes)
-        steps = [step for fault in case.faults for step in _of_fault(fault, case.nodes)]
+        steps = [step for fault in case.faults for step in _of_fault(fault, case)]
         steps += [_Step(each.invoke.time, each) for each in case.operations]
         self._steps = dict(enumerate(sorted(steps, key=lambda step: step.at_ns), 1))
         self._operations = {
@@ -58,16 +60,21 @@ class Steps:
             yield "Starting the system is enough: no request or fault preceded the failure."
             return
         yield " ".join(self._remarks())
-        for number, (at_ns, what) in self._steps.items():
+        has_jobs = False
+        for number, (at_ns, what, command) in self._steps.items():
             when = f"At {seconds(at_ns)}"
             if running := self._running_at(number):
                 when += f", during step{'s' * (len(running) > 1)} {', '.join(map(str, running))}"
             if isinstance(what, str):
-                yield numbered(number, [f"{when}, {what}"])
+                yield numbered(
+                    number, [f"{when}, {what}", *[fenced(command, "sh")] * bool(command)]
+                )
                 continue
             requests = self._case.transcript.requests.get(what.call, [])
             is_overtaken = number + 1 in self._steps and number in self._running_at(number + 1)
-            sent = self._shell.blocks(requests, in_background=is_overtaken)
+            waits = has_jobs and bool(requests) and not running
+            has_jobs = is_overtaken or (has_jobs and not waits)
+            sent = self._shell.blocks(requests, in_background=is_overtaken, waits=waits)
             yield numbered(number, [f"{when}, {_call(what)} {_outcome(what)}", *sent])
 
     def _running_at(self, number: int) -> list[int]:
@@ -127,7 +134,7 @@ def _outcome(operation: Operation) -> str:
     return f"It {f'returns {code(value_text(result))}' if has_result else 'succeeds'} {after}."
 
 
-def _of_fault(fault: Fault, nodes: tuple[str, ...]) -> Iterator[_Step]:
+def _of_fault(fault: Fault, case: Case) -> Iterator[_Step]:
     planned, at = fault.planned, fault.applied.at
     if planned.kind in _BY_HAND and not planned.shadows_built_in:
         begin, end = (text.format(names(planned.targets)) for text in _BY_HAND[planned.kind])
@@ -136,7 +143,7 @@ def _of_fault(fault: Fault, nodes: tuple[str, ...]) -> Iterator[_Step]:
         plan = {name: value for name, value in planned.plan.items() if name not in _TIMING}
         details = [f"{node} {text}" for node, text in fault.done.items()]
         if not (details and planned.kind == "partition"):
-            details.append(plan_text(plan, nodes))
+            details.append(plan_text(plan, case.nodes))
         what = ", ".join(map(code, filter(None, details))) or names(planned.targets)
         begin = f"cause {noun}: {what}."
         end = f"end the {names([planned.kind])} fault that began at {seconds(fault.applied.time)}."
@@ -144,4 +151,11 @@ def _of_fault(fault: Fault, nodes: tuple[str, ...]) -> Iterator[_Step]:
         begin += f" In the test, this happened {code(_event_text(at))}."
     yield _Step(fault.applied.time, begin)
     if fault.undone_ns is not None:
-        yield _Step(fault.undone_ns, end)
+        starts = (each for each in case.transcript.later_starts if each.at_ns <= fault.undone_ns)
+        changed = {each.node: each.words for each in starts if each.node in planned.targets}
+        if not effects_of(planned).ends_process:
+            changed = {}
+        elif changed:
+            end += f" The command for {names(changed)} differs from that of the first start:"
+        lines = starmap(Shell(case.transcript.nodes).command, changed.items())
+        yield _Step(fault.undone_ns, end, "\n".join(lines))

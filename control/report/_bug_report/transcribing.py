@@ -1,6 +1,6 @@
 """Stores the part of a run's notes that its findings need, without credentials."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
@@ -8,13 +8,12 @@ import msgspec
 from msgspec.structs import replace
 
 from labrys.control._secrets.masking import masked_json
-from labrys.control._transcript.set_up import Action
 from labrys.control._transcript.traffic import Exchange, Traffic
 from labrys.control.report._bug_report.attribution import by_operation
 from labrys.control.report._bug_report.messages import request_of
 from labrys.control.report._bug_report.secrets import Secrets
 from labrys.control.report._bug_report.selection import distinct_findings, operations_of, select
-from labrys.control.store._files.transcript import TRANSCRIPT, Request, Transcript
+from labrys.control.store._files.transcript import TRANSCRIPT, Action, Request, Transcript
 from labrys.control.store.run_directory import write_atomically
 from labrys.control.store.run_files import read_run
 
@@ -26,8 +25,7 @@ _REQUESTS_MAX: Final = 50
 def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> None:
     """Add the requests to the `notes` of a run that has been judged, and write the file."""
     wanted, secrets = _of_findings(run_dir, notes, traffic.exchanges()), Secrets()
-    changing = (each for each in traffic.of_set_up if not each.request.startswith(b"GET "))
-    set_up = {(each.host, each.request): each for each in changing}.values()
+    set_up = _without_health_checks(traffic.of_set_up)
 
     def requests(exchanges: Iterable[Exchange]) -> list[Request]:
         return [*filter(None, (request_of(each, secrets) for each in exchanges))][:_REQUESTS_MAX]
@@ -35,7 +33,8 @@ def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> None
     def masked() -> Transcript:
         return replace(
             notes,
-            actions=tuple(_masked_actions(notes.actions, secrets)),
+            actions=tuple(_masked(each, secrets) for each in _once_each(notes.actions)),
+            later_starts=tuple(_masked(each, secrets) for each in notes.later_starts),
             set_up_requests=tuple(requests(set_up)),
             requests={call: requests(its) for call, its in wanted.items()},
         )
@@ -57,12 +56,25 @@ def _of_findings(
     return {call: found[call] for call in sorted(calls) if found.get(call)}
 
 
-def _masked_actions(actions: Iterable[Action], secrets: Secrets) -> Iterator[Action]:
-    """Yield each action once, because a health check may repeat a script."""
-    seen = set()
+def _without_health_checks(exchanges: list[Exchange]) -> list[Exchange]:
+    """Drop reads, repeated requests, and the connections on which built-in systems write a key."""
+    checks = {each.connection for each in exchanges if b"labrys-health" in each.request}
+    first: dict[tuple[str, bytes], Exchange] = {}
+    for each in exchanges:
+        if each.connection not in checks and not each.request.startswith(b"GET "):
+            first.setdefault((each.host, each.request), each)
+    return [*first.values()]
+
+
+def _once_each(actions: Iterable[Action]) -> Iterable[Action]:
+    """Drop repeated actions, such as the script of a health check."""
+    first: dict[object, Action] = {}
     for action in actions:
-        if action[1:] not in seen:
-            seen.add(action[1:])
-            is_command = action.kind in ("start", "image")
-            words = secrets.command(action.words) if is_command else map(secrets.text, action.words)
-            yield action._replace(words=tuple(words))
+        first.setdefault(action[1:], action)
+    return first.values()
+
+
+def _masked(action: Action, secrets: Secrets) -> Action:
+    is_command = action.kind in ("start", "image")
+    words = secrets.command(action.words) if is_command else map(secrets.text, action.words)
+    return action._replace(words=tuple(words))

@@ -1,22 +1,26 @@
 """Listens to a run, and stores what a bug report needs if the run turns out to be invalid."""
 
-from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
-from labrys.control._transcript.set_up import Action, noting
 from labrys.control._transcript.socket_tap import tapped
 from labrys.control._transcript.traffic import Traffic
+from labrys.control.node_names import role_of
 from labrys.control.run.stage import Stage
 from labrys.control.spec.spec import Spec
-from labrys.control.store._files.transcript import Node, Transcript
-from labrys.control.systems._roles.stack import parts_of
+from labrys.control.store._files.transcript import Action, Node, Transcript
+from labrys.control.systems._reading import actions_noted
+from labrys.control.systems._roles.stack import Stack, parts_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import is_file
 
 _RATE_MAX: Final = 1_000
 """Above this many operations per second, the requests of real clients are not recorded."""
+_STARTS_MAX: Final = 100
+_CONFIGURATION: Final = (".conf", ".cnf", ".cfg", ".json", ".yaml", ".yml")
+_FILE_BYTES_MAX: Final = 2_000
 
 
 class Transcriber:
@@ -28,21 +32,26 @@ class Transcriber:
         self._world = getattr(stage, "world", None)
         self._traffic: Traffic = self._world._traffic if self._world else Traffic(stage.clock_ns)
         self._actions: list[Action] = []
+        self._later_starts: list[Action] = []
+        self._commands: dict[str, tuple[str, ...]] = {}
         self._nodes: dict[str, Node] = {}
         self._ports: set[int] = set()
 
-    def tapping_sockets(self) -> AbstractContextManager[None]:
-        """Return a context in which the requests of real clients are recorded too."""
-        if self._stage.is_real and self._spec.rate != "max" and self._spec.rate <= _RATE_MAX:
-            return tapped(self._traffic, self._ports)
-        return nullcontext()
+    @contextmanager
+    def whole_run(self) -> Iterator[None]:
+        """Note later starts too, and the requests of real clients."""
+        rate = self._spec.rate
+        is_tapped = self._stage.is_real and rate != "max" and rate <= _RATE_MAX
+        tap = tapped(self._traffic, self._ports) if is_tapped else nullcontext()
+        with tap, actions_noted(self._note_later):
+            yield
 
     @contextmanager
     def set_up(self) -> Iterator[None]:
         """Note how the system is installed and started."""
         self._ports.update(part.port for part in parts_of(self._stage.system))
         try:
-            with noting(self._actions, self._stage.clock_ns):
+            with actions_noted(self._note):
                 yield
         finally:
             if is_file(self._spec.system):  # A built-in system sends only health checks.
@@ -54,8 +63,42 @@ class Transcriber:
         from labrys.control.report._bug_report.transcribing import write_transcript
 
         failures = tuple(self._world._power_failures if self._world else ())
-        notes = Transcript(nodes=self._nodes, actions=(*self._actions,), power_failures=failures)
+        notes = Transcript(
+            nodes=self._nodes,
+            actions=(*self._actions,),
+            later_starts=(*self._later_starts,),
+            power_failures=failures,
+        )
         write_transcript(run_dir, notes, self._traffic)
+
+    def _note(self, node: str, kind: Any, words: Iterable[str]) -> None:
+        action = Action(self._stage.clock_ns(), node, kind, tuple(map(str, words)))
+        self._actions.append(action)
+        if kind == "start":
+            self._commands[node] = action.words
+        # A user's configuration may have passwords that labrys cannot recognize.
+        if isinstance(words, Mapping) and self._is_built_in(node):
+            for name, content in words.items():
+                if (
+                    name.endswith(_CONFIGURATION)
+                    and len(content) <= _FILE_BYTES_MAX
+                    and content.isascii()
+                ):
+                    self._actions.append(
+                        action._replace(kind="file", words=(name, content.decode()))
+                    )
+
+    def _note_later(self, node: str, kind: str, words: Iterable[str]) -> None:
+        if kind == "start" and (command := tuple(words)) != self._commands.get(node):
+            self._commands[node] = command
+            self._later_starts.append(Action(self._stage.clock_ns(), node, "start", command))
+            del self._later_starts[:-_STARTS_MAX]
+
+    def _is_built_in(self, node: str) -> bool:
+        system, role = self._stage.system, role_of(node)
+        if isinstance(system, Stack) and role != system.serving and role in system.roles:
+            return isinstance(system.roles[role].system, str)
+        return not is_file(self._spec.system)
 
     def _locate_nodes(self) -> None:
         for part in parts_of(self._stage.system):

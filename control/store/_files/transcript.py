@@ -1,17 +1,26 @@
 """`transcript.json`: the set-up, requests and file operations behind the findings of a run."""
 
 from pathlib import Path
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal, NamedTuple, TypeVar
 
 import msgspec
 
-from labrys.control._transcript.set_up import Action
 from labrys.control.errors import UsageError
 from labrys.control.stored_file import read_stored
 
 TRANSCRIPT: Final = "transcript.json"
 _VERSION: Final = 1
 _T = TypeVar("_T")
+
+
+class Action(NamedTuple):
+    """Something that was done on a node."""
+
+    at_ns: int
+    node: str
+    kind: Literal["upload", "file", "script", "start", "image"]
+    words: tuple[str, ...]
+    """File names, the name and text of one file, a script, or the words of a command."""
 
 
 class Request(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -66,6 +75,8 @@ class Transcript(msgspec.Struct, frozen=True):
     version: int = _VERSION
     nodes: dict[str, Node] = {}
     actions: tuple[Action, ...] = ()
+    later_starts: tuple[Action, ...] = ()
+    """The starts after the set-up whose command differs from the one before."""
     set_up_requests: tuple[Request, ...] = ()
     requests: dict[int, list[Request]] = {}
     """By the index of the operation's invocation."""
