@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from labrys.control._transcript.traffic import Exchange, Traffic
+from labrys.control._transcript.traffic import Exchange, Traffic, current_process
 
 
 @contextmanager
@@ -25,7 +25,7 @@ def tapped(traffic: Traffic, ports: Collection[int]) -> Iterator[None]:
             peer = (before.host, before.port) if before else own.getpeername()
             if isinstance(peer, tuple) and peer[1] in ports:
                 sent = bytes(memoryview(data)[:size_bytes])
-                last[own] = traffic.sent(before, peer[0], peer[1], sent)
+                last[own] = traffic.sent(before, peer[0], peer[1], sent, current_process.get())
 
     def send(own: socket.socket, data: Any, *flags: int) -> int:
         size_bytes: int = plain.send(own, data, *flags)

@@ -47,10 +47,16 @@ class Traffic:
         self._lock = threading.RLock()  # A finalizer may send while its thread is in here.
         self._size_bytes = self._connections = 0
 
-    def sent(self, last: Exchange | None, host: str, port: int, data: bytes) -> Exchange:
+    def sent(
+        self,
+        last: Exchange | None,
+        host: str,
+        port: int,
+        data: bytes,
+        process: int | str | None = None,
+    ) -> Exchange:
         """Note data from a client, and return the new `last` exchange of its connection."""
         with self._lock:
-            process = current_process.get()
             if last is None or last.response or last.process != process:
                 self._connections += 1
                 connection = self._connections if last is None else last.connection

@@ -183,8 +183,8 @@ class ByClient(CarryOut):
         if op.process != self._process:
             self.close()  # the database may still be busy with the old process
             self._process = op.process
-            current_process.set(op.process)
         only_reads = self._is_read(op)
+        current_process.set(op.process)
         try:
             if self._client is None:
                 self._client = _opened(self._make)
@@ -198,6 +198,8 @@ class ByClient(CarryOut):
             if self._needs_new_client(error):
                 self.close()
             return completion_of_error(op, error, only_reads=only_reads), None
+        finally:
+            current_process.set(None)
         self._failed = 0
         return completion, None
 

@@ -7,6 +7,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from labrys.checkers.live.long_history import LongHistory
 from labrys.control._secrets.masking import masked_json
 from labrys.control._transcript.traffic import Exchange, Traffic
 from labrys.control.report._bug_report.attribution import by_operation
@@ -50,7 +51,8 @@ def _of_findings(
     if not exchanges:
         return {}
     run = read_run(run_dir, with_logs=False)
-    findings = distinct_findings(run.results)[:_FINDINGS_MAX]
+    count = 1 if isinstance(run.ops, LongHistory) else _FINDINGS_MAX  # Each one reads it again.
+    findings = distinct_findings(run.results)[:count]
     calls = {each.call for _, finding in findings for each in select(run, finding).operations}
     found = by_operation(exchanges, operations_of(run), notes.nodes)
     return {call: found[call] for call in sorted(calls) if found.get(call)}

@@ -38,8 +38,8 @@ class Transcriber:
         self._ports: set[int] = set()
 
     @contextmanager
-    def whole_run(self) -> Iterator[None]:
-        """Note later starts too, and the requests of real clients."""
+    def listening(self) -> Iterator[None]:
+        """Note restarts, and the requests of real clients."""
         rate = self._spec.rate
         is_tapped = self._stage.is_real and rate != "max" and rate <= _RATE_MAX
         tap = tapped(self._traffic, self._ports) if is_tapped else nullcontext()

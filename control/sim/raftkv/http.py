@@ -16,6 +16,7 @@ from requests.adapters import BaseAdapter
 from requests.structures import CaseInsensitiveDict
 from urllib3.exceptions import MaxRetryError, NewConnectionError
 
+from labrys.control._transcript.traffic import current_process
 from labrys.control.sim.raftkv.machine import Machine
 from labrys.control.sim.raftkv.request import Exchange
 from labrys.control.sim.simulator import SECOND_NS, World
@@ -106,7 +107,9 @@ class SimAdapter(BaseAdapter):
             world._tracer.sent(exchange, CLIENTS, process.name, request)
         lines = "".join([f"{name}: {value}\r\n" for name, value in headers.items()])
         head = f"{method} /{path} HTTP/1.1\r\n{lines}\r\n".encode()
-        noted = world._traffic.sent(None, host, int(port or 80), head + call.body)
+        noted = world._traffic.sent(
+            None, host, int(port or 80), head + call.body, current_process.get()
+        )
         process.exchanges[exchange] = None
         world.call_at(process.client_due_ns(), process.deliver, exchange.begin, call)
         timeout_ns = float("inf") if read_s is None else read_s * SECOND_NS
