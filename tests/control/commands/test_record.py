@@ -294,7 +294,7 @@ def test_the_command_refuses(tmp_path: Path, prepared: str) -> None:
 @pytest.mark.integration
 def test_the_example_runs_and_is_in_the_page(tmp_path: Path) -> None:
     example = EXAMPLES / "test_record.py"
-    assert example.read_text() in (EXAMPLES.parent / "histories.md").read_text()
+    assert f"](examples/{example.name})" in (EXAMPLES.parent / "histories.md").read_text()
     shutil.copy(example, tmp_path)
     shutil.copy(record.__file__, tmp_path / "labrys_record.py")
     environ = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
