@@ -13,6 +13,7 @@ from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import Operation
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.verdict import Finding, Verdict
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_files import RunFiles, wall_time
@@ -141,6 +142,6 @@ def log_lines(run: RunFiles, finding: Finding, before: int, after: int) -> list[
 
 def _logged_ns(run: RunFiles, finding: Finding) -> float:
     moment = wall_time("".join(log_lines(run, finding, 0, 0)))
-    if moment is None or run.zero is None or run.results.environment != "sim":
+    if moment is None or run.zero is None or not backend_of(run.results.environment).is_simulated:
         return math.inf  # The clock of a real node may be wrong.
     return ((moment - run.zero).total_seconds() + 0.001) * 1e9  # Logs have whole milliseconds.
