@@ -34,6 +34,7 @@ class Exchange:
     request: bytes = b""
     response: bytes = b""
     answered_ns: int | None = None
+    """When the last part of the response arrived."""
     is_kept: bool = True
 
 
@@ -70,7 +71,7 @@ class Traffic:
         """Note data from a server."""
         if last is not None and data:
             with self._lock:
-                last.answered_ns = last.answered_ns or self._clock_ns()
+                last.answered_ns = self._clock_ns()
                 room = MESSAGE_BYTES_MAX - len(last.response)
                 last.response += self._admitted(last, data[:room])
 

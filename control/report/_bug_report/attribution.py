@@ -2,18 +2,22 @@
 
 A client in labrys's own process says so. A simulated program cannot be asked without changing the
 run, so there it is inferred: the operation was open from the request to the response, and a
-connection usually belongs to one process. Among concurrent operations, the content decides.
+connection usually belongs to one process. Among concurrent operations, one that ends with the
+response is preferred, since computing takes no simulated time. Otherwise the content decides.
 """
 
 import math
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final
 
 from labrys.checkers.history import Operation
 from labrys.control._transcript.traffic import Exchange
 from labrys.control.report.labels import value_text
 from labrys.control.store._files.transcript import Node
+
+_AT_ONCE_NS: Final = 1_000
 
 
 def by_operation(
@@ -35,9 +39,10 @@ def by_operation(
             is_at_node = nodes.get(each.invoke.node or "", Node()).address == exchange.host
             fits = is_user and is_free and is_at_node
             if exchange.process is not None or (fits and len(possible) == 1):
-                scores[each.call] = (True, 0, True, 0.0)
+                scores[each.call] = (True, True, 0, True, 0.0)
             elif (shared := _shared_words(each, exchange)) or fits:
-                scores[each.call] = (fits, shared, not earlier, -_end_ns(each))
+                ends_with_it = 0 <= _end_ns(each) - (exchange.answered_ns or 0) <= _AT_ONCE_NS
+                scores[each.call] = (fits, ends_with_it, shared, not earlier, -_end_ns(each))
         if scores:
             found[max(scores, key=scores.__getitem__)].append(exchange)
     return found

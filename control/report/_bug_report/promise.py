@@ -29,6 +29,7 @@ _BY_CHECKER: Final = {
     "was never added.",
     "counter-bounds": "A counter includes every acknowledged addition exactly once.",
     "total-queue": "A queue delivers every acknowledged message, and only messages that were sent.",
+    "echo": "The response to an echo request has the same text as the request.",
     "unique-ids": "No two requests get the same id.",
     "log": "A log keeps every acknowledged record, at the same position for all readers.",
     "watch": "A watcher receives every change once, and in order.",

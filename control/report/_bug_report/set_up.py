@@ -9,6 +9,7 @@ from typing import Final
 from labrys.checkers.run._logs.marks import without_time
 from labrys.checkers.text import counted
 from labrys.control._secrets.masking import masked
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.node_names import by_role
 from labrys.control.report._bug_report.case import Case
 from labrys.control.report._bug_report.markup import code, fenced, names
@@ -67,7 +68,12 @@ def versions(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[
 def set_up(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[str]:
     """Yield the instructions for starting the system, as Markdown."""
     transcript, shell = case.transcript, Shell(case.transcript.nodes)
-    if case.nodes:
+    if not backend_of(run.results.environment).has_network:
+        yield (
+            f"The test had these nodes: {names(case.nodes)}. They exchange messages in Maelstrom's "
+            "protocol, on their standard input and output."
+        )
+    elif case.nodes:
         yield " ".join(_nodes(case, shell))
     if compose := run.spec.get("compose"):
         files = compose if isinstance(compose, list) else [compose]

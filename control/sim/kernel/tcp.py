@@ -563,9 +563,7 @@ class Connection:
             side = self._sides[sender]
             tracer.sent(side.outward, sender[0].name, side.peer[0].name, data, is_stream=True)
         is_local = self.ends[0][0].name == self.ends[1][0].name
-        if sender != self.ends[0]:
-            self._world._traffic.received(self._exchange, data)
-        elif sender[0].name == CLIENTS and not is_local:
+        if sender == self.ends[0] and sender[0].name == CLIENTS and not is_local:
             server = self.ends[1][0]._machine.host, self._port.port
             self._exchange = self._world._traffic.sent(self._exchange, *server, data)
         packet = _BURST_BYTES if is_local else _SEGMENT_BYTES
@@ -657,6 +655,13 @@ class Connection:
         return not self.is_broken and end[1] in end[0].connections
 
     def _arrive(self, sender: End, target: End, word: str, *data: Any) -> None:
+        if (
+            self._exchange
+            and word == "received"
+            and target == self.ends[0]
+            and self._is_open(target)
+        ):
+            self._world._traffic.received(self._exchange, data[0])
         if (tracer := self._world._tracer) is not None and word == "received":
             refusal = "" if self._is_open(target) else "the connection was closed"
             tracer.arrived(self._sides[sender].outward, len(data[0]), refusal=refusal)

@@ -157,6 +157,15 @@ def test_runs_of_earlier_releases_get_every_section(run, export, monkeypatch):
     assert steps_of(report)
 
 
+def test_the_first_version_of_a_stored_small_test_stays_readable(tmp_path, export):
+    run = shutil.copytree(OLD_POWER_FAILURE, tmp_path / "run")
+    shutil.copy(Path(__file__).with_name("regression-1.json"), run / "regression.json")
+    report = export(run)
+    assert_has_own_requests(report)
+    assert "python3 shelf_service.py file" in report
+    assert "rename data/fresh to data/k" in report
+
+
 def test_without_a_transcript_the_missing_flush_follows_from_the_loss(export):
     report = export(OLD_POWER_FAILURE)
     assert "The start commands were not recorded." in report

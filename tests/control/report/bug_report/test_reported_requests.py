@@ -138,6 +138,17 @@ def test_simultaneous_requests_go_to_their_operations_and_a_health_check_to_none
     assert found == {0: [exchanges[1]], 1: [exchanges[0]]}
 
 
+def test_of_identical_requests_each_goes_to_the_operation_that_its_response_ends():
+    ends_ns = [9_000_000, 5_000_000]
+    refused = [
+        Operation(Op(OpType.INVOKE, n, "take", n, 0, node="n1"), Op(OpType.FAIL, n, "take", 2, end))
+        for n, end in enumerate(ends_ns)
+    ]
+    exchanges = [Exchange(1, HOST, 80, n, None, post(), b"no", at) for n, at in enumerate(ends_ns)]
+    found = by_operation(exchanges, refused, {"n1": Node(HOST)})
+    assert found == {0: [exchanges[0]], 1: [exchanges[1]]}
+
+
 def test_old_traffic_is_forgotten():
     traffic, data = Traffic(int), bytes(MESSAGE_BYTES_MAX + 1)
     for _ in range(400):
