@@ -25,6 +25,7 @@ from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.conclusion import from_current_folder
 from labrys.control.judging._failures.names import failures_of
 from labrys.control.judging.judge import EXIT_CODES
+from labrys.control.report._bug_report import BUG_REPORT, write_bug_report
 from labrys.control.run._diagnostics.supplies import assert_can_repeat
 from labrys.control.run._experiments.real_steps import RealSteps
 from labrys.control.run.attempt import Ended, run_forked
@@ -153,5 +154,7 @@ class _Confirmation:
             return
         try:
             write_atomically(self._run.path / REAL_TRIES, msgspec.json.encode(record))
+            if (self._run.path / BUG_REPORT).exists():
+                write_bug_report(self._run.path)
         except (OSError, MachineError) as error:  # A read-only run can still be replayed.
             self._say(f"the count of tries is not stored: {error}")

@@ -29,7 +29,7 @@ from labrys.control.store.run_directory import (
 
 _FEW_ROUNDS: Final = 4
 _SHORT_TRIES: Final = 30
-"""A run of many rounds is also tried with few, and so many seeds."""
+"""A run of many rounds is also tried with few rounds, for this many seeds."""
 
 
 def search_from(

@@ -11,6 +11,7 @@ from labrys.checkers._support.fault_effects import EFFECTS
 from labrys.checkers.run._facts.notes import notes_of
 from labrys.checkers.verdict import Verdict
 from labrys.control._secrets.masking import MARK, masked, masked_json, with_labels
+from labrys.control.environments._backends.table import SIM
 from labrys.control.errors import UsageError
 from labrys.control.report._bug_report.case import SMALL_CASE, Case, case_of
 from labrys.control.report._bug_report.markup import code, fenced, names
@@ -20,6 +21,7 @@ from labrys.control.report._bug_report.selection import distinct_findings
 from labrys.control.report._bug_report.set_up import set_up, versions
 from labrys.control.report._bug_report.steps import Steps
 from labrys.control.spec._project.sources import _members
+from labrys.control.store._files.real_tries import read_real_tries
 from labrys.control.store._files.transcript import read_optional
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_files import RunFiles, read_run
@@ -61,7 +63,10 @@ def report_of(run: RunFiles, small: Case | None = None) -> str:
 def where_observed(run: RunFiles) -> str:
     """Return the sentences that say where the failure was observed."""
     place = _PLACES.get(run.results.environment or "", "in a recorded history of operations")
-    return f"The failure was observed {place}."
+    tried = read_real_tries(run.path).sentence(code) if run.path.is_dir() else None
+    if tried is None and run.results.environment == SIM.env:
+        tried = "It has not been tried on real processes."
+    return " ".join(filter(None, [f"The failure was observed {place}.", tried]))
 
 
 def _blocks(run: RunFiles, case: Case) -> Iterator[str]:

@@ -1,5 +1,6 @@
 """`real-tries.json`: how often the failure of a simulated run has recurred on real processes."""
 
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final, Literal
 
@@ -32,10 +33,11 @@ class RealTries(msgspec.Struct, frozen=True):
     refusal: str | None = None
     """Why the last replay could not try at all."""
 
-    def sentence(self) -> str | None:
-        """Return the outcome for people, or None if the run has not been replayed."""
+    def sentence(self, quoted: Callable[[str], str] = str) -> str | None:
+        """Return the outcome, or None if there was no replay. Text from the run is `quoted`."""
         if not self.tries:
-            return self.refusal and f"It could not be tried on real processes: {self.refusal}."
+            refusal = self.refusal and quoted(self.refusal)
+            return refusal and f"It could not be tried on real processes: {refusal}."
         tries = f"{len(self.tries)} {'try' if len(self.tries) == 1 else 'tries'}"
         if hits := [each for each in self.tries if each.has_recurred]:
             needs_load = all(each.is_under_load for each in hits)
@@ -43,7 +45,7 @@ class RealTries(msgspec.Struct, frozen=True):
             return f"It was reproduced on real processes in {len(hits)} of {tries}{how}."
         why = "Their timing differs, and a cluster may elect other leaders."
         if self.limits:
-            why = f"There, labrys cannot {', or '.join(self.limits[:_LIMITS_SHOWN])}."
+            why = f"There, labrys cannot {', or '.join(map(quoted, self.limits[:_LIMITS_SHOWN]))}."
         return f"It did not recur on real processes in {tries}. {why}"
 
 

@@ -15,6 +15,7 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.commands.replay import replay
 from labrys.control.errors import UsageError
 from labrys.control.interruption import Interruption
+from labrys.control.report._bug_report import write_bug_report
 from labrys.control.run._confirmation import can_confirm, confirm_and_print
 from labrys.control.run._experiments.real_steps import RealSteps, _file_pattern
 from labrys.control.run.attempt import Ended
@@ -78,7 +79,7 @@ def tries(stored, monkeypatch):
     """Replaces real runs by the outcomes that a test appends, and records their tests."""
     outcomes, played = [], []
 
-    def run_forked(spec, *others, to_the_end):
+    def run_forked(spec, *others, **options):
         played.append(spec)
         if (letter := outcomes.pop(0)) == "e":
             return Ended(Verdict.ERROR, path=str(stored["v"].path))
@@ -111,12 +112,13 @@ def test_a_crash_at_a_file_operation_recurs_on_real_processes(finding, tmp_path)
     ],
 )
 def test_only_the_same_failure_counts_and_replays_add_up(finding, tries, replays, code, said):
-    outcomes, played = tries
+    (outcomes, played), report = tries, write_bug_report(finding.path)
+    assert "It has not been tried on real processes." in report.read_text()
     for letters in replays:
         outcomes += letters
         ended = confirm_and_print(finding, finding.path, "netns", count=None, as_json=False)
         assert (ended, outcomes) == (code, [])
-    assert said in read_real_tries(finding.path).sentence()
+    assert said in report.read_text()
     assert len({repr(spec) for spec in played}) == len(played)
 
 
@@ -125,6 +127,17 @@ def test_a_count_limits_the_tries_and_prints_a_json_line_for_each(finding, tries
     done = CliRunner().invoke(replay, [str(finding.path), "--env=netns", "--count=2", "--json"])
     lines = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
     assert [line["verdict"] for line in lines] == ["valid", "valid"]
+
+
+@pytest.mark.parametrize(("in_simulator", "is_stored"), [("s", True), ("v", False)])
+def test_the_test_of_a_hunt_is_tried_but_not_counted_after_a_fix(
+    finding, tries, in_simulator, is_stored
+):
+    shutil.copy(finding.path / "test.yaml", finding.path / "regression.yaml")
+    tries[0].extend([in_simulator, "v"])
+    assert confirm_and_print(finding, finding.path, "netns", count=1, as_json=False) == 0
+    assert [spec.env for spec in tries[1]] == ["sim", "netns"]
+    assert (finding.path / REAL_TRIES).exists() is is_stored
 
 
 def test_other_replays_are_not_confirmations(stored):
