@@ -50,6 +50,7 @@ def bisect_and_print(
     """
     say = partial(click.echo, err=as_json)
     interruption = Interruption()
+    runs_dir = runs_dir.absolute()  # A commit may be tested from its worktree.
     with ExitStack() as stack:
         revisions: Revisions
         if git is not None:

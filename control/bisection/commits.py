@@ -6,14 +6,16 @@ import shlex
 import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from labrys.control.bisection._build import run_build
+from labrys.control.bisection._own_files import in_worktree, is_part_of
 from labrys.control.bisection.revisions import ends
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.interruption import Interruption
+from labrys.control.spec._project.tested import checkout_around
 from labrys.control.spec.spec import Spec
 from labrys.control.store._provenance.record import BUILD as BUILD
 from labrys.control.stored_file import is_locked
@@ -46,6 +48,7 @@ class Commits:
         self._build = build
         self._folder = folder
         self._interruption = interruption
+        self._in_commit = ExitStack()
         first, last = (
             self._git("log", "-1", "--format=%H", "--end-of-options", end, "--")
             for end in (good, bad)
@@ -59,6 +62,7 @@ class Commits:
     def prepare(self, name: str, spec: Spec) -> Spec:
         """See `Revisions`. `LABRYS_BUILD` is always the same link, since the system's file may read
         it only once."""
+        self._in_commit.close()
         place = self._folder / name
         if not place.exists():
             # Like a build: hooks and filters may take as long, and have children.
@@ -69,10 +73,15 @@ class Commits:
         link = Path(os.environ[BUILD])
         link.unlink(missing_ok=True)
         link.symlink_to(place)
+        top = checkout_around(self._repository.resolve())
+        # A build may install the commit anywhere. Without one, only the worktree has it.
+        if self._build is None and top is not None and is_part_of(spec, top):
+            return self._in_commit.enter_context(in_worktree(spec, top, place.resolve()))
         return spec
 
     def remove(self) -> None:
         """Remove its worktrees, and those that a killed bisect left in this repository."""
+        self._in_commit.close()
         with suppress(UsageError):  # the repository is gone
             for place in map(Path, _WORKTREE.findall(self._git("worktree", "list", "--porcelain"))):
                 if place.parent == self._folder.resolve():

@@ -5,6 +5,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -22,6 +23,7 @@ from labrys.control.run.attempt import Ended
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.systems import packages
 from labrys.control.systems.builtin.pysyncobj import PySyncObj
+from labrys.control.systems.registry import find_system
 
 pytestmark = pytest.mark.integration
 
@@ -82,6 +84,55 @@ def test_the_first_bad_commit_is_found_and_nothing_is_left(bisect, repository, m
     assert git(repository, "status", "--porcelain") == ""
     assert "LABRYS_BUILD" not in os.environ
     assert [path.name for path in Path().iterdir()] == ["mydb"]
+
+
+IN_THE_REPOSITORY = """
+import bisected_settings
+from labrys.system import ProcessSystem
+
+class Store(ProcessSystem):
+    offers = frozenset({"get", "put"})
+    quality = bisected_settings.STATE
+    def command(self, node): return ["true"]
+    def client(self, node, access): ...
+"""
+
+
+@pytest.mark.integration(needs="simulator")
+@pytest.mark.parametrize(
+    ("words", "comment", "code"),
+    [((), "", 0), (("--build", "true"), "", 3), ((), "# LABRYS_BUILD", 3)],
+)
+def test_a_test_in_the_repository_runs_as_each_commit_has_it(
+    bisect, repository, monkeypatch, words, comment, code
+):
+    (project := repository / "backend").mkdir()
+    (project / "store.py").write_text(IN_THE_REPOSITORY + comment)
+    for state in ("good", "still good", "bad", "still bad"):
+        (project / "bisected_settings.py").write_text(f"STATE = {state!r}")
+        git(repository, "add", "--all")
+        git(repository, "commit", "--quiet", "--message", state)
+
+    def play(spec, runs_dir, *rest):
+        state = find_system(spec.system).quality
+        assert repr(state) in Path("bisected_settings.py").read_text()
+        assert runs_dir == project / "runs"
+        return Ended(Verdict.INVALID if "bad" in state else Verdict.VALID)
+
+    monkeypatch.setattr("labrys.control.run.attempt._run", play)
+    monkeypatch.setattr("labrys.control.run.attempt.fetch_for", lambda spec: None)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    monkeypatch.chdir(project)
+    found, out, err = bisect(
+        *("--git", "..", "HEAD~3..HEAD", "--system", "./store.py"),
+        "--confirm=1",
+        "--tries=20",
+        *words,
+    )
+    sys.modules.pop("bisected_settings", None)
+    assert (found, Path.cwd()) == (code, project), out + err
+    first = git(repository, "rev-parse", "--short=10", "HEAD~1")
+    assert (f"{first} is the first bad commit" in out) is (code == 0)
 
 
 def test_a_commit_that_does_not_build_is_said(bisect, repository):
