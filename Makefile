@@ -41,7 +41,7 @@ endif
 endif
 
 .PHONY: demo check test integration collected lint lint-kernel types layers quick nightly lowest \
-	docs tools chromium compose base-image clean
+	docs tools chromium compose actionlint base-image clean
 
 # `test-stamp` stands for the test dependencies, and `stamp` for the development tools too. They are
 # remade whenever the dependencies or the extension change; an interrupted installation leaves no stamp.
@@ -131,7 +131,7 @@ layers: $(VENV)/stamp
 	cd typings && ../$(BIN)/lint-imports ../.importlinter --cache-dir ../.import_linter_cache
 
 # Installs the programs that some integration tests need. No other target installs outside $(VENV).
-tools: chromium compose base-image
+tools: chromium compose actionlint base-image
 
 # The browser tests need Chromium. Only root can install it.
 chromium:
@@ -149,6 +149,10 @@ chromium:
 # the cache of labrys, and a link to it into $(VENV).
 compose: $(VENV)/stamp
 	@$(BIN)/python -m tests.containers.compose_command
+
+# The tests check our workflows and the generated ones with actionlint, which comes the same way.
+actionlint: $(VENV)/stamp
+	@$(BIN)/python -m tests.actionlint
 
 # Builds the base of the node image from Debian's packages, so that the container tests need no
 # registry. Only root can build it; for other users, the first such test pulls a base.

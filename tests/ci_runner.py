@@ -46,6 +46,7 @@ class Runner:
         self._project = project
         self._home = project.with_name("ci")
         self._number = 0
+        self.secrets: dict[str, str] = {}
         self._path = [self._home / "bin", *([] if installs else [BIN])]
         self._path[0].mkdir(parents=True)
         for name, script in (_OF_THE_MACHINE | ({} if installs else _INSTALLERS)).items():
@@ -61,25 +62,30 @@ class Runner:
         git(self._home, "clone", str(self._project), str(clone))
         job = yaml.safe_load((clone / FILES[self._service][0]).read_text())
         if self._service == "github":
-            self._github(job["jobs"]["labrys"]["steps"], clone, night)
+            self._github(job["jobs"]["labrys"], clone, night)
         else:
             self._gitlab(job["labrys"], clone, night)
         shutil.rmtree(clone)
         return night
 
-    def _github(self, steps: list[dict[str, Any]], clone: Path, night: "Night") -> None:
+    def _github(self, job: dict[str, Any], clone: Path, night: "Night") -> None:
         environ = {
             "GITHUB_ACTIONS": "true",
             "GITHUB_RUN_NUMBER": str(self._number),
             "GITHUB_STEP_SUMMARY": str(night.folder / "summary.md"),
         }
-        for step in steps:
+        folder = clone / job.get("defaults", {}).get("run", {}).get("working-directory", "")
+        for step in job["steps"]:
             if night.code and step.get("if") != "always()":
                 continue
             action = step.get("uses", "").partition("@")[0]
             paths = step.get("with", {}).get("path", "").split()
             if "run" in step:
-                self._shell(step["run"], clone, night, environ)
+                secrets = {
+                    name: self.secrets.get(value.strip("${ }").removeprefix("secrets."), "")
+                    for name, value in step.get("env", {}).items()
+                }
+                self._shell(step["run"], folder, night, environ | secrets)
             elif action == "actions/cache/restore":
                 _copy(self._home / "cache", paths, clone)
             elif action == "actions/cache/save":
@@ -96,7 +102,7 @@ class Runner:
             "CI_PROJECT_DIR": str(clone),
         }
         _copy(self._home / "cache", job["cache"]["paths"], clone)
-        self._shell("\n".join(job["script"]), clone, night, environ)
+        self._shell("\n".join(job["script"]), clone, night, environ | self.secrets)
         if not night.code or job["cache"].get("when") == "always":
             _copy(clone, job["cache"]["paths"], self._home / "cache")
         _copy(clone, job["artifacts"]["paths"], night.artifact)
@@ -133,7 +139,7 @@ class Night:
 
     def file(self, name: str) -> str:
         """Return a file of tonight's suite."""
-        return max(self.artifact.glob(f"runs/suites/*/*Z-*/{name}")).read_text()
+        return max(self.artifact.glob(f"**/runs/suites/*/*Z-*/{name}")).read_text()
 
 
 def _copy(source: Path, patterns: Iterable[str], target: Path) -> None:

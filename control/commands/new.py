@@ -178,8 +178,9 @@ def write_job(
     It tests NAME.py, which is written if it is missing; without a name, the project's default.
     """
     from labrys.control.commands import new_ci
+    from labrys.control.commands._ci.variables import variables_read
 
-    job = folder / new_ci.FILES[service][0]
+    job = new_ci._place_of(service, folder)
     if job.exists():
         raise UsageError(
             f"{job} already exists; rename it, run this command again, and then merge the two files"
@@ -195,17 +196,22 @@ def write_job(
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise MachineError(f"cannot write to {folder}: {error.strerror}") from error
-    with chdir(folder):
-        for word, said in _write_job_here(service, name, inside):
-            click.echo(f"{word:<11}{folder / said if isinstance(said, Path) else said}")
+    with chdir(folder), variables_read() as read:
+        for word, said in _write_job_here(service, name, inside, read):
+            shown = os.path.normpath(folder / said) if isinstance(said, Path) else said
+            click.echo(f"{word:<11}{shown}")
     return 0
 
 
 def _write_job_here(
-    service: str, name: str | None, compose: Sequence[Path]
+    service: str, name: str | None, compose: Sequence[Path], read: set[str]
 ) -> Iterator[tuple[str, Path | str]]:
-    """Write into the current folder, and yield what there is to say."""
+    """Write into the current folder, and yield what there is to say.
+
+    `read` collects the variables that the user's code reads meanwhile.
+    """
     from labrys.control.commands import _nightly_suite, new_ci, new_compose
+    from labrys.control.commands._ci.variables import settable
     from labrys.control.spec._project.compose_model import as_named
     from labrys.control.spec.spec import read_project_defaults
     from labrys.control.suite.cells import read_suite
@@ -213,6 +219,7 @@ def _write_job_here(
     from labrys.control.systems.file_names import short_name
     from labrys.control.systems.registry import find_system
 
+    given = settable(os.environ)  # Loading the system file may set more.
     suite = _nightly_suite.path_of(name)
     defaults = read_project_defaults()[1]
     if is_kept := suite.exists():
@@ -234,20 +241,23 @@ def _write_job_here(
             f"--compose: the existing {suite} does not test a compose file; rename it so that "
             "labrys can write a new one"
         )
-    needs = new_ci._needs_of(specs)
+    needs = new_ci._needs_of(specs, given, read)
     files: dict[Path, str | bytes] = {}
     for package in needs.packages:
         if package.copy_of is not None:
             copy, wheel = Path(package.requirement), package.copy_of.read_bytes()
             if not copy.is_file() or copy.read_bytes() != wheel:
                 files[copy] = wheel
-    for path in _write(files | dict([new_ci._job(service, suite, needs)])):
+    files[new_ci._place_of(service, Path())] = new_ci._job(service, suite, needs)[1]
+    for path in _write(files):
         yield "wrote", path
     yield "it tests", ", ".join(sorted({short_name(spec.system) for spec in specs}))
     drivers = [package.requirement for package in needs.packages[1:]]
     for tool, names in (("pip", drivers), ("apt", needs.programs.debian)):
         if names:
             yield "installs", f"{', '.join(names)} (with {tool})"
+    if needs.variables:
+        yield "warning", f"the test {new_ci._about_variables(service, needs.variables)}"
     for doubt in needs.doubts:
         yield "warning", doubt
     yield "try it", f"labrys suite {suite}"

@@ -5,7 +5,7 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing
 from importlib.metadata import distributions
 from pathlib import Path
@@ -15,13 +15,15 @@ import msgspec
 from docker.errors import DockerException
 
 from labrys.control.commands import _nightly_suite
-from labrys.control.commands._ci.origins import Origin, origin_of
+from labrys.control.commands._ci.origins import Origin, origin_of, top_of
 from labrys.control.commands._ci.programs import Programs, programs_for
-from labrys.control.commands._ci.python_packages import REQUIREMENTS, packages_for
+from labrys.control.commands._ci.python_packages import INDEX_VARIABLE, REQUIREMENTS, packages_for
 from labrys.control.commands._ci.sources import Sources
 from labrys.control.commands._ci.trial import try_out
 from labrys.control.environments._backends.table import AUTO, NETNS
 from labrys.control.environments.docker import engine
+from labrys.control.errors import UsageError
+from labrys.control.spec._project import secret_options
 from labrys.control.spec._project.compose_model import files_of
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.compose_file import cluster_of
@@ -34,7 +36,7 @@ from labrys.control.systems.registry import find_system
 _GITHUB: Final = """\
 # Tests the system every night. To reproduce a bug, unpack the artifact's runs.tar.gz in a
 # checkout of the same commit, and run the command from the job's summary.
-name: labrys
+{notes}name: labrys
 on:
   schedule:
     - cron: "17 2 * * *"
@@ -45,7 +47,7 @@ jobs:
   labrys:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
-    steps:
+{defaults}    steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
@@ -57,19 +59,18 @@ jobs:
         uses: actions/cache/restore@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
         with:
           path: |
-            runs/suites/*/*Z-*/summary.json
-            runs/suites/*/owed.json
+            {inside}runs/suites/*/*Z-*/summary.json
+            {inside}runs/suites/*/owed.json
           key: labrys-${{{{ github.run_id }}}}-${{{{ github.run_attempt }}}}
           restore-keys: labrys-
 {steps}
-      - run: {command} --seed "$GITHUB_RUN_NUMBER"
       - name: Keep this night for the next
         if: always()
         uses: actions/cache/save@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
         with:
           path: |
-            runs/suites/*/*Z-*/summary.json
-            runs/suites/*/owed.json
+            {inside}runs/suites/*/*Z-*/summary.json
+            {inside}runs/suites/*/owed.json
           key: labrys-${{{{ github.run_id }}}}-${{{{ github.run_attempt }}}}
       - name: Pack the runs, because the upload rejects some file names
         if: always()
@@ -80,12 +81,12 @@ jobs:
         with:
           name: runs
           overwrite: true
-          path: runs.tar.gz
+          path: {inside}runs.tar.gz
 """
 _GITLAB: Final = """\
 # Tests the system in scheduled pipelines. To repeat a bug, unpack the artifacts in a checkout of
 # the same commit, and use the command at the end of the log.
-{runner}labrys:
+{notes}{runner}labrys:
   image: python:{python}
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
@@ -93,24 +94,30 @@ _GITLAB: Final = """\
     key: labrys
     when: always
     paths:
-      - runs/suites/*/*Z-*/summary.json
-      - runs/suites/*/owed.json
+      - {inside}runs/suites/*/*Z-*/summary.json
+      - {inside}runs/suites/*/owed.json
   script:
     - python3 -m venv --clear "$PWD.venv" && . "$PWD.venv/bin/activate"
 {steps}
-    - {command} --seed "$CI_PIPELINE_IID"
   artifacts:
     when: always
-    paths: [runs/]
+    paths: [{inside}runs/]
     reports:
-      junit: runs/suites/*/*Z-*/junit.xml
-      annotations: runs/suites/*/*Z-*/annotations.json
+      junit: {inside}runs/suites/*/*Z-*/junit.xml
+      annotations: {inside}runs/suites/*/*Z-*/annotations.json
 """
 FILES: Final = {
     "github": (Path(".github/workflows/labrys.yaml"), _GITHUB),
     "gitlab": (Path(".gitlab-ci.yml"), _GITLAB),
 }
 _STEP: Final = {"github": "      - run: ", "gitlab": "    - "}
+_SEED: Final = {"github": "$GITHUB_RUN_NUMBER", "gitlab": "$CI_PIPELINE_IID"}
+_SET_IT: Final = {"github": "the repository's secrets", "gitlab": "the project's CI/CD variables"}
+_DEFAULTS: Final = "    defaults:\n      run:\n        working-directory: {folder}\n"
+_OWN_INDEX: Final = f'--index-url "${{{INDEX_VARIABLE}:?set it to the index with your packages}}"'
+_OF_INSTALLING: Final = ("LABRYS_SOURCE", INDEX_VARIABLE)
+_PLAIN_FOLDER: Final = re.compile(r"[\w.][\w .+@()/-]*")
+"""These characters mean nothing in YAML, in a pattern of paths, or in a CI expression."""
 _APT: Final = {"github": "sudo apt-get", "gitlab": "apt-get"}
 _ALLOW_NAMESPACES: Final = {
     "github": "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0",
@@ -150,6 +157,10 @@ class _Needs(msgspec.Struct, frozen=True):
     images: Sequence[str] = ()
     """Those to build from the project's Dockerfile."""
     doubts: Sequence[str] = ()
+    variables: Sequence[str] = ()
+    has_own_index: bool = False
+    folder: str = "."
+    """The project, relative to the top of its repository."""
 
 
 def job(service: str, system: str | None) -> tuple[Path, str]:
@@ -165,8 +176,27 @@ def source() -> str:
     return _labrys().requirement
 
 
-def _needs_of(specs: Sequence[Spec]) -> _Needs:
-    """Return what these tests need in the project of the current folder."""
+def _place_of(service: str, project: Path) -> Path:
+    """Return where the service looks for the job of a project. Raises UsageError."""
+    top = top_of(project)
+    if not _PLAIN_FOLDER.fullmatch(folder := os.path.relpath(project.resolve(), top)):
+        raise UsageError(
+            f"a CI job cannot name the folder {folder!r} in its paths; rename it, or run this "
+            "command at the top of the repository"
+        )
+    return (project if folder == "." else Path(os.path.relpath(top))) / FILES[service][0]
+
+
+def _about_variables(service: str, names: Sequence[str]) -> str:
+    it = "it" if len(names) == 1 else "them"
+    return f"reads {', '.join(names)} from the environment; add {it} to {_SET_IT[service]}"
+
+
+def _needs_of(specs: Sequence[Spec], given: Collection[str], read: Collection[str]) -> _Needs:
+    """Return what these tests need in the project of the current folder.
+
+    The user has set the variables `given`, and loading the tests has `read` some variables.
+    """
     files = _python_files(specs)
     trial, sources = try_out(specs), Sources(files)
     composed = sorted({file for spec in specs for file in files_of(spec.compose)})
@@ -186,8 +216,18 @@ def _needs_of(specs: Sequence[Spec]) -> _Needs:
         spec.system_options["bin"]: None for spec in specs if find_system(spec.system)._speaks_lines
     }
     backends = [NETNS if spec.env == AUTO else Scenario.of(spec).backend for spec in specs]
+    variables = {
+        *read,
+        *trial.variables,
+        *sources.likely_variables(),
+        *(name for file in composed for name in _variables_in(file)),
+        *secret_options._VARIABLE.findall(repr([*map(secret_options.without_secrets, specs)])),
+    }
     return _Needs(
         packages,
+        variables=sorted(variables.intersection(given)),
+        has_own_index=python.needs_own_index,
+        folder=os.path.relpath(Path.cwd(), top_of(Path())),
         has_requirements=REQUIREMENTS.is_file(),
         programs=programs,
         namespaces=any(backend.uses_namespaces for backend in backends),
@@ -240,10 +280,13 @@ def _services(spec: Spec) -> list[dict[str, Any]]:
     return [*cluster.model["services"].values()] if cluster and cluster.model else []
 
 
+def _variables_in(compose: Path) -> set[str]:
+    return {*re.findall(r"\$\{?(\w+)", compose.read_text(errors="replace").replace("$$", ""))}
+
+
 def _doubts_about(compose: Path) -> Iterator[str]:
     """Yield what a compose file takes from this machine. No value is told: it may be a secret."""
-    named = re.findall(r"\$\{?(\w+)", compose.read_text(errors="replace").replace("$$", ""))
-    for variable in sorted({*named} & os.environ.keys()):
+    for variable in sorted(_variables_in(compose) & os.environ.keys()):
         yield f"{compose.name} takes {variable} from your environment; set it in the job"
 
 
@@ -278,12 +321,35 @@ def _is_built_here(image: str) -> bool:
 def _job(service: str, suite: Path, needs: _Needs) -> tuple[Path, str]:
     path, text = FILES[service]
     runner = _RUNNER_FOR_NAMESPACES * needs.namespaces + _RUNNER_FOR_SIMULATION * needs.simulation
+    inside = "" if needs.folder == "." else f"{needs.folder}/"
+    notes = [f"The job and the commands that it prints run in {inside}."] if inside else []
+    notes += [f"The test {_about_variables(service, needs.variables)}."] if needs.variables else []
+    steps = [
+        _step(service, [each], [name for name in _OF_INSTALLING if f"${{{name}:" in each])
+        for each in _steps(service, needs)
+    ]
+    # GitHub passes a missing secret as an empty string, which would replace the test's default.
+    unset = [f'[ -n "${name}" ] || unset {name}' for name in needs.variables if service == "github"]
+    command = f'labrys suite {suite} {_EFFORT} --seed "{_SEED[service]}"'
+    command = _path_with(needs.programs.folders) + command
     return path, text.format(
         python=f"{sys.version_info.major}.{sys.version_info.minor}",
+        notes="".join(f"# {note}\n" for note in notes),
         runner=runner + _RUNNER_FOR_DOCKER * needs.docker,
-        steps="\n".join(_STEP[service] + _in_yaml(step) for step in _steps(service, needs)),
-        command=f"{_path_with(needs.programs.folders)}labrys suite {suite} {_EFFORT}",
+        inside=inside,
+        defaults=_DEFAULTS.format(folder=inside) if inside else "",
+        steps="\n".join([*steps, _step(service, [*unset, command], needs.variables)]),
     )
+
+
+def _step(service: str, commands: Sequence[str], secrets: Sequence[str]) -> str:
+    """Return a step in YAML. On GitHub, a step gets only the secrets that it names."""
+    script = _in_yaml(commands[0]) if len(commands) == 1 else "\n          ".join(["|", *commands])
+    lines = [_STEP[service] + script]
+    if secrets and service == "github":
+        lines.append("        env:")
+        lines += [f"          {name}: ${{{{ secrets.{name} }}}}" for name in secrets]
+    return "\n".join(lines)
 
 
 def _path_with(folders: Sequence[str]) -> str:
@@ -302,14 +368,20 @@ def _steps(service: str, needs: _Needs) -> Iterator[str]:
         f'"{package.requirement}"' if package is _UNKNOWN else shlex.quote(package.requirement)
         for package in needs.packages
     ]
+    if needs.folder != "." and service == "gitlab":
+        yield f"cd {shlex.quote(needs.folder)}"
     if needs.programs.debian or needs.programs.downloads_debian:
         yield f"{_APT[service]} update"
     if needs.programs.debian:
         yield f"{_APT[service]} install --yes {' '.join(needs.programs.debian)}"
     # First, so that a `labrys` among the requirements is there already, and not looked up.
-    yield f"pip install {' '.join(words)}"
+    public, own = (words[:1], words[1:]) if needs.has_own_index else (words, [])
+    yield f"pip install {' '.join(public)}"
+    install = f"pip install {_OWN_INDEX}" if needs.has_own_index else "pip install"
+    if own:
+        yield f"{install} {' '.join(own)}"
     if needs.has_requirements:
-        yield f"pip install -r {REQUIREMENTS}"
+        yield f"{install} -r {REQUIREMENTS}"
     if needs.namespaces:
         yield f"labrys doctor --quiet netns || {_ALLOW_NAMESPACES[service]}"
     elif needs.simulation and service == "github":

@@ -4,6 +4,7 @@ pip and uv record that in `direct_url.json` (PEP 610), unless the package is fro
 """
 
 import json
+import os
 import re
 import subprocess
 from importlib.metadata import Distribution
@@ -12,6 +13,8 @@ from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
 import msgspec
+
+from labrys.control.spec._project.tested import checkout_around
 
 _VENDOR: Final = Path("vendor")
 _LIKE_SCP: Final = re.compile(r"([\w.-]+@[\w.-]+):(.+)")
@@ -46,13 +49,21 @@ def origin_of(package: Distribution, project: Path) -> Origin | None:
         local = _remote(record["url"], inside, vcs).requirement
         return published or Origin(local, _only_here(path))
     path /= inside
-    if not path.exists():
-        return None
+    return origin_at(path, project) if path.exists() else None
+
+
+def origin_at(path: Path, project: Path) -> Origin:
+    """Return how a job gets the package in a file or folder of this machine."""
     if _is_cloned_with(path, project):
-        return Origin(f"./{path.resolve().relative_to(project.resolve())}")
+        return Origin(f"./{os.path.relpath(path.resolve(), project.resolve())}")
     if path.is_file():
         return Origin(f"./{_VENDOR / path.name}", copy_of=path)
     return _of_folder(path)
+
+
+def top_of(project: Path) -> Path:
+    """Return the folder that a job clones: the repository around a project, or else the project."""
+    return checkout_around(project.resolve()) or project.resolve()
 
 
 def _remote(url: str, inside: str, vcs: dict[str, str] | None) -> Origin:
@@ -99,7 +110,7 @@ def _only_here(folder: Path) -> str:
 
 
 def _is_cloned_with(path: Path, project: Path) -> bool:
-    is_inside = path.resolve().is_relative_to(project.resolve())
+    is_inside = path.resolve().is_relative_to(top_of(project))
     return is_inside and not _git(project, "check-ignore", str(path.resolve()))
 
 

@@ -12,6 +12,7 @@ from typing import Final
 
 import msgspec
 
+from labrys.control.commands._ci.origins import top_of
 from labrys.control.environments.scripts import search_path
 from labrys.control.sim._native.launch import is_script_tool
 from labrys.control.spec._project.tested import some
@@ -55,9 +56,10 @@ class Programs(msgspec.Struct, frozen=True):
 
 
 def programs_for(files: Iterable[Path]) -> Programs:
-    """Return how a job gets these real paths. The project is the current folder."""
-    project, downloads = Path.cwd(), cache().resolve()
+    """Return how a job gets these real paths. It clones the current repository."""
+    project, downloads = top_of(Path()), cache().resolve()
     used = sorted(file for file in files if os.path.isfile(file) or os.path.isdir(file))
+    used = [file for file in used if ".git" not in file.parts]  # labrys reads the commit there.
     downloaded = {f.relative_to(downloads).parts[0] for f in used if f.is_relative_to(downloads)}
     used = [f for f in used if not f.is_relative_to(downloads.parent) and not _is_of_python(f)]
     inside = [file for file in used if file.is_relative_to(project) and file.is_file()]
@@ -108,7 +110,7 @@ def _folders(programs: Iterable[Path]) -> Iterator[str]:
             shutil.which(program.name, path=p) for p in (search_path(), _PATH_OF_PACKAGES)
         )
         if here and not there and Path(here).resolve() == program:
-            if program.is_relative_to(Path.cwd()):
+            if program.is_relative_to(top_of(Path())):
                 yield os.path.relpath(program.parent)
             else:
                 yield re.sub(r"/[\d.]+/", "/*/", str(program.parent))

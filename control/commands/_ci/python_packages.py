@@ -15,9 +15,11 @@ from urllib.parse import unquote, urlsplit
 
 import msgspec
 
-from labrys.control.commands._ci.origins import Origin, origin_of
+from labrys.control.commands._ci.indexes import Source, file_of, other_sources
+from labrys.control.commands._ci.origins import Origin, origin_at, origin_of
 
 REQUIREMENTS: Final = Path("requirements.txt")
+INDEX_VARIABLE: Final = "LABRYS_INDEX_URL"
 _SITES: Final = ("site-packages", "dist-packages")
 _OF_DEBIAN: Final = Path("/usr/lib/python3/dist-packages")
 _OF_EVERY_START: Final = re.compile(r"\.pth$|\.(dist|egg)-info/|_distutils_hack/|__editable__")
@@ -31,6 +33,8 @@ class PythonPackages(msgspec.Struct, frozen=True):
     doubts: list[str]
     other_files: set[Path]
     """The used files that belong to no Python package."""
+    needs_own_index: bool = False
+    """Whether some may be private, so that the job must not ask PyPI for them."""
 
 
 def packages_for(files: Collection[Path], modules: Collection[str]) -> PythonPackages:
@@ -55,12 +59,20 @@ def packages_for(files: Collection[Path], modules: Collection[str]) -> PythonPac
     names |= {f"{name}-binary" for name in names}
     names.discard("labrys")
     listed = REQUIREMENTS.read_text(errors="replace") if REQUIREMENTS.is_file() else ""
-    covered = _with_dependencies({"labrys"}, installed) | {*map(_name, listed.splitlines())}
-    origins = []
-    for name in sorted(_with_dependencies(names, installed) - {"labrys"}):
+    of_labrys, needed = (_with_dependencies(each, installed) for each in ({"labrys"}, names))
+    covered = of_labrys | {*map(_name, listed.splitlines())}
+    sources = other_sources(REQUIREMENTS)
+    origins, by_name = [], [f"the packages in {REQUIREMENTS}"] if listed else []
+    for name in sorted(_with_dependencies(needed | covered, installed) - {"labrys"}):
         package = installed[name]
-        if (origin := _unless_from_index(package)) or (name in names and name not in covered):
-            origins.append(origin or Origin(f"{package.name}=={package.version}"))
+        origin = None if name in of_labrys else _from_folder(package, sources)
+        origin = origin or (_unless_from_index(package) if name in needed else None)
+        pinned = f"{package.name}=={package.version}"
+        if origin or (name in names and name not in covered):
+            origins.append(origin or Origin(pinned))
+        if name not in covered and (origin.requirement == pinned if origin else name in needed):
+            by_name.append(pinned)
+    needs_own_index = bool(by_name) and any(source.folder is None for source in sources)
     doubts = [
         f"{module} is imported, but not installed here; add its package to the CI job's "
         "`pip install` line"
@@ -72,9 +84,37 @@ def packages_for(files: Collection[Path], modules: Collection[str]) -> PythonPac
         "beside labrys, so start them with self.python(node) or through PATH"
         for site in other_sites
     )
+    if sources and by_name:
+        doubts.append(_doubt_about_sources(sources, ", ".join(by_name), needs_own_index))
     others = {file for file in {*files, *filter(None, located.values())} if file not in owners}
     sites = {*own_sites, *other_sites}
-    return PythonPackages(origins, doubts, {file for file in others if _site_of(file) not in sites})
+    others = {file for file in others if _site_of(file) not in sites}
+    return PythonPackages(origins, doubts, others, needs_own_index)
+
+
+def _from_folder(package: Distribution, sources: Iterable[Source]) -> Origin | None:
+    """Return how a job gets a package that pip has found with `--find-links`, or None."""
+    for source in sources if package.read_text("direct_url.json") is None else ():
+        if file := file_of(package, source):
+            origin = origin_at(file, Path())
+            doubt = (
+                f"{package.name} is in a folder that {source.setting} names, and may be private; "
+                f"the CI job installs {origin.requirement} instead of asking PyPI"
+            )
+            return msgspec.structs.replace(origin, doubt=doubt)
+    return None
+
+
+def _doubt_about_sources(sources: Iterable[Source], packages: str, needs_own_index: bool) -> str:
+    settings = ", ".join(dict.fromkeys(source.setting for source in sources))
+    why = f"this machine also installs packages from a source other than PyPI ({settings})"
+    if not needs_own_index:
+        return f"{why}; the CI job asks PyPI for {packages}, so check that they are public"
+    return (
+        f"{why}, so the CI job does not ask PyPI for {packages}. Set the CI secret "
+        f"{INDEX_VARIABLE} to an index that has them; if all are public, remove --index-url from "
+        "the job instead"
+    )
 
 
 def _unless_from_index(package: Distribution) -> Origin | None:

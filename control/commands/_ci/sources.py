@@ -38,6 +38,10 @@ class Sources:
                     self.imported.add(module)
             todo += [(other, root) for other in dict.fromkeys(others) if (other, root) not in todo]
 
+    def likely_variables(self) -> set[str]:
+        """Return the strings that look like names of environment variables."""
+        return {text for text in _texts(self._nodes) if text.isupper()}
+
     def likely_modules(self) -> set[str]:
         """Return the installed modules that strings name. This is a guess, for lack of a run."""
         matches = filter(None, map(_LIKE_MODULE.fullmatch, _texts(self._nodes)))

@@ -14,6 +14,7 @@ import msgspec
 from labrys.checkers.verdict import Verdict
 from labrys.control._terminal.status import status
 from labrys.control.commands._ci.opened import watch
+from labrys.control.commands._ci.variables import variables_read
 from labrys.control.environments._backends.table import SIM
 from labrys.control.errors import LabrysError
 from labrys.control.hunt._search.first_run import first_spec
@@ -39,11 +40,14 @@ class Trial(msgspec.Struct, frozen=True):
     """Why some files may be missing."""
     failed: Sequence[Spec] = ()
     """The tests that should have run, but did not work."""
+    variables: set[str] = set()
+    """The names of the environment variables that they read."""
 
 
 def try_out(specs: Sequence[Spec]) -> Trial:
     """Run each of the user's systems among these tests once, without faults."""
     files: set[Path] = set()
+    variables: set[str] = set()
     doubts, failed = [], []
     for number, spec in enumerate(_different(specs)):
         name = short_name(spec.system)
@@ -54,14 +58,15 @@ def try_out(specs: Sequence[Spec]) -> Trial:
             )
             continue
         with status(f"running {name} once to see what it needs"):
-            problem = _run(spec, files) if number < _RUNS_MAX else "the suite has too many variants"
+            is_due = number < _RUNS_MAX
+            problem = _run(spec, files, variables) if is_due else "the suite has too many variants"
         if problem is not None:
             failed.append(spec)
             doubts.append(
                 f"the CI job may lack packages and programs, because {name} did not complete a "
                 f"trial run in the simulator: {problem.splitlines()[0][:_REASON_MAX]}"
             )
-    return Trial(files, [*dict.fromkeys(doubts)], failed)
+    return Trial(files, [*dict.fromkeys(doubts)], failed, variables)
 
 
 def _different(specs: Sequence[Spec]) -> Iterator[Spec]:
@@ -74,20 +79,24 @@ def _different(specs: Sequence[Spec]) -> Iterator[Spec]:
             yield spec
 
 
-def _run(spec: Spec, files: set[Path]) -> str | None:
-    """Add the files that a test uses. Return why it did not work, or None."""
+def _run(spec: Spec, files: set[Path], variables: set[str]) -> str | None:
+    """Add the files and variables that a test uses. Return why it did not work, or None."""
     try:
         simulated = first_spec(msgspec.structs.replace(spec, env=SIM.env, seed=1), spec.nodes)
         fetch_for(simulated)  # The job downloads the same, so this is not watched.
-        return watch(partial(_problem_of, simulated), files, _WITHIN_S)
+        problem, read = watch(partial(_rehearsed, simulated), files, _WITHIN_S)
+        variables |= read
+        return problem
     except LabrysError as error:
         return str(error) or type(error).__name__
     except Exception as error:  # The user's code may raise anything; the job is still written.
         return in_words(error)
 
 
-def _problem_of(spec: Spec) -> str | None:
-    rehearsal = rehearse(spec)
+def _rehearsed(spec: Spec) -> tuple[str | None, set[str]]:
+    with variables_read() as read:
+        rehearsal = rehearse(spec)
     # A run that finds a bug has used the system, too.
     has_worked = Verdict(rehearsal.verdict) in (Verdict.VALID, Verdict.INVALID)
-    return None if has_worked else rehearsal.why or rehearsal.verdict
+    problem = None if has_worked else rehearsal.why or rehearsal.verdict
+    return problem, {*read, *rehearsal.variables}
