@@ -106,7 +106,7 @@ jobs:
   tests:
     name: make nightly
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -122,7 +122,7 @@ jobs:
   restricted:
     name: make test and make integration without user namespaces
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     env:
       LABRYS_TESTS_WITHOUT: netns,simulator,native,simulated-containers
     steps:
