@@ -7,7 +7,6 @@ ROOT = Path(__file__).parent.parent
 FOLDERS = ("api", "moved", "node", "checkers", "workloads", "control")
 # Dissolve one of these when you change its file anyway, and add none.
 SINGLE_FILE_PACKAGES = {
-    "control/_host",
     "control/_terminal",
     "control/environments/_backends",
     "control/nemesis/_connections",

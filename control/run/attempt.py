@@ -13,6 +13,7 @@ from typing import Final, Protocol
 import msgspec
 
 from labrys.checkers.verdict import Verdict
+from labrys.control._host.contention import contention
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import LabrysError
 from labrys.control.forking import Died, _Child, _Pipe, _ready
@@ -27,6 +28,7 @@ from labrys.control.run._experiments.needed_faults import with_narrow_names
 from labrys.control.run._experiments.regression_search import searched_around
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import Spec, fetch_for
+from labrys.control.store._figures import Figures, figures_of
 from labrys.control.store.run_directory import RESULTS, RunDirectory
 
 TOLD_CHARS_MAX: Final = 8_000
@@ -58,6 +60,11 @@ class Ended(msgspec.Struct, frozen=True):
     """What the search of a regression test has reported."""
     _hidden: dict[str, str] = msgspec.field(default={}, name="hidden")
     """The headline of each known bug that this search has found, by its name."""
+    _figures: Figures = msgspec.field(default={}, name="figures")
+    _is_partial: bool = msgspec.field(default=False, name="is_partial")
+    """Whether its main phase was cut short."""
+    _contention: float | None = msgspec.field(default=None, name="contention")
+    """How busy the machine was, if the run was in real time."""
 
     @property
     def _judgement(self) -> Judgement:
@@ -234,6 +241,9 @@ def _run(
         _is_otherwise_valid=is_otherwise_valid(results),
         _remarks=tuple(remarks),
         _hidden=hidden,
+        _contention=None if backend_of(spec.env).is_simulated else contention(),
+        _figures=figures_of(results),
+        _is_partial=bool(results.get("ended_at_violation") or results.get("ended_early")),
     )
 
 

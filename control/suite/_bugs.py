@@ -1,5 +1,6 @@
 """The findings of a suite as people read them: one for each bug, however many runs show it."""
 
+import shlex
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
@@ -11,6 +12,7 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.judging._failures.causes import Cause, by_cause, lasting_symptom, symptom_of
 from labrys.control.judging._failures.names import is_among
+from labrys.control.suite._last_good import LastGood, last_good
 from labrys.control.suite.expectation import WORST_FIRST
 from labrys.control.suite.summary import Result, Summary, _EarlierNight, _Shrunk
 
@@ -36,6 +38,8 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
     """How many of the earlier nights have it."""
     nights_kept: int | None = None
     """How many there are; None if they were not looked at."""
+    last_good: LastGood | None = None
+    repository: str = "."
 
     @property
     def verdict(self) -> Verdict:
@@ -63,6 +67,25 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def command(self) -> str:
         return (self.shrunk and self.shrunk.replay) or self.shown.replay or self.shown.rerun
+
+    @property
+    def bisect(self) -> str | None:
+        """The command that finds the commit which introduced it."""
+        if self.last_good is None or self.last_good.span is None:
+            return None
+        command, *words = shlex.split(self.shrunk.replay if self.shrunk else self.shown.rerun)[1:]
+        if command == "replay":
+            words = [f"{words[0]}/test.yaml"]
+        elif command != "test":
+            return None
+        test = [word for word in words if word != "--to-the-end"]
+        search = ["--git", self.repository, self.last_good.span, "--kind", self.name]
+        return shlex.join(["labrys", "bisect", *search, *test])
+
+    @property
+    def bug_report(self) -> str | None:
+        """Its report in Markdown, relative to the folder of the suite."""
+        return self.shown.bug_reports.get(self.name)
 
     @property
     def story(self) -> list[str]:
@@ -100,7 +123,8 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
         notes = (f"{self.shown.id}: {note}" for note in self.shown.notes)
         why_not = None if self.shrunk else self.shown.not_shrunk.get(self.name)
         not_shrunk = why_not and f"Not shrunk: {why_not}"
-        return [*filter(None, (self.age, self.spread, named, also, not_shrunk)), *notes]
+        commits = self.last_good.sentence if self.last_good else None
+        return [*filter(None, (self.age, commits, self.spread, named, also, not_shrunk)), *notes]
 
     def facts(self) -> dict[str, Any]:
         """Return it as JSON values."""
@@ -114,7 +138,10 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
             "since": self.since,
             "runs": [run.id for run in self.runs],
             "command": self.command,
+            "last_good": msgspec.to_builtins(self.last_good),
+            "bisect": self.bisect,
             "report": self.report,
+            "bug_report": self.bug_report,
             "story": self.shrunk.story if self.shrunk else [],
         }
 
@@ -126,7 +153,7 @@ def bugs_of(summary: Summary) -> list[Bug]:
     for run in summary.findings:
         alike.setdefault((run.verdict, run.system, run.bug), []).append(run)
     bugs = [
-        bug if summary.earlier is None else _dated(bug, summary.earlier)
+        bug if summary.earlier is None else _dated(bug, summary, summary.earlier)
         for (_, system, deliberate), runs in alike.items()
         for bug in _among(runs, runs_of[system, deliberate])
     ]
@@ -171,24 +198,38 @@ def _best(cause: Cause, runs: Sequence[Result]) -> tuple[Result, str]:
     return runs[place], name
 
 
-def _dated(bug: Bug, earlier: Sequence[_EarlierNight]) -> Bug:
+def _dated(bug: Bug, summary: Summary, earlier: Sequence[_EarlierNight]) -> Bug:
     """Return the bug with what earlier nights know of it."""
-    days = []
+    days, commits = [], []
     for night in earlier:
         same = [
-            old.since or night.day
+            old
             for old in night.bugs
             if (old.verdict, old.system) == (bug.verdict, bug.system)
             and (
                 _is_one_of(old.name, bug.names) or any(_is_one_of(n, [bug.name]) for n in old.names)
             )
         ]
-        days += [min(same)] if same else []
+        days += [min(old.since or night.day for old in same)] if same else []
+        commits += [old.last_good for old in same]
     return msgspec.structs.replace(
         bug,
         since=min(days, default=None),
         nights=len(days),
         nights_kept=len(earlier) if bug.name else None,
+        last_good=commits[0] if commits else _last_good(bug, summary, earlier),
+        repository=summary.repository,
+    )
+
+
+def _last_good(bug: Bug, summary: Summary, earlier: Sequence[_EarlierNight]) -> LastGood | None:
+    if summary.commit is None or bug.verdict is not Verdict.INVALID or not bug.name:
+        return None
+    return last_good(
+        (summary.commit, bool(summary.dirty)),
+        [((night.commit, bool(night.dirty)), night.runs) for night in earlier if night.commit],
+        {run.cell for run in bug.runs},
+        lambda name: _is_one_of(name, bug.names) or is_among(name, bug.names),
     )
 
 

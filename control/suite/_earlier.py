@@ -1,25 +1,17 @@
 """Reads the summaries of a suite's earlier nights."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 import msgspec
 
 from labrys.checkers.verdict import Verdict
+from labrys.control.stored_file import read_stored
+from labrys.control.suite._trends.limits import Limits, with_limits
+from labrys.control.suite._trends.nights import AGAIN, Remembered, measured
+from labrys.control.suite._trends.nights import Past as Past
 from labrys.control.suite.summary import _EarlierBug
 from labrys.control.suite.writing import SUMMARY
-
-
-class Past(msgspec.Struct, frozen=True):
-    """What a later night needs of a run in `summary.json`."""
-
-    cell: str
-    verdict: Verdict
-    path: str | None = None
-    interrupted: bool = False
-    expect: Verdict | None = None
-    is_accepted: bool = False
-    seed: int | None = None
 
 
 class PastNight(msgspec.Struct, frozen=True):
@@ -32,6 +24,10 @@ class PastNight(msgspec.Struct, frozen=True):
     merged: list[str] = []
     bugs: list[_EarlierBug] | None = None
     """None in the files of earlier releases."""
+    commit: str | None = None
+    dirty: bool | None = None
+    limits: Limits = {}
+    renamed: dict[str, str] = {}
 
     @property
     def knows_its_bugs(self) -> bool:
@@ -40,14 +36,66 @@ class PastNight(msgspec.Struct, frozen=True):
             return False
         return bool(self.runs)
 
+    def remembered(self, folder: Path) -> Remembered:
+        tests = with_limits(measured(self.runs), self.limits)
+        return Remembered(folder.name, self.started_at, self.commit, self.dirty, tests)
 
-def earlier_nights(folder: Path) -> Iterator[tuple[Path, PastNight]]:
-    """Yield the readable suites before the one in `folder` with their folders, the newest first."""
+
+Stored = tuple[Path, PastNight]
+"""A summary and its folder."""
+
+
+def earlier_nights(folder: Path, renamed: Mapping[str, str]) -> Iterator[Stored]:
+    """Yield the readable suites before the one in `folder`, the newest first."""
     own = folder.resolve()
-    files = [file for file in own.parent.glob(f"*Z-*/{SUMMARY}") if file.parent.name < own.name]
-    for file in sorted(files, reverse=True):
+    return stored_nights(own.parent, renamed, before=own.name)
+
+
+def stored_nights(
+    home: Path, renamed: Mapping[str, str], *, before: str | None = None
+) -> Iterator[Stored]:
+    """Yield the readable summaries of a suite, the newest first, with today's names of tests."""
+    for file in sorted(home.glob(f"*Z-*/{SUMMARY}"), reverse=True):
+        if before is not None and file.parent.name >= before:
+            continue
         try:
-            night = msgspec.json.decode(file.read_bytes(), type=PastNight)
+            night = msgspec.json.decode(read_stored(file), type=PastNight)
         except (OSError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             continue
-        yield file.parent, night
+        renamed = {**night.renamed, **renamed}
+        runs = [_renamed(run, renamed) for run in night.runs]
+        yield file.parent, msgspec.structs.replace(night, runs=runs)
+
+
+def whole_nights(stored: Iterable[Stored], merged: Iterable[str] = ()) -> Iterator[Stored]:
+    """Yield each night once: skip the shards that were merged, and join the others."""
+    skipped = {*merged}
+    parts: list[Stored] = []
+    for folder, night in stored:
+        skipped.update(night.merged)
+        if night.shard != "1/1" and folder.name in skipped:
+            continue
+        if not all(_are_of_one_night(night, other) for _, other in parts):
+            yield _joined(parts)
+            parts = []
+        parts.append((folder, night))
+    if parts:
+        yield _joined(parts)
+
+
+def _are_of_one_night(one: PastNight, other: PastNight) -> bool:
+    nights = {(each.seed, each.commit, each.shard.partition("/")[2]) for each in (one, other)}
+    return len(nights) == 1 and one.shard != other.shard
+
+
+def _joined(parts: list[Stored]) -> Stored:
+    folder, last = parts[0]
+    runs = [run for _, part in parts for run in part.runs]
+    bugs = None if last.bugs is None else [bug for _, part in parts for bug in part.bugs or ()]
+    return folder, msgspec.structs.replace(last, runs=runs, bugs=bugs)
+
+
+def _renamed(run: Past, renamed: Mapping[str, str]) -> Past:
+    if (test := run.cell.removesuffix(AGAIN)) not in renamed:
+        return run
+    return msgspec.structs.replace(run, cell=renamed[test] + run.cell.removeprefix(test))

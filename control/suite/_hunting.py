@@ -3,7 +3,7 @@
 import os
 import shlex
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import count
 from pathlib import Path
@@ -25,6 +25,7 @@ from labrys.control.spec.spec import stream
 from labrys.control.store.run_directory import _REGRESSION, REPORT, RunDirectory, write_atomically
 from labrys.control.suite._command import run_labrys
 from labrys.control.suite._earlier import Past, earlier_nights
+from labrys.control.suite._trends.nights import AGAIN
 from labrys.control.suite.cells import Cell, _Hunt, value_text
 from labrys.control.suite.plan import SEED_BELOW, Run
 from labrys.control.suite.record import _replay_command
@@ -38,7 +39,6 @@ _REPEATED_MAX: Final = 3
 _FINDINGS_MAX: Final = 5
 _SEEDS_MIN: Final = 5
 """A hunt that had time for fewer seeds does not fail just because all were inconclusive."""
-_AGAIN: Final = "-again"
 
 
 class _Smallest(msgspec.Struct):
@@ -59,9 +59,9 @@ class _End(msgspec.Struct):
     groups: list[_Group]
 
 
-def last_failures(folder: Path, seed: int) -> list[Past]:
+def last_failures(folder: Path, seed: int, renamed: Mapping[str, str]) -> list[Past]:
     """Return the runs that found bugs in the last night before the suite with this `seed`."""
-    for _, night in earlier_nights(folder):
+    for _, night in earlier_nights(folder, renamed):
         if night.runs and night.seed != seed:
             invalid = (run for run in night.runs if run.verdict is Verdict.INVALID)
             return [run for run in invalid if not run.is_accepted and run.expect is not run.verdict]
@@ -71,7 +71,7 @@ def last_failures(folder: Path, seed: int) -> list[Past]:
 def repeated_runs(cells: Sequence[Cell], failed: Sequence[Past]) -> list[Run]:
     """Return the runs that repeat failures of tests which draw their seeds."""
     return [
-        Run(msgspec.structs.replace(cell, name=cell.name + _AGAIN), number, seed)
+        Run(msgspec.structs.replace(cell, name=cell.name + AGAIN), number, seed)
         for cell in cells
         if cell.spec.seed is None
         for number, seed in enumerate(_seeds_of(cell.name, failed), start=1)
@@ -79,7 +79,7 @@ def repeated_runs(cells: Sequence[Cell], failed: Sequence[Past]) -> list[Run]:
 
 
 def _seeds_of(test: str, failed: Sequence[Past]) -> list[int]:
-    seeds = (run.seed for run in failed if run.cell in (test, test + _AGAIN))
+    seeds = (run.seed for run in failed if run.cell in (test, test + AGAIN))
     return [seed for seed in dict.fromkeys(seeds) if seed is not None][:_REPEATED_MAX]
 
 
@@ -146,6 +146,7 @@ class Hunting:
             interrupted=self._interruption.count > 0,
             known_bugs=[*hidden],
             hidden=hidden,
+            seeds=sum(each.verdict is Verdict.VALID for each in seeds),
         )
         kept = [each for each in seeds if each.is_finding or (each.is_suspect and each.path)]
         results = [self._of_seed(each, whole) for each in kept]
@@ -164,6 +165,7 @@ class Hunting:
             verdict=hunted.verdict,
             why=hunted.why,
             seconds=0.0,
+            seeds=1,
             rerun=hunted.rerun or whole.rerun,
             causes=named_reason(hunted.verdict, hunted.why),
         )

@@ -82,12 +82,14 @@ def merged(shards: Shards, folder: Path, runs_dir: Path) -> Summary:
         ],
         skipped=[run for part in parts for run in part.skipped],
         changes=[],
+        unusual=[],
+        dirty=any(part.dirty for part in parts) or first.dirty,
     )
 
 
 def owed_after(summary: Summary, cells: Sequence[Cell], owed: Sequence[str]) -> list[str]:
     """Return `still_owed` after a night that has ended."""
-    by_name = {cell.name: cell for cell in cells}
+    by_name = {name: cell for cell in cells for name in (cell._former_name, cell.name)}
 
     def planned(runs: Sequence[Result | Skipped]) -> list[Run]:
         return [Run(by_name[run.cell], run.number, 0) for run in runs if run.cell in by_name]
@@ -141,7 +143,9 @@ def _moved(run: Result, home: Path, folder: Path, runs_dir: Path) -> Result:
         for path in fetched(small.path)
     }
     retried = fetched(*run.retried_paths)
-    return msgspec.structs.replace(run, **changed, retried_paths=retried, shrunk=shrunk)
+    return msgspec.structs.replace(
+        run, **changed, retried_paths=retried, shrunk=shrunk, bug_reports={}
+    )
 
 
 def _fetched(run: Path, home: Path, runs_dir: Path) -> Path | None:

@@ -8,6 +8,7 @@ from typing import Final
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.suite._bugs import Bug, bugs_of
+from labrys.control.suite._trends.usual import sentences
 from labrys.control.suite.summary import Summary
 
 SHOWN_MAX: Final = 10
@@ -19,20 +20,24 @@ def annotations(summary: Summary) -> Iterator[str]:
     """Yield an error for each bug and each kind of error, and a warning for unknown runs.
 
     A test that was expected to be invalid and never was is unknown, too. An error that was
-    retried is a warning.
+    retried is a warning, and so is a figure that got worse. A broken limit is an error.
     """
     bugs = bugs_of(summary)
     unknown = [_of_a_bug(bug) for bug in bugs if bug.verdict is Verdict.UNKNOWN]
     unmet = [(f"UNKNOWN {each.cell}", each.unmet) for each in summary.outcomes if each.unmet]
     others = [_of_a_bug(bug) for bug in bugs if bug.verdict is not Verdict.UNKNOWN]
     retried = [(f"RETRIED {run.id}", "\n".join(run.retried)) for run in summary._passed_on_retry]
-    yield from _of_one_kind("error", others)
-    yield from _of_one_kind("warning", [*unmet, *unknown, *retried])
+    limits = [(f"LIMIT {each.test}", each.sentence) for each in summary._broken_limits]
+    worse = [each for each in summary.unusual if each.is_worse]
+    unusual = [("Unusual figure", line) for line in sentences(worse)]
+    yield from _of_one_kind("error", [*others, *limits])
+    yield from _of_one_kind("warning", [*unmet, *unknown, *retried, *unusual])
 
 
 def _of_a_bug(bug: Bug) -> tuple[str, str]:
     """Return title and message."""
     said = [bug.sentence, *bug.remarks, f"re-run: {bug.command}"]
+    said += [f"bisect: {bug.bisect}"] if bug.bisect else []
     more = f" and {len(bug.runs) - 1} more" if len(bug.runs) > 1 else ""
     return f"{bug.verdict.value.upper()} {bug.shown.id}{more}", "\n".join(said)
 

@@ -1,4 +1,4 @@
-"""What the earlier runs of a suite know: how each test ended, and which bugs there were."""
+"""What the earlier runs of a suite know: how each test ended, its figures, and the bugs."""
 
 import os
 import shlex
@@ -11,8 +11,9 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.suite._earlier import Past as Past
-from labrys.control.suite._earlier import PastNight, earlier_nights
-from labrys.control.suite.expectation import outcome
+from labrys.control.suite._earlier import Stored, earlier_nights, whole_nights
+from labrys.control.suite._trends.nights import Remembered, by_test, verdict_of
+from labrys.control.suite._trends.usual import unusual_figures
 from labrys.control.suite.summary import Change, Summary, _EarlierNight
 
 EARLIER_MAX: Final = 30
@@ -22,17 +23,22 @@ EARLIER_MAX: Final = 30
 
 def with_changes(summary: Summary, folder: Path) -> Summary:
     """Return the summary of the suite in `folder` with what changed since earlier ones."""
-    now = [
-        Past(run.cell, run._counts_as, run.path, run.interrupted, run.expected)
-        for run in summary.runs
-    ]
+    now = [msgspec.structs.replace(run._as_past, verdict=run._counts_as) for run in summary.runs]
     earlier = dict(islice(_earlier(summary, folder), EARLIER_MAX))
     runs = ((home.name, [_placed(run, home) for run in old.runs]) for home, old in earlier.items())
+    nights = [old.remembered(home) for home, old in reversed(earlier.items()) if old.runs]
+    nights.append(
+        Remembered(folder.name, summary.started_at, summary.commit, summary.dirty, summary._tests)
+    )
     return msgspec.structs.replace(
         summary,
+        nights=nights,
+        unusual=unusual_figures(nights),
         changes=changes([_placed(run, folder) for run in now], runs),
         earlier=[
-            _EarlierNight(old.started_at.partition("T")[0], old.bugs or [])
+            _EarlierNight(
+                old.started_at.partition("T")[0], old.bugs or [], old.commit, old.dirty, old.runs
+            )
             for old in earlier.values()
             if old.knows_its_bugs
         ],
@@ -62,34 +68,27 @@ def changes(now: Sequence[Past], earlier: Iterable[tuple[str, Sequence[Past]]]) 
 
 def _by_test(runs: Sequence[Past]) -> dict[str, tuple[Verdict, Past]]:
     """Return the verdict of each test, and a run that shows it."""
-    cells: dict[str, list[Past]] = {}
-    for run in runs:
-        if not run.interrupted:
-            cells.setdefault(run.cell, []).append(run)
     found = {}
-    for cell, ended in cells.items():
-        verdict = outcome(ended[0].expect, [_counts_as(run) for run in ended])
+    for cell, ended in by_test(runs).items():
+        verdict = verdict_of(ended)
         shown = next((run for run in ended if run.verdict is verdict), ended[0])
         found[cell] = verdict, shown
     return found
-
-
-def _counts_as(run: Past) -> Verdict:
-    return Verdict.VALID if run.is_accepted else run.verdict
 
 
 def _compare(before: str | None, now: str | None) -> str | None:
     return None if before is None or now is None else shlex.join(["labrys", "compare", before, now])
 
 
-def _earlier(summary: Summary, folder: Path) -> Iterator[tuple[Path, PastNight]]:
-    """Yield the earlier suites, without other shards of this night and shards that were merged."""
-    merged = {*summary.merged}
-    for home, old in earlier_nights(folder):
-        is_other_shard = old.seed == summary.seed and old.shard not in ("1/1", summary.shard)
-        if not is_other_shard and (old.shard == "1/1" or home.name not in merged):
-            yield home, old
-        merged.update(old.merged)
+def _earlier(summary: Summary, folder: Path) -> Iterator[Stored]:
+    """Yield the earlier nights, without the other shards of this one."""
+    others = (
+        (home, old)
+        for home, old in earlier_nights(folder, summary.renamed)
+        if (old.seed, old.commit or summary.commit) != (summary.seed, summary.commit)
+        or old.shard in ("1/1", summary.shard)
+    )
+    return whole_nights(others, summary.merged)
 
 
 def _placed(run: Past, folder: Path) -> Past:

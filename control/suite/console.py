@@ -71,6 +71,13 @@ class Teller:
 
     def end(self, summary: Summary, folder: Path) -> None:
         """The last lines."""
+        if summary.commit:
+            self.say(f"commit     {summary._commit_text}")
+        remarks = summary._figure_remarks
+        for word, line in remarks[:CHANGES_TOLD_MAX]:
+            self.say(f"{word:<11}{line}")
+        if more := len(remarks[CHANGES_TOLD_MAX:]):
+            self.say(f"figures    {more} more, see {INDEX}")
         if summary.expectations:
             for line in table_lines(summary.outcomes):
                 self.say(line)
@@ -80,7 +87,7 @@ class Teller:
                 self.say(f"  compare    {change.compare}")
         if (more := len(summary.changes) - CHANGES_TOLD_MAX) > 0:
             self.say(f"changed    {more} more, see {INDEX}")
-        self._bugs(summary)
+        self._bugs(summary, folder)
         for line in summary._absent_bugs:
             self.say(line)
         if names := [each.id for each in summary.skipped[:_SKIPPED_TOLD_MAX]]:
@@ -100,13 +107,17 @@ class Teller:
             facts = {**facts_of(summary), "path": str(folder)}
             self._print(msgspec.json.encode(facts).decode())
 
-    def _bugs(self, summary: Summary) -> None:
+    def _bugs(self, summary: Summary, folder: Path) -> None:
         bugs = [bug for bug in bugs_of(summary) if bug.verdict is Verdict.INVALID]
         for number, bug in enumerate(bugs[:_BUGS_TOLD_MAX], start=1):
             self.say(f"{f'bug {number}':<11}{bug.headline}")
             for line in (*bug.remarks, *bug.story):
                 self.say(f"  {line}".rstrip())
             self.say(f"  re-run     {bug.command}")
+            if bug.bisect:
+                self.say(f"  bisect     {bug.bisect}")
+            if bug.bug_report:
+                self.say(f"  bug report {os.path.relpath(folder.resolve() / bug.bug_report)}")
         if (more := len(bugs) - _BUGS_TOLD_MAX) > 0:
             self.say(f"bugs       {more} more, see {INDEX}")
 

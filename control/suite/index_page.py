@@ -5,12 +5,15 @@ every value; a content security policy with the hashes of our style and script i
 protection.
 """
 
+from collections.abc import Mapping, Sequence
 from importlib import resources
-from typing import Final
+from typing import Any, Final
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.report.page import asset, csp_hash
 from labrys.control.suite._bugs import bugs_of
+from labrys.control.suite._trends import charts
+from labrys.control.suite._trends.nights import Remembered
 from labrys.control.suite.expectation import HEADS, WORST_FIRST
 from labrys.control.suite.summary import Summary, grid
 
@@ -30,11 +33,13 @@ _SCRIPT: Final = (
 
 def index_page(summary: Summary) -> str:
     """Return the page."""
-    import jinja2
-
     style = f"{asset('page.css')}\n{index_style()}"
-    environment = jinja2.Environment(autoescape=True, undefined=jinja2.StrictUndefined)
-    return environment.from_string(_asset("index.html.jinja")).render(
+    return _render(
+        "index.html.jinja",
+        commit=summary._commit_text,
+        remarks=summary._figure_remarks,
+        # An artifact has only the summaries of earlier nights, so there are no pages to link to.
+        nights=_nights_section(summary.nights, {}) if summary.nights else "",
         summary=summary,
         bugs=bugs_of(summary),
         counts=summary._counted,
@@ -53,6 +58,28 @@ def index_page(summary: Summary) -> str:
 def index_style() -> str:
     """Return the additions to the style of reports."""
     return _asset("index.css")
+
+
+def _nights_section(nights: Sequence[Remembered], links: Mapping[str, str]) -> str:
+    """Return the HTML of the grid and the charts. `links` has the pages of nights, by folder."""
+    rows, more = charts.rows(nights)
+    return _render(
+        "nights.html.jinja",
+        nights=nights,
+        links=links,
+        rows=rows,
+        more=more,
+        marks=MARKS,
+        width=charts.WIDTH,
+        height=charts.HEIGHT,
+    )
+
+
+def _render(template: str, **values: Any) -> str:
+    import jinja2
+
+    environment = jinja2.Environment(autoescape=True, undefined=jinja2.StrictUndefined)
+    return environment.from_string(_asset(template)).render(**values)
 
 
 def _asset(name: str) -> str:

@@ -10,6 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Final
+from urllib.parse import quote
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.judging._failures.known_bugs import hidden_line
@@ -25,6 +26,7 @@ BYTES_MAX: Final = 900_000
 SKIPPED_TOLD_MAX: Final = 100
 CHANGES_TOLD_MAX: Final = 100
 CELLS_TOLD_MAX: Final = 500
+_FIGURES_TOLD_MAX: Final = 20
 
 _MARKS: Final = {
     Verdict.VALID: "🟢",
@@ -77,7 +79,8 @@ def _head(summary: Summary) -> Iterator[str]:
     yield f"## {mark} {_plain(summary.suite)}: {summary.verdict.value.upper()}{how}"
     yield ""
     shard = "" if summary.shard == "1/1" else f", shard {summary.shard}"
-    yield f"{summary._counted}; {summary.seconds:.0f} s, seed {summary.seed}{shard}."
+    commit = f", commit {_plain(summary._commit_text)}" if summary._commit_text else ""
+    yield f"{summary._counted}; {summary.seconds:.0f} s, seed {summary.seed}{shard}{commit}."
     if not summary.finished:
         yield "The suite is still running, or was killed."
     if summary.stopped:
@@ -86,6 +89,12 @@ def _head(summary: Summary) -> Iterator[str]:
         yield f"Note: {_plain(line)}."
     for failure in summary.failures:
         yield f"The suite itself failed: {_plain(failure)}."
+    if remarks := summary._figure_remarks:
+        yield ""
+    for word, line in remarks[:_FIGURES_TOLD_MAX]:
+        yield f"- **{word.capitalize()}:** {_plain(line)}."
+    if more := len(remarks[_FIGURES_TOLD_MAX:]):
+        yield f"- {more} more: see `index.html`"
 
 
 def _table(summary: Summary) -> Iterator[str]:
@@ -168,7 +177,14 @@ def _block(bug: Bug) -> Iterator[str]:
     yield ""
     for remark in bug.remarks:
         yield f"- {_plain(remark)}"
+    if bug.bug_report:
+        # A job summary cannot link into an artifact, so the text is the path in the runs directory.
+        path = bug.bug_report.removeprefix("../../../")
+        yield f"- Bug report: [{_plain(path)}]({quote(bug.bug_report)})"
     yield from _fenced("sh", bug.command)
+    if bug.bisect:
+        yield from ("", "To find the commit that introduced it:")
+        yield from _fenced("sh", bug.bisect)
     if bug.story:
         yield from _fenced("text", "\n".join(bug.story))
     if bug.shown.told:

@@ -99,14 +99,25 @@ def project_of(spec: Spec) -> Path:
     return found or (here if file.is_relative_to(here) else file.parent)
 
 
+def tested_checkout(specs: Sequence[Spec]) -> tuple[Path | None, Checkout]:
+    """Return the top folder and the state of the checkout that these tests run, if there is one."""
+    project = project_of(next(filter(_named, specs), specs[0]))
+    named = sorted({file for spec in specs for file in _named(spec)})
+    return _top_of(project), _checkout(project, named)
+
+
 def _named(spec: Spec) -> list[Path]:
     fields = {field: getattr(spec, field) for field in places.FILES}
     return [file.absolute() for _, file, _ in places.named_files(fields)]
 
 
-def _checkout(project: Path, named: Sequence[Path]) -> Checkout:
+def _top_of(project: Path) -> Path | None:
     build = Path(os.path.realpath(os.environ.get(BUILD) or project))
-    top = next((each for each in (build, project) if os.path.exists(each / ".git")), None)
+    return next((each for each in (build, project) if os.path.exists(each / ".git")), None)
+
+
+def _checkout(project: Path, named: Sequence[Path]) -> Checkout:
+    top = _top_of(project)
     return Checkout() if top is None else checkout_at(top, named)
 
 

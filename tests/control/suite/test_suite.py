@@ -173,6 +173,7 @@ def test_github_gets_a_summary_and_annotations_and_others_do_not(tmp_path: Path)
     assert "cannot write the job summary" in elsewhere.stdout
 
 
+@pytest.mark.integration
 def test_suite_that_fails_itself_sums_up_what_it_has(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -1,0 +1,33 @@
+"""The performance figures of a run, which a suite keeps even if it deletes the run."""
+
+from collections.abc import Mapping
+from typing import Annotated, Any, Final
+
+import msgspec
+
+Figures = dict[str, Annotated[float, msgspec.Meta(ge=0, le=1e15)]]
+"""By name. The name of a latency ends with its operation, as in `p50_ms:read`."""
+
+_TIMED_MIN: Final = 5
+"""An operation with fewer successes has no latency worth comparing."""
+
+
+def figures_of(results: Mapping[str, Any]) -> Figures:
+    """Return the figures in the content of `results.json`, without those that it lacks."""
+    perf, availability = (
+        results["checkers"].get(name, {}).get("data", {}) for name in ("perf", "availability")
+    )
+    peak_bytes = max(results.get("peak_memory_bytes", {}).values(), default=None)
+    found = {
+        "rate": perf.get("ok_per_s"),
+        **{
+            f"{quantile}_ms:{f}": outcomes["ok"][quantile]
+            for quantile in ("p50", "p99")
+            for f, outcomes in perf.get("latency_ms", {}).items()
+            if "ok" in outcomes and outcomes["ok"]["count"] >= _TIMED_MIN
+        },
+        "availability": availability.get("answered_rate") if perf else None,
+        "recovery_s": availability.get("recovery_s") if results.get("faults") else None,
+        "memory_mib": peak_bytes and peak_bytes / 2**20,
+    }
+    return {name: round(value, 6) for name, value in found.items() if value is not None}

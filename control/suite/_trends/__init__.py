@@ -1,0 +1,1 @@
+"""The figures of a suite's tests across nights: their limits, usual ranges and charts."""
