@@ -1,4 +1,4 @@
-"""Finds the cause of each bug of a suite, and shrinks it, so that the summary can explain it."""
+"""Explains the bugs of a suite: finds their causes, shrinks them and writes their reports."""
 
 import os
 import time
@@ -12,7 +12,9 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.causes import stored_causes
 from labrys.control.judging._failures.names import named_failures
+from labrys.control.report._bug_report import write_bug_report
 from labrys.control.run._experiments.needed_faults import FINDINGS_MAX, prove_cause
+from labrys.control.run.lifecycle import describe
 from labrys.control.store.run_directory import REPORT, RunDirectory
 from labrys.control.suite._bugs import Bug, bugs_of
 from labrys.control.suite._command import run_labrys
@@ -83,6 +85,24 @@ def with_stories(
         else:
             shrunk = {**run.shrunk, bug.name: _shrunk(answer, bug, folder)}
             runs[place] = msgspec.structs.replace(run, shrunk=shrunk)
+    return msgspec.structs.replace(summary, runs=runs)
+
+
+def with_bug_reports(summary: Summary, folder: Path, say: Callable[[str], None]) -> Summary:
+    """Write a bug report for each new bug, and return the summary with their paths."""
+    runs = list(summary.runs)
+    for bug in bugs_of(summary):
+        path = bug.shrunk.path if bug.shrunk else bug.shown.path
+        if bug.verdict is not Verdict.INVALID or bug.since is not None or path is None:
+            continue
+        try:
+            file = write_bug_report((folder / path).resolve())
+        except Exception as error:  # Like a page, a report never changes a verdict.
+            say(f"cannot write the bug report of {bug.shown.id}: {describe(error)}")
+            continue
+        place = summary.runs.index(bug.shown)
+        reports = {**runs[place].bug_reports, bug.name: f"{path}/{file.name}"}
+        runs[place] = msgspec.structs.replace(runs[place], bug_reports=reports)
     return msgspec.structs.replace(summary, runs=runs)
 
 

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 from starlette.testclient import TestClient
 from tests.ci_runner import commit_all
-from tests.control.suite.suite_command import SHORT, Suite
+from tests.control.suite.suite_command import SHORT, WRONG, Suite
 from tests.control.suite.suite_files import read, refused
 from tests.control.suite.suite_summaries import HOSTILE, result, summary
 from tests.control.suite.test_suite_bugs import CRASH, STALE, invalid, night
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.suite import _shards
+from labrys.control.suite import _shards, _stories
 from labrys.control.suite._bugs import bugs_of
 from labrys.control.suite._hunting import last_failures
 from labrys.control.suite._trends.nights import Measured, Remembered, measured
@@ -250,3 +250,22 @@ def test_a_suite_records_its_commit_and_the_figures_of_runs_that_it_deletes(tmp_
     assert "limit      a: the rate is " in done.stdout
     figures = {"rate", "p50_ms:read", "p99_ms:write", "availability", "recovery_s"}
     assert figures <= found["tests"]["a"]["figures"].keys()
+
+
+@pytest.mark.integration
+def test_only_a_new_bug_gets_a_bug_report(tmp_path):
+    suite = Suite(tmp_path, f"{SHORT}include: [{WRONG}]")
+    assert "  bug report " in suite.run("--seed", "1").stdout
+    folder, path = suite.home / "latest", suite.summary()["bugs"][0]["bug_report"]
+    assert (folder / path).read_text().startswith("# raftkv")
+    assert f"]({path})" in (folder / "summary.md").read_text()
+    assert f'href="{path}"' in (folder / "index.html").read_text()
+    suite.run("--seed", "1")
+    assert suite.summary()["bugs"][0]["bug_report"] is None
+
+
+def test_a_bug_report_that_cannot_be_written_changes_nothing(tmp_path, monkeypatch):
+    monkeypatch.setattr(_stories, "write_bug_report", lambda run: 1 / 0)
+    made, said = summary(invalid("a", STALE)), []
+    assert _stories.with_bug_reports(made, tmp_path, said.append) == made
+    assert said[0].startswith("cannot write the bug report of a: ")
