@@ -97,6 +97,7 @@ def test_drivers_are_what_the_files_import_beside_labrys(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("labrys.control.commands._ci.python_packages.other_sources", lambda _: [])
     (tmp_path / "db.py").write_text(
         "import json, requests, helper\nfrom labrys.system import Op\nPROGRAM = 'server.py'\n"
         "def client():\n    import absent_driver, listed_driver\n"
