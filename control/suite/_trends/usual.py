@@ -17,6 +17,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from labrys.control.spec._project.tested import some
 from labrys.control.suite._trends.kinds import KINDS, Kind, kind_of, noun_of
 from labrys.control.suite._trends.nights import AGAIN, COMMIT_DIGITS, Remembered, commit_text
 
@@ -36,6 +37,11 @@ class Range(NamedTuple):
     low: float
     median: float
     high: float
+
+    @property
+    def centre(self) -> float:
+        """Unlike the median, this follows the load of the machine."""
+        return (self.low + self.high) / 2
 
     def side_of(self, value: float) -> int:
         """Return 1 for a value above the range, -1 for one below it, and otherwise 0."""
@@ -71,13 +77,6 @@ class Unusual(msgspec.Struct, frozen=True, kw_only=True):
     when: str
     """That night and both commits, in words."""
 
-    @property
-    def change(self) -> str:
-        text = KINDS[kind_of(self.figure)].text
-        moved = f"{'rose' if self.value > self.high else 'fell'} from {text(self.median)}"
-        edge = f"most {text(self.high)}" if self.value > self.high else f"least {text(self.low)}"
-        return f"the {noun_of(self.figure)} {moved} to {text(self.value)} (usually at {edge})"
-
 
 def unusual_figures(nights: Sequence[Remembered]) -> list[Unusual]:
     """Return the unusual figures of the last night: regressions first, and the newest first."""
@@ -93,10 +92,22 @@ def unusual_figures(nights: Sequence[Remembered]) -> list[Unusual]:
 
 def sentences(unusual: Sequence[Unusual]) -> list[str]:
     """Return one sentence for all figures of a test that changed in the same night."""
-    together: dict[tuple[str, str], list[str]] = {}
+    together: dict[str, dict[tuple[str, bool], list[Unusual]]] = {}
     for each in unusual:
-        together.setdefault((each.test, each.when), []).append(each.change)
-    return [f"{test}, {when}: {'; '.join(its)}" for (test, when), its in together.items()]
+        kinds = together.setdefault(f"{each.test}, {each.when}", {})
+        kinds.setdefault((kind_of(each.figure), each.is_worse), []).append(each)
+    return [f"{head}: {'; '.join(map(_change, its.values()))}" for head, its in together.items()]
+
+
+def _change(alike: Sequence[Unusual]) -> str:
+    """Describe the largest change among the operations of one kind of figure."""
+    most, *others = sorted(alike, key=lambda each: -abs(each.value - each.median))
+    text = KINDS[kind_of(most.figure)].text
+    verb, edge = ("rose", "most") if most.value > most.median else ("fell", "least")
+    usual = f"usually at {edge} {text(most.high if verb == 'rose' else most.low)}"
+    change = f"the {noun_of(most.figure)} {verb} from {text(most.median)} to {text(most.value)}"
+    operations = some(sorted(each.figure.partition(":")[2] for each in others))
+    return f"{change} ({usual})" + (f", and also {verb} for {operations}" if others else "")
 
 
 def points(nights: Sequence[Remembered], name: str, figure: str) -> Iterator[Point]:
@@ -135,7 +146,7 @@ class _Series:
     def add(self, night: int, value: float, contention: float) -> Point:
         kind = self._kind
         new = _Sample(night, log(value + kind.offset), log(contention) if kind.is_timed else 0)
-        if len(self._streak) == _SETTLED:
+        if len(self._streak) >= _SETTLED:
             self._baseline, self._streak, self._side, self._is_named = self._streak, [], 0, False
         if not self._baseline:
             self._baseline.append(new)
@@ -157,17 +168,30 @@ class _Series:
                 self._night_before, self._streak, self._is_named = streak[-1].night, [new], False
                 return
             # A value near the edge of the range must not end a streak, and so move its start.
-            is_alike = abs(new.level - recent.median) < abs(new.level - usual.median)
+            is_alike = abs(new.level - recent.centre) < abs(new.level - usual.centre)
             if side == self._side or (not side and self._is_named and is_alike):
                 streak.append(new)
                 return
-        self._baseline += streak
+            is_first_dip = streak[-1].night > self._baseline[-1].night
+            if not side and self._is_named and len(streak) > 1 and is_first_dip:
+                self._baseline.append(new)
+                return
+        self._baseline = sorted(self._baseline + streak)
         self._streak, self._side, self._is_named = [], side, False
-        (self._streak if side else self._baseline).append(new)
-        if side:  # A busy night may have hidden the change, so go back to one that is clearly old.
-            halfway = (usual.median + new.level) / 2
-            old = (each for each in self._baseline if (each.level - halfway) * side < 0)
-            self._night_before = max(each.night for each in old)
+        if side:
+            self._begin_streak(new, halfway=(usual.median + new.level) / 2)
+        else:
+            self._baseline.append(new)
+
+    def _begin_streak(self, new: _Sample, halfway: float) -> None:
+        """Date a change, which the last nights may have shown without quite leaving the range."""
+        baseline, self._streak = self._baseline, [new]
+        old = (each for each in baseline if (each.level - halfway) * self._side < 0)
+        self._night_before = max(each.night for each in old)
+        while baseline[-1].night > self._night_before and not self._kind.is_erratic:
+            if (baseline[-1].busy - new.busy) * self._side > log(_AS_BUSY):
+                break  # The load may explain that night.
+            self._streak.insert(0, baseline.pop())
 
     def _is_clear(self) -> bool:
         """Whether the streak is unlikely to be chance."""
@@ -175,7 +199,7 @@ class _Series:
         is_worse = (self._side > 0) != kind.is_more_better
         if is_worse and not kind.is_erratic:
             return True
-        if len(self._baseline) < _SETTLED:
+        if len(self._baseline) < _SETTLED or (kind.has_spikes and not is_worse):
             return False
         is_far = bool(self._range(self._baseline, last, stretch=2).side_of(last.level))
         return len(self._streak) >= _CONFIRMED or (is_worse and is_far and not kind.has_spikes)

@@ -57,9 +57,13 @@ def timed(latency_ms, test="a", **changes):
         pytest.param("p50_ms", STEADY + [30] * 8, dict.fromkeys(range(6, 11), 6), id="it settles"),
         pytest.param("p50_ms", [*STEADY, 800, 10, 30], {6: 6, 8: 8}, id="a spike hides nothing"),
         pytest.param("p50_ms", [*STEADY, 30, 30, 120], {6: 6, 7: 6, 8: 8}, id="two steps"),
+        pytest.param("p50_ms", [*STEADY, 18, 19, 24], {8: 6}, id="noticed late"),
+        pytest.param("p50_ms", [*STEADY, 30, 30, 12, 30], {6: 6, 7: 6, 9: 6}, id="one dip"),
+        pytest.param("p50_ms", [*STEADY, 30, 30, 9, 9, 30], {6: 6, 7: 6, 10: 10}, id="it returns"),
         pytest.param("p50_ms", [*STEADY, 3, 3, 3], {8: 6}, id="an improvement"),
         pytest.param("p99_ms", [*STEADY, 1500, 10, 1400], {}, id="a request met a fault"),
         pytest.param("p99_ms", [*STEADY, 900, 900, 900], {8: 6}, id="a lasting tail"),
+        pytest.param("p99_ms", [900] * 5 + STEADY, {}, id="no request met a fault"),
         pytest.param("memory_mib", [40, 41, 40, 60], {3: 3}, id="a leak"),
         pytest.param("rate", [200] * 6 + [0], {6: 6}, id="a standstill"),
         pytest.param("availability", [0.99] * 6 + [0.6], {6: 6}, id="outages"),
@@ -80,6 +84,7 @@ def test_the_nights_that_name_a_figure_and_the_night_that_they_blame(figure, val
         pytest.param([(300, 3)], (5, 6), id="slower than that explains"),
         pytest.param([(30, 3)] * 6 + [(10, 1), (30, 1)], (12, 13), id="busy nights hide nothing"),
         pytest.param([(30, 1), (35, 3), (30, 1)], (5, 6), id="a busy night after the change"),
+        pytest.param([(80, 3), (80, 3), (24, 1), (24, 1)], (5, 6), id="quiet nights after it"),
         pytest.param([(35, 3), (30, 1)], (5, 7), id="a busy night may have had the change"),
     ],
 )
@@ -101,6 +106,14 @@ def test_an_unusual_figure_is_named_first_with_its_night_and_fails_nothing(tmp_p
     assert told in index_page(made).partition("</section>")[0]
     assert [line.split()[0] for line in annotations(made)] == ["::warning"]
     assert made.exit_code == 0
+
+
+def test_operations_that_slow_down_together_share_a_remark(tmp_path):
+    night(tmp_path, 1, result("a", figures={"p50_ms:read": 1, "p50_ms:write": 2}))
+    made = night(tmp_path, 2, result("a", figures={"p50_ms:read": 80, "p50_ms:write": 160}))
+    ((_, told),) = made._figure_remarks
+    assert "of write rose from 2 ms to 160 ms" in told
+    assert told.endswith(", and also rose for read")
 
 
 @pytest.mark.parametrize("why", [{"is_partial": True}, {"interrupted": True}, {"settings": "new"}])
