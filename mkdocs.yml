@@ -39,72 +39,41 @@ nav:
       - Overview: project/overview.md
       - installation.md
       - tutorial.md
-      - promises.md
-      - own-system.md
-  - Guides:
+      - how-it-works.md
+  - Main jobs:
       - running.md
-      - clients.md
+      - histories.md
+      - promises.md
+      - hunting.md
+      - suites.md
+  - Your system:
+      - own-system.md
       - roles.md
-      - recipes.md
-      - extending.md
       - containers.md
-      - simulated-containers.md
-      - ssh.md
       - pytest.md
       - maelstrom.md
-      - hunting.md
-      - dask.md
-      - debugging.md
-      - bisecting.md
-      - suites.md
-      - histories.md
-  - Concepts:
-      - how-it-works.md
-      - consistency.md
-      - verdicts.md
-      - final-phase.md
-      - simulation.md
-      - fault-timing.md
-      - glossary.md
   - Reference:
       - reference.md
       - api.md
+      - run-reference.md
+      - hunt-reference.md
+      - verdicts.md
       - system-class.md
       - promise-reference.md
       - faults.md
+      - fault-timing.md
       - workloads.md
       - checkers.md
+      - simulation.md
       - history-formats.md
       - run-directory.md
-      - hunt-reference.md
-      - suite-reference.md
-      - simulator-limits.md
-      - report.md
+      - databases.md
+      - node.md
       - stability.md
-      - upgrading.md
-  - Databases:
-      - systems/consul.md
-      - systems/dqlite.md
-      - systems/etcd.md
-      - systems/galera.md
-      - systems/goraft.md
-      - systems/mongodb.md
-      - systems/mysql.md
-      - systems/nats.md
-      - systems/patroni.md
-      - systems/postgres.md
-      - systems/pysyncobj.md
-      - systems/rabbitmq.md
-      - systems/redis.md
-      - systems/valkey.md
-      - systems/zookeeper.md
-  - Results:
+  - Appendix:
       - track-record.md
-      - bug-finding.md
       - benchmarks.md
       - bugs.md
-  - Internals:
       - architecture.md
-      - project/CONTRIBUTING.md
-      - node.md
       - raft.md
+      - project/CONTRIBUTING.md

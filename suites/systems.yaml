@@ -37,7 +37,7 @@ include:
     system_options: {version: 0.3.14}
     nodes: 3
     time_limit: 22
-    fault_plan: &kills  # docs/systems/pysyncobj-kills.yaml
+    fault_plan: &kills  # docs/examples/pysyncobj-kills.yaml
       - {at_s: 1, hold_s: 0.5, kind: kill, options: {targets: [leader]}}
       - {at_s: 3.5, hold_s: 0.5, kind: kill, options: {targets: [leader]}}
       - {at_s: 6, hold_s: 0.5, kind: kill, options: {targets: [leader]}}

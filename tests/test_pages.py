@@ -53,13 +53,13 @@ def test_the_page_of_roles_shows_its_whole_example_which_has_at_most_50_lines() 
 def test_the_index_leads_to_every_page() -> None:
     docs = ROOT / "docs"
     named = {link.partition("#")[0] for link in links(docs / "index.md")}
-    pages = [*docs.glob("*.md"), *docs.glob("systems/*.md")]
+    pages = docs.rglob("*.md")
     assert {page.relative_to(docs).as_posix() for page in pages} - named == {"index.md"}
     assert "docs/index.md" in links(ROOT / "README.md")
 
 
 def test_the_readme_has_the_figures_of_the_manual() -> None:
-    page = (ROOT / "docs/bug-finding.md").read_text()
+    page = (ROOT / "docs/benchmarks.md").read_text()
     names = r"1 to 20|21 to 30|`yardstick`|`planted-aside`|`clients-alone`|`invariants`"
     measured = re.findall(rf"(?m)^\| (?:{names}) \|.*", page.partition("## Method")[0])
     rows = re.findall(

@@ -72,7 +72,7 @@ def test_example_of_the_pytest_page_finds_the_stale_read(
 
 @pytest.mark.integration(needs="simulator")
 def test_own_system_shows_its_examples_whole_and_they_run(tmp_path: Path) -> None:
-    page = "".join((ROOT / "docs" / name).read_text() for name in ("own-system.md", "extending.md"))
+    page = (ROOT / "docs/own-system.md").read_text()
     system, _ = write("mydb", tmp_path)
     examples = [ROOT / "docs" / "examples" / name for name in ("mydb_driver.py", "one_key.py")]
     for file in (system, *examples):

@@ -14,7 +14,7 @@ PAGES = (
     *sorted(ROOT.glob("docs/**/*.md")),
     *sorted(ROOT.glob("benchmarks/**/README.md")),
 )
-UPGRADE_NOTES = ROOT / "docs/upgrading.md"
+UPGRADE_NOTES = ROOT / "docs/stability.md"
 
 RETIRED = {
     r"bites?|bitten": "takes effect",

@@ -457,7 +457,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
     if not isinstance(system.offers, frozenset):  # else it would hide those of a role's system
         system.offers = frozenset(system.offers)
     if has_command and (unknown := ", ".join(sorted(system.offers - OFFERS))):
-        told = "for custom operations, add `request` to `offers`; see `labrys docs clients`"
+        told = "for custom operations, add `request` to `offers`; see `labrys docs own-system`"
         raise wrong("offers", f"offers {unknown}, which a client_command cannot provide: {told}")
     check_results(
         system, lambda name: f"{_shown(path)}:{lines.of(system.__name__, name)}: {system.__name__}"

@@ -1,5 +1,5 @@
 """Programs that speak lines of JSON, by every way to start: Maelstrom's nodes, and the client of
-docs/clients.md. `make integration` has runs of both beside their code."""
+docs/own-system.md. `make integration` has runs of both beside their code."""
 
 import subprocess
 from itertools import product

@@ -24,7 +24,7 @@ def run(folder, system, *words):
 
 @pytest.mark.parametrize("name", FAULTS)
 def test_the_page_shows_the_whole_file(name):
-    assert (RECIPES / f"{name}.py").read_text() in (DOCS / "recipes.md").read_text()
+    assert (RECIPES / f"{name}.py").read_text() in (DOCS / "roles.md").read_text()
 
 
 @pytest.mark.integration(needs="native")

@@ -11,7 +11,7 @@ from labrys.workloads._lines.asked_store import OFFERS, AskedStore
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 from labrys.workloads.registry import WORKLOADS
 
-PAGE = (Path(__file__).parents[2] / "docs" / "clients.md").read_text()
+PAGE = (Path(__file__).parents[2] / "docs" / "own-system.md").read_text()
 STEPS = [["r", "k", None], ["append", "k", 1]]
 DONE = [["r", "k", [7]], ["append", "k", 1]]
 # By operation: its arguments, the request, the fields of the answer, its result.

@@ -152,7 +152,7 @@ def _move_in(
         raise MachineError(
             f"--cluster: the test behaves differently on the worker on {socket.gethostname()}: "
             f"{found}. The worker may lack a package, a program or a file that labrys does not "
-            'send; see "On a Dask cluster" in `labrys docs dask`'
+            'send; see "On a Dask cluster" in `labrys docs hunt-reference`'
         )
 
     def await_interrupt() -> None:

@@ -16,7 +16,7 @@ from labrys.control.judging._rules.facts import Facts, Results
 _OPERATIONS_MIN: Final = 3
 _HINT: Final = (
     "to test a library, remove `command` and `health` from the system's class; labrys then runs "
-    "the marked class inside the nodes (see `labrys docs recipes`)"
+    'the marked class inside the nodes (see "A library" in `labrys docs roles`)'
 )
 
 

@@ -190,8 +190,8 @@ def assert_starts(system: ProcessSystem) -> None:
         except _BrokenError as error:
             command = shlex.join(first_command(system))
             raise ClusterError(
-                f"the client `{command}` does not work: {error.message}. `labrys docs clients` "
-                "describes the protocol"
+                f"the client `{command}` does not work: {error.message}. See "
+                '"The protocol" in `labrys docs own-system`'
             ) from None
 
 

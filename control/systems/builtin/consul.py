@@ -1,4 +1,4 @@
-"""Consul, through transactions of its key-value store (docs/systems/consul.md)."""
+"""Consul, through transactions of its key-value store (docs/databases.md)."""
 
 import hashlib
 from base64 import b64decode, b64encode

@@ -1,6 +1,6 @@
 """dqlite: SQLite replicated by Raft, as a server of its demo program on each node.
 
-docs/systems/dqlite.md has the findings.
+docs/databases.md has the findings.
 """
 
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,4 @@
-"""etcd, through its v3 API as JSON over HTTP (docs/systems/etcd.md).
+"""etcd, through its v3 API as JSON over HTTP (docs/databases.md).
 
 A write is a proposal to Raft. Reads are linearizable, unless they are `serializable`: then the
 member answers from its own state, which labrys calls `stale`. All other operations are built from

@@ -1,6 +1,6 @@
 """MariaDB with Galera: every node has all data, and takes reads and writes.
 
-docs/systems/galera.md has the findings.
+docs/databases.md has the findings.
 """
 
 import shlex

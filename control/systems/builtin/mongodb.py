@@ -1,6 +1,6 @@
 """MongoDB: one replica set, with a member on each node.
 
-docs/systems/mongodb.md has the findings.
+docs/databases.md has the findings.
 """
 
 import re

@@ -1,6 +1,6 @@
 """MySQL Group Replication: one group in single-primary mode, with a member on each node.
 
-docs/systems/mysql.md has the findings.
+docs/databases.md has the findings.
 """
 
 import re

@@ -1,7 +1,7 @@
 """NATS JetStream: one stream with a replica on each node.
 
 A key is a subject of the stream, and its list consists of the messages that were published there.
-docs/systems/nats.md has the findings.
+docs/databases.md has the findings.
 """
 
 import json

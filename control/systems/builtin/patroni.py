@@ -1,7 +1,7 @@
 """PostgreSQL with Patroni: one primary, replicas that stream from it, and automatic failover.
 
 Patroni runs the servers and keeps its own state in its built-in Raft, so nothing else is needed.
-docs/systems/patroni.md has the findings.
+docs/databases.md has the findings.
 """
 
 import json

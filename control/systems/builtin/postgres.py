@@ -1,7 +1,7 @@
 """PostgreSQL: one server, with transactions at a chosen isolation level.
 
 There is no cluster. Faults kill or pause the only node or cut its power, while clients run
-conflicting transactions. docs/systems/postgres.md shows what each isolation level allowed.
+conflicting transactions. docs/databases.md shows what each isolation level allowed.
 
 The server refuses to run as root, but everything on a node runs as root. If nodes share the files
 of this machine, the server gets a user namespace in which the same user has another id, so that it

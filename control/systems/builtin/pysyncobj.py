@@ -1,7 +1,7 @@
 """PySyncObj: a small key-value service built on it, one process on each node.
 
 The service is `pysyncobj_service`, which is uploaded to the nodes with the package from PyPI.
-docs/systems/pysyncobj.md has the findings.
+docs/databases.md has the findings.
 """
 
 from collections.abc import Mapping, Sequence

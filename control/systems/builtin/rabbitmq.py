@@ -1,6 +1,6 @@
 """RabbitMQ: queues with a replica on each node, either quorum queues or mirrored ones.
 
-docs/systems/rabbitmq.md has the findings.
+docs/databases.md has the findings.
 """
 
 import json

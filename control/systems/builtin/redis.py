@@ -1,4 +1,4 @@
-"""Redis with Sentinel: a server and a sentinel on each node (docs/systems/redis.md).
+"""Redis with Sentinel: a server and a sentinel on each node (docs/databases.md).
 
 The first node starts as the master, the others as its replicas. When a majority of sentinels cannot
 reach the master, they promote a replica. Writes that the old master acknowledged but had not

@@ -1,5 +1,5 @@
 """Valkey with Sentinel: the same cluster as that of Redis, from which Valkey was forked
-(docs/systems/valkey.md)."""
+(docs/databases.md)."""
 
 from labrys.control.systems.builtin.redis import Redis
 from labrys.control.systems.packaged import SHARES_FILES

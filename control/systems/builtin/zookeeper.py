@@ -1,6 +1,6 @@
 """ZooKeeper: registers, and lists whose elements are sequential nodes below a key.
 
-docs/systems/zookeeper.md has the findings.
+docs/databases.md has the findings.
 """
 
 import re

@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from labrys.control.commands.cli import cli
-from labrys.control.commands.docs import all_pages
+from labrys.control.commands.docs import _MERGED, all_pages
 from labrys.control.systems import example
 
 ROOT = Path(__file__).parents[3]
@@ -15,7 +15,7 @@ ROOT = Path(__file__).parents[3]
 
 def test_pages_are_listed_and_printed():
     listed = CliRunner().invoke(cli, ["docs"]).output
-    assert re.search(r"(?m)^systems/etcd +etcd$", listed)
+    assert re.search(r"(?m)^databases +Built-in databases$", listed)
     assert len(listed.splitlines()) == len(all_pages()) > 20
     printed = CliRunner().invoke(cli, ["docs", "faults"]).output
     assert printed == (ROOT / "docs" / "faults.md").read_text()
@@ -29,9 +29,31 @@ def test_names_of_merged_pages_still_work(name, heading):
     assert heading in CliRunner().invoke(cli, ["docs", name]).output
 
 
+@pytest.mark.parametrize("name", _MERGED)
+def test_a_former_page_prints_its_part_of_the_page_that_took_it_in(name: str) -> None:
+    page, heading = _MERGED[name]
+    printed = CliRunner().invoke(cli, ["docs", name]).output
+    text = printed.removesuffix(f"\nThis is a section of `labrys docs {page}`.\n")
+    assert name not in all_pages()
+    assert text in all_pages()[page].read_text()
+    assert len(text.split()) > 30
+    assert not heading or re.findall(r"(?m)^## (.*)", text) == [heading]
+
+
+def test_the_source_names_only_present_pages() -> None:
+    packages = ("api", "checkers", "control", "node", "workloads")
+    source = "".join(path.read_text() for each in packages for path in (ROOT / each).rglob("*.py"))
+    named = re.findall(r"(?<=`labrys docs )[a-z/-]+(?=`)|(?<= docs/)[a-z/-]+(?=\.md)", source)
+    assert {*named} - {*all_pages()} == set()
+    sections = re.findall(r'"([\w ]+)" in `labrys docs ([a-z-]+)`', source)
+    assert sections
+    for heading, page in sections:
+        assert f"# {heading}\n" in all_pages()[page].read_text()
+
+
 def test_the_examples_that_pages_link_to_are_printed():
     pages = "".join(path.read_text() for path in all_pages().values())
-    linked = {*re.findall(r"\]\((examples/[\w/]+\.\w+)\)", pages)}
+    linked = {*re.findall(r"\]\((examples/[\w/-]+\.\w+)\)", pages)}
     assert "examples/booking/app.py" in linked
     for name in linked:
         printed = CliRunner().invoke(cli, ["docs", name]).output

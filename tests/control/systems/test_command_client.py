@@ -104,7 +104,7 @@ def test_the_program_runs_beside_the_file_and_gets_init_and_then_requests(client
         "consistency": "linearizable",
         "session": False,
     }
-    page = (Path(__file__).parents[3] / "docs" / "clients.md").read_text()
+    page = (Path(__file__).parents[3] / "docs" / "own-system.md").read_text()
     assert json.loads(re.findall(r"(?m)^> (.*)", page)[0])["body"].keys() == init["body"].keys()
     body = {"type": "read", "key": "k", "msg_id": 2}
     assert json.loads((tmp_path / "request").read_text()) == dict(src="c1", dest="n2", body=body)

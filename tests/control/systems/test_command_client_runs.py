@@ -1,4 +1,4 @@
-"""The example of docs/clients.md, a client in Rust, in whole runs."""
+"""The example of docs/own-system.md, a client in Rust, in whole runs."""
 
 import os
 import re
@@ -19,7 +19,7 @@ from labrys.control.spec.spec import resolve
 pytestmark = pytest.mark.integration
 
 DOCS = Path(__file__).parents[3] / "docs"
-PAGE = (DOCS / "clients.md").read_text()
+PAGE = (DOCS / "own-system.md").read_text()
 SMALL = ("--concurrency", "3", "--rate", "30", "--time-limit", "2", "--seed", "1")
 MORE = """\
 import mydb_rust
@@ -106,7 +106,7 @@ def test_the_final_writes_wait_for_a_client_that_starts_slowly(project, tmp_path
 @pytest.mark.usefixtures("simulated")
 def test_the_commands_of_the_page_end_as_it_says(project, tmp_path, monkeypatch):
     monkeypatch.chdir(project)
-    commands = re.findall(r"(?m)^labrys test --system (.*)$", PAGE)
+    commands = re.findall(r"(?m)^labrys test --system (\./mydb_rust.*)$", PAGE)
     for code, command in zip((0, 1), commands, strict=True):
         ended(tmp_path, code, *shlex.split(command))
 

@@ -528,7 +528,7 @@ def test_page_tells_each_method_of_a_client_and_who_needs_it() -> None:
 
 
 def test_classes_named_on_the_page_are_in_one_module() -> None:
-    names = ("own-system.md", "system-class.md", "extending.md")
+    names = ("own-system.md", "system-class.md")
     page = "".join((Path(__file__).parents[3] / "docs" / name).read_text() for name in names)
     named = {name for name in re.findall(r"`([A-Z]\w*[a-z]\w*)[`(]", page)}
     assert {"Broker", "Fault", "DefiniteError"} <= named

@@ -1,7 +1,7 @@
 """The cases in which a guest does not show what Linux shows, for each run of `compare.py`.
 
 The test fails if a case is missing here, or is no longer as it stands here. Each difference is a
-limit in `docs/simulator-limits.md`.
+limit in `docs/simulation.md`.
 """
 
 REFUSED = {
