@@ -74,6 +74,7 @@ nav:
       - track-record.md
       - benchmarks.md
       - bugs.md
+      - internals.md
       - architecture.md
       - raft.md
       - project/CONTRIBUTING.md

@@ -2,7 +2,8 @@
 
 The commands run in empty folders with a new home directory, which are removed afterwards. `URL`
 stands for the last commit of this checkout, so `pipx install` builds and installs its wheel. Tests
-get a fixed seed, because a few random seeds are rightly inconclusive.
+get a fixed seed, because a few random seeds are rightly inconclusive. A user who cannot reach
+Docker gets `--env netns` instead, as the README advises, and the table shows that command.
 """
 
 import argparse
@@ -93,6 +94,13 @@ def _seconds() -> tuple[float, float]:
     return time.monotonic(), usage.ru_utime + usage.ru_stime
 
 
+def _for_this_user(command: str, shell: Shell) -> str:
+    """Return the command, with network namespaces in place of a Docker that is out of reach."""
+    if "--env docker" in command and shell.run("labrys doctor docker --quiet")[0]:
+        return command.replace("--env docker", "--env netns")
+    return command
+
+
 def _run_all(home: Path, user: pwd.struct_passwd, python: Path, skipped: list[str]) -> bool:
     repository = home / "labrys.git"
     subprocess.run(["git", "clone", "-q", "--bare", "--no-hardlinks", ROOT, repository], check=True)
@@ -104,7 +112,8 @@ def _run_all(home: Path, user: pwd.struct_passwd, python: Path, skipped: list[st
     rows, has_passed = [], True
     for block in command_blocks((ROOT / "README.md").read_text()):
         shell.prepare('cd "$(mktemp -d -p ~)"')
-        for command in (each for each in block if each not in skipped):
+        for written in (each for each in block if each not in skipped):
+            command = _for_this_user(written, shell)
             print(f"$ {command}", flush=True)
             typed = command.replace("URL", repository.as_uri()).replace("PAGE", "index")
             if command.startswith(("labrys test", "labrys hunt")):

@@ -16,13 +16,9 @@ from docs.tutorial import _output, a_directory
 
 README: Final = Path(__file__).parent.parent / "README.md"
 GUIDE: Final = Path(__file__).parent / "promises.md"
-_README_COMMANDS: Final = (
-    ("labrys test --faults partition,kill --time-limit 30 --env sim",),
-    ("labrys new shop --app", "labrys hunt --system ./shop.py"),
-)
+_README_COMMANDS: Final = (("labrys new shop --app", "labrys hunt --system ./shop.py"),)
 """The commands for each `text` block of the README, which shows the output of the last one."""
 _KEPT: Final = {
-    "labrys test": r"verdict .*|  (linearizable|faults|availability) .*",
     "labrys hunt": (
         r"(seed|first run).*  INVALID  .*?\(shop\.py:\d+\)\.|  (cause|test) .*|labrys: hunt .*"
     ),

@@ -108,4 +108,4 @@ def test_readme_has_no_relative_links_on_a_package_page(source: str | None) -> N
     page = runpy.run_path(str(ROOT / "setup.py"))["package_page"](readme, source)
     targets = re.findall(r"\]\(([^)]*)\)", page)
     assert all(target.startswith("https://") for target in targets)
-    assert ("docs/shop.png" in page) is (source is not None)
+    assert ("docs/docker.png" in page) is (source is not None)

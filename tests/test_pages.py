@@ -58,21 +58,32 @@ def test_the_index_leads_to_every_page() -> None:
     assert "docs/index.md" in links(ROOT / "README.md")
 
 
-def test_the_readme_has_the_figures_of_the_manual() -> None:
-    page = (ROOT / "docs/benchmarks.md").read_text()
-    names = r"1 to 20|21 to 30|`yardstick`|`planted-aside`|`clients-alone`|`invariants`"
-    measured = re.findall(rf"(?m)^\| (?:{names}) \|.*", page.partition("## Method")[0])
-    rows = re.findall(
-        r"(?m)^\| (?:Published bugs|Bugs seeded) .*", (ROOT / "README.md").read_text()
-    )
-    assert len(measured) == 6
-    assert figures(" ".join(rows)) == figures(" ".join(measured))
+@pytest.mark.parametrize(
+    ("benchmark", "tuned", "set_aside"),
+    [
+        ("Published bugs", ["1 to 20"], ["21 to 30", "31 to 34"]),
+        ("Bugs seeded in three", ["`yardstick`"], ["`planted-aside`"]),
+        ("Bugs seeded in the Raft", ["`clients-alone`"], []),
+    ],
+)
+def test_the_readme_has_the_totals_of_the_benchmarks(
+    benchmark: str, tuned: list[str], set_aside: list[str]
+) -> None:
+    expected = [total(rows) for rows in (tuned + set_aside, set_aside) if rows]
+    assert figures("README.md", f"[{benchmark}") == expected
 
 
-def figures(text: str) -> list[tuple[set[str], str]]:
-    """The counts and the total of each figure such as `24, 24 and 25 of 25`."""
-    found = re.findall(r"(\d+(?:(?:,| and| or) \d+)*) of (\d+)", text)
-    return [(set(re.findall(r"\d+", counts)), total) for counts, total in found]
+def total(rows: list[str]) -> tuple[int, int]:
+    """The number of bugs that were found in these rows of the benchmarks, and of all their bugs."""
+    found, hunted = zip(*(figures("docs/benchmarks.md", row)[0] for row in rows), strict=True)
+    return sum(found), sum(hunted)
+
+
+def figures(page: str, row: str) -> list[tuple[int, int]]:
+    """The figures such as `8 of the 14` in the table rows that begin with this text."""
+    rows = re.findall(rf"(?m)^\| {re.escape(row)}.*", (ROOT / page).read_text())
+    found = re.findall(r"(\d+) of (?:the )?(\d+)", " ".join(rows))
+    return [(int(part), int(whole)) for part, whole in found]
 
 
 def sources_named_in(page: Path) -> Iterator[tuple[Path, str]]:

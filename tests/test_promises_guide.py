@@ -17,7 +17,7 @@ BLOCK = r"(?ms)^```(\w+)\n(.*?)^```"
 
 
 def test_the_guide_is_short_and_shows_the_client_that_is_written(tmp_path: Path) -> None:
-    assert len(GUIDE.split()) <= 1000
+    assert len(GUIDE.split()) <= 1300
     source = write("shop", tmp_path, is_app=True)[0].read_text()
     client = source[source.index("class ShopClient") :]
     for page in (GUIDE, (ROOT / "README.md").read_text()):

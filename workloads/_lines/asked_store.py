@@ -1,4 +1,4 @@
-"""The operations of all stores as JSON bodies, for a client that is a program; docs/own-system.md."""
+"""The operations of all stores as JSON bodies, for a client program; see docs/own-system.md."""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
