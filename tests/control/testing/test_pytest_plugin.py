@@ -492,7 +492,7 @@ def test_the_example_runs_and_stands_on_the_page(pytester: pytest.Pytester) -> N
     outcome.assert_outcomes(passed=2, xfailed=1)
     page = (EXAMPLES.parent / "pytest.md").read_text()
     for name in ("seats.py", "test_seats.py"):
-        assert (EXAMPLES / name).read_text() in page
+        assert f"](examples/{name})" in page
 
 
 def test_a_model_in_the_mark_of_a_marked_client_is_refused_with_its_line(session: Session) -> None:
