@@ -52,7 +52,7 @@ _INTRODUCTION = f"""\
 `labrys hunt` take the same flag. Each bug is a small override of one part of the node, in
 `node/bugs/`. Most of them have occurred in real systems.
 
-[Finding bugs](bug-finding.md#seeded-bugs) reports how many of these bugs a hunt
+[Benchmarks](benchmarks.md#seeded-bugs) reports how many of these bugs a hunt
 finds. The table below shows how hard each bug is to find with `labrys hunt --bug NAME`, where the
 seed chooses the workload, nodes, faults, timing, load and sizes. No other flags are used, except
 that {_FLAGS}.
