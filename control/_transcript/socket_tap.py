@@ -55,7 +55,7 @@ def tapped(traffic: Traffic, ports: Collection[int]) -> Iterator[None]:
         return size_bytes
 
     methods = {each.__name__: each for each in (send, sendall, sendmsg, recv, recv_into)}
-    if not vars(socket.socket).keys().isdisjoint(methods):
+    if any(getattr(socket.socket, name) is not getattr(plain, name) for name in methods):
         methods = {}  # Another run or library has replaced them.
     for name, method in methods.items():
         setattr(socket.socket, name, method)

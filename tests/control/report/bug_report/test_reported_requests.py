@@ -158,6 +158,7 @@ def test_old_traffic_is_forgotten():
 
 
 def test_the_tap_sees_only_the_system_and_leaves_errors_to_the_client():
+    socket.socket.sendmsg = socket.SocketType.sendmsg  # A simulated run leaves this behind.
     traffic = Traffic(int)
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
