@@ -25,18 +25,25 @@ BOUNDS = {
     "replication": (Work(4, 100, 800, 4), Work(30, 200, 1500, 30)),
 }
 """The most work until the finding, and until the end of the hunt."""
-FIRST_SEEDS = {"half-transfer": (1, 1001, 2001), "job-runs-twice": (1, 1001, 2001)}
+UNLUCKY = {
+    ("race", 1001): (Work(4, 12, 1200, 4), Work(16, 25, 3300, 34)),
+    ("expired-lease", 1001): (Work(15, 42, 5800, 15), Work(24, 45, 17_000, 49)),
+    ("crash-in-command", 1001): (Work(5, 31, 1000, 5), Work(60, 160, 5800, 60)),
+    ("first-start", 1001): (Work(10, 65, 1700, 10), Work(55, 130, 5600, 55)),
+    ("first-start", 2001): (Work(10, 65, 1700, 10), Work(46, 160, 4400, 46)),
+}
+"""These first seeds need more work, and do not loosen the bounds of the others."""
 
 
 @pytest.mark.timeout(900)
 @pytest.mark.nightly_cases("001|lease|worker|lock|write|crash|start|replication")
-@pytest.mark.parametrize(
-    ("bug", "first"), [(bug, first) for bug in BUGS for first in FIRST_SEEDS.get(bug, (1,))]
-)
+@pytest.mark.parametrize("first", [1, 1001, 2001])
+@pytest.mark.parametrize("bug", BUGS)
 def test_a_hunt_finds_a_bug_and_ends_within_its_bounds(bug, first):
-    hits, *counted = hunt(Labrys(), bug, first, seeds=BOUNDS[bug][0].runs)
+    bounds = UNLUCKY.get((bug, first), BOUNDS[bug])
+    hits, *counted = hunt(Labrys(), bug, first, seeds=bounds[0].runs)
     assert hits == 1
-    for work, bound in zip(counted, BOUNDS[bug], strict=True):
+    for work, bound in zip(counted, bounds, strict=True):
         assert all(0 < n <= most for n, most in zip(work, bound, strict=True)), repr(counted)
 
 
