@@ -35,17 +35,12 @@ WORKLOAD_OPTIONS: Final[Choices] = {
     "updates_per_key": (None, None, 10),
 }
 """The options of workloads that are drawn, unless a strategy has values of its own."""
-_OF_EXTRAS: Final[Mapping[str, Fields]] = {
-    "age": {"steps_max": 100},
-    # The clients are part of the test, and need not cope with responses that arrive in pieces.
-    "fragment": {"to_clients": False},
-}
+NOT_TO_CLIENTS: Final = {"to_clients": False}
+"""The clients are part of the test, and need not cope with responses that arrive in pieces."""
+_OF_EXTRAS: Final[Mapping[str, Fields]] = {"age": {"steps_max": 100}, "fragment": NOT_TO_CLIENTS}
 _ATTEMPTS_IN_TURN: Final = 20
 """After this many rejected draws, dealt values are drawn at random, since they may be the cause."""
-_SCHEDULES: Final = (
-    RACING_THREADS,
-    {"stall_every": 300, "preempt_every": 3, "cores": 2},
-)
+_SCHEDULES: Final = (RACING_THREADS, {"stall_every": 300, "preempt_every": 3, "cores": 2})
 """Both delay threads where they synchronize. The second also stalls them for longer at times."""
 
 

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from labrys.checkers._promises.promise import Kind
 from labrys.control.disks import fuse
-from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS, Draw, Fields
+from labrys.control.hunt._strategies.draw import NOT_TO_CLIENTS, WORKLOAD_OPTIONS, Draw, Fields
 from labrys.control.hunt._strategies.subject import AGE, Has, Subject
 from labrys.control.nemesis._timing.episode_load import OVERLOAD_CLIENTS, USUAL_CLIENTS
 from labrys.control.nemesis.nemesis import _KINDS
@@ -23,10 +23,8 @@ _USUAL: Final = ("kill", "power", "restart", "disk", "pause", "answers", "fragme
 _RARE_AT_ONCE: Final = 4
 _SURE: Final = ("kill", "pause", "restart")
 """These kinds always have an effect. The others need traffic between nodes, or writes to a disk."""
-_NOT_TO_CLIENTS: Final = {"to_clients": False}
-"""The clients are part of the test, and need not cope with responses that arrive in pieces."""
 _ERRORS: Final = {"modes": [fuse.ERROR, fuse.FULL, fuse.READONLY]}
-_OPTIONS: Final[Mapping[str, Fields]] = {"fragment": _NOT_TO_CLIENTS, "disk": _ERRORS}
+_OPTIONS: Final[Mapping[str, Fields]] = {"fragment": NOT_TO_CLIENTS, "disk": _ERRORS}
 _ROUNDS_MIN: Final = 4
 _APPLICATION_COST: Final = 2
 """With roles or background jobs, an operation costs several times as much."""
@@ -53,6 +51,8 @@ class Purpose(NamedTuple):
     rate: float = 20
     """It decides how many operations race."""
     delays_threads: bool = False
+    outlasts_clients: bool = False
+    """Whether each fault lasts until the clients have timed out and disconnected."""
     overloads: bool = False
     has_large_values: bool = False
     is_fresh: bool = False
@@ -142,7 +142,9 @@ class Purpose(NamedTuple):
         if self.is_fresh and kind == "power" and subject.can_lose_set_up:
             options["flush_set_up"] = False
         if kind == "answers" and self.cuts and subject.can_cut_responses:
-            options |= {"modes": ["drop", "cut"], **_NOT_TO_CLIENTS}
+            options |= {"modes": ["drop", "cut"], **NOT_TO_CLIENTS}
+        if self.outlasts_clients and has_rounds:
+            options["hold_s"] = 1.25 * subject.spec.op_timeout
         if kind == AGE and self.age_steps and "faults" not in subject.asked_for:
             options["steps_max"] = self.age_steps
         return options | _OPTIONS.get(kind, {})
@@ -166,6 +168,7 @@ STOPS: Final = Purpose({"restart": 1.5}, has_kill=True)
 PAUSES: Final = Purpose({"pause": 3, "answers": 2, "partition": 1}, rate=40)
 POWER: Final = Purpose({"power": 2}, lambda subject: subject.roles_with_data, has_kill=True)
 RACING_CRASHES: Final = Purpose({"kill": 1, "power": 1.5}, rate=40, delays_threads=True)
+ABANDONED: Final = Purpose({"pause": 12}, rate=100, delays_threads=True, outlasts_clients=True)
 OVERLOAD: Final = Purpose({"pause": 1.5, "kill": 1.5}, Subject.dependencies, overloads=True)
 DISK_ERRORS: Final = POWER._replace(episodes={"disk": 2}, has_large_values=True)
 PIECES: Final = Purpose(

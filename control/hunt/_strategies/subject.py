@@ -129,7 +129,7 @@ class Subject:
         return packages_for(self.spec.system)[kind]._spared(self.scenario.system)
 
     def targets_among(self, kind: str, roles: Collection[str]) -> list[str]:
-        """Return those of the roles that a seed may name as the targets of a kind of fault."""
+        """Return which of these roles a seed may name as the targets of a kind of fault."""
         package = packages_for(self.spec.system)[kind]
         if not (self.spec.roles and "targets" in package.options_type.__struct_fields__):
             return []

@@ -138,6 +138,7 @@ TABLE: Final = (
     *_PROTOCOL,
     Row(FULL),
     _small(episodes.RACES),
+    _small(episodes.ABANDONED, unless=Has.SEVERAL_NODES),
     *_STORAGE,
     _small(episodes.SILENCE),
     *_PROTOCOL,
@@ -148,7 +149,7 @@ TABLE: Final = (
     Row(MOVES, _QUICK | Has.SIMULATOR | Has.PEERS, unless=Has.STEPS),
     *_PROTOCOL,
     _small(episodes.RACING_CRASHES),
-    _small(episodes.PAUSES),
+    _small(episodes.PAUSES, Has.SEVERAL_NODES),
     _small(episodes.RARE_BEHIND, Has.DEPENDENCY),
     Row(MAINTENANCE, Has.WATCHED_DISK),
     *_PROTOCOL,
@@ -158,6 +159,7 @@ TABLE: Final = (
     _small(episodes.RACES, unless=_CLUSTER),
     *_PROTOCOL,
     Row(STEADY),
+    _small(episodes.ABANDONED, unless=Has.SEVERAL_NODES),
     _small(episodes.RARE),
 )
 """What is cheap and likely to find a bug comes first."""

@@ -231,3 +231,11 @@ def test_a_real_store_that_keeps_its_data_gets_a_full_seed(fields, loads):
     full = [spec for name, spec in strategies(15, **{"env": "netns", **fields}) if name == "full"]
     assert {(spec.preload, spec.rate) for spec in full} == {*loads}
     assert not any(spec.system_options for spec in full)
+
+
+@pytest.mark.integration(needs="native")
+def test_a_single_server_is_paused_until_its_clients_leave_while_its_threads_race():
+    drawn = [spec for _, spec in strategies(20, system=MYDB, nodes=1, op_timeout=4)]
+    (spec,) = [each for each in drawn if "hold_s" in each.faults.get("pause", ())]
+    assert spec.faults["pause"]["hold_s"] > 4
+    assert spec.stall_every
