@@ -11,7 +11,7 @@ from labrys.checkers._support.fault_effects import EFFECTS
 from labrys.checkers.run._facts.notes import notes_of
 from labrys.checkers.verdict import Verdict
 from labrys.control._secrets.masking import MARK, masked, masked_json, with_labels
-from labrys.control.environments._backends.table import SIM
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import UsageError
 from labrys.control.report._bug_report.case import SMALL_CASE, Case, case_of
 from labrys.control.report._bug_report.markup import code, fenced, names
@@ -64,7 +64,7 @@ def where_observed(run: RunFiles) -> str:
     """Return the sentences that say where the failure was observed."""
     place = _PLACES.get(run.results.environment or "", "in a recorded history of operations")
     tried = read_real_tries(run.path).sentence(code) if run.path.is_dir() else None
-    if tried is None and run.results.environment == SIM.env:
+    if tried is None and backend_of(run.results.environment).is_simulated:
         tried = "It has not been tried on real processes."
     return " ".join(filter(None, [f"The failure was observed {place}.", tried]))
 
