@@ -82,7 +82,11 @@ class RealSteps:
         )
         ops = [*run.read_history().ops]
         marks = {op.value: op.index for op in ops if op.process == NEMESIS and op.f == PHASE}
-        self._ops = {op.index: op for op in ops[marks.get(MAIN, 0) : marks.get(HEAL, len(ops)) + 1]}
+        if MAIN in marks:
+            ops = ops[marks[MAIN] : marks.get(HEAL, len(ops)) + 1]
+        else:  # It failed during the set-up, so its main phase is empty.
+            ops = [Op(index=0, time=0, type=OpType.INFO, process=NEMESIS, f=PHASE, value=MAIN)]
+        self._ops = {op.index: op for op in ops}
         self._faults = self._read_faults(run)
 
     def tests(self) -> Iterator[Spec]:
@@ -95,6 +99,8 @@ class RealSteps:
     def limits(self) -> list[str]:
         """Return what the simulator did that real nodes cannot repeat exactly."""
         found = ["delay threads as the simulator did"] if self._listed.stall_every else []
+        if any(map(_is_in_set_up, self._listed.fault_plan)):
+            found.append("aim a kill during the first start, or prove that it did harm")
         for fault in self._faults:
             if (fault.planned.plan or {}).get("thread"):
                 found.append("stall a single thread")
@@ -211,11 +217,10 @@ class RealSteps:
         faults = [self._placed(each, self._event(each, turn), times, pace) for each in self._faults]
         operations = [*self._operations(times)]
         return replace(
-            self._listed,
+            _with_clients(self._listed, max((op.worker + 1 for op in operations), default=0)),
             fault_plan=[*filter(_is_in_set_up, self._listed.fault_plan), *faults],
             operations=operations,
             time_limit=round(max(times.values()) + _FAULT_S, 3),
-            concurrency=max([self._listed.concurrency, *(op.worker + 1 for op in operations)]),
             follow_leader=False,
             regression=True,
         )
@@ -248,18 +253,22 @@ class RealSteps:
                         event = {"at": events.FILE}
                 event |= {"draw": f"{turn}/{len(faults)}"} if event else {}
                 faults.append(self._placed(fault, event, later, pace))
-        clients, options = max(self._listed.concurrency, _CLIENTS), self._listed.workload_options
         return replace(
-            self._listed,
+            _with_clients(self._listed, _CLIENTS),
             fault_plan=faults,
             operations=None,
             time_limit=round(repeats * period_s, 3),
-            concurrency=clients,
-            workload_options=options
-            | {key: clients for key in options.keys() & {"threads_per_key"}},
             rate=_RACING_RATE if self._listed.stall_every or not faults else _RATE,
             regression=False,
         )
+
+
+def _with_clients(spec: Spec, at_least: int) -> Spec:
+    """Return a test with enough clients. If it groups them by key, they all form one group."""
+    clients, options = max(spec.concurrency, at_least), {**spec.workload_options}
+    if "threads_per_key" in options:
+        options["threads_per_key"] = clients
+    return replace(spec, concurrency=clients, workload_options=options)
 
 
 def _file_pattern(place: str, *, is_loose: bool) -> str:

@@ -162,7 +162,14 @@ def test_a_damaged_count_is_not_overwritten(finding, tries):
 @pytest.mark.parametrize(
     "fields",
     [
-        {"nodes": 3, "moves": 12, "faults": ["partition", "kill", "pause"], "follow_leader": True},
+        {
+            "nodes": 3,
+            "moves": 12,
+            "faults": ["partition", "kill", "pause"],
+            "follow_leader": True,
+            "concurrency": 7,
+            "workload_options": {"threads_per_key": 7},
+        },
         {
             "system": COMPACTING,
             "faults": {"kill": {"first_start": True}, "pause": {}, "answers": {}, "compact": {}},
@@ -182,6 +189,15 @@ def test_real_steps_keep_the_faults_their_order_and_the_nodes_of_requests(tmp_pa
         nodes = [test.node_names[op.worker % test.nodes] for op in test.operations]
         assert nodes
         assert nodes == sent[: len(nodes)]
+
+
+def test_a_failure_during_the_first_start_keeps_its_kill(tmp_path):
+    system = str(Path(COMPACTING).with_name("migrating.py"))
+    fields = {"system_options": {"style": "once"}, "faults": {"kill": {"first_start": True}}}
+    run = simulated(tmp_path, system=system, time_limit=1, **fields)
+    assert can_confirm(run, "netns")
+    for test in islice(RealSteps(run, "netns").tests(), 2):
+        assert {fault.plan["during"] for fault in test.fault_plan} == {"first-start"}
 
 
 def test_a_place_of_the_python_guest_matches_that_of_a_real_disk():
