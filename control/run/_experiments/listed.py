@@ -40,3 +40,11 @@ def in_environment(spec: Spec, env: str) -> Spec:
         lacking = ["capture_packets"]
     defaults = {field: getattr(Spec(), field) for field in lacking}
     return resolve(msgspec.to_builtins(spec) | defaults | {"env": env})
+
+
+def with_clients(spec: Spec, at_least: int) -> Spec:
+    """Return a test with enough clients. If it groups them by key, they all form one group."""
+    clients, options = max(spec.concurrency, at_least), {**spec.workload_options}
+    if "threads_per_key" in options:
+        options["threads_per_key"] = clients
+    return replace(spec, concurrency=clients, workload_options=options)

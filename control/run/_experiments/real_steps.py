@@ -26,7 +26,7 @@ from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.background import BACKGROUND
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.run._experiments.listed import in_environment, with_listed_steps
+from labrys.control.run._experiments.listed import in_environment, with_clients, with_listed_steps
 from labrys.control.run._experiments.times import operations_of
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
@@ -217,7 +217,7 @@ class RealSteps:
         faults = [self._placed(each, self._event(each, turn), times, pace) for each in self._faults]
         operations = [*self._operations(times)]
         return replace(
-            _with_clients(self._listed, max((op.worker + 1 for op in operations), default=0)),
+            with_clients(self._listed, max((op.worker + 1 for op in operations), default=0)),
             fault_plan=[*filter(_is_in_set_up, self._listed.fault_plan), *faults],
             operations=operations,
             time_limit=round(max(times.values()) + _FAULT_S, 3),
@@ -254,21 +254,13 @@ class RealSteps:
                 event |= {"draw": f"{turn}/{len(faults)}"} if event else {}
                 faults.append(self._placed(fault, event, later, pace))
         return replace(
-            _with_clients(self._listed, _CLIENTS),
+            with_clients(self._listed, _CLIENTS),
             fault_plan=faults,
             operations=None,
             time_limit=round(repeats * period_s, 3),
             rate=_RACING_RATE if self._listed.stall_every or not faults else _RATE,
             regression=False,
         )
-
-
-def _with_clients(spec: Spec, at_least: int) -> Spec:
-    """Return a test with enough clients. If it groups them by key, they all form one group."""
-    clients, options = max(spec.concurrency, at_least), {**spec.workload_options}
-    if "threads_per_key" in options:
-        options["threads_per_key"] = clients
-    return replace(spec, concurrency=clients, workload_options=options)
 
 
 def _file_pattern(place: str, *, is_loose: bool) -> str:

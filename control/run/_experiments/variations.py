@@ -23,6 +23,7 @@ from labrys.control.nemesis._timing.moves import Move
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.nemesis.nemesis import packages_for
 from labrys.control.node_names import NO_ROLE, role_of
+from labrys.control.run._experiments.listed import with_clients
 from labrys.control.run._experiments.strikes import Strike
 from labrys.control.run._experiments.survivable import fair_options, survivable_kinds
 from labrys.control.run._experiments.swaps import swaps_of
@@ -195,17 +196,11 @@ def _wide(spec: Spec, turn: int) -> Iterator[_Fields]:
 
 def _without_steps(spec: Spec) -> _Fields:
     """Return the fields of a test that draws its own operations, and has several clients."""
-    clients = max(spec.concurrency, _CLIENTS)
-    options = {**spec.workload_options}
-    if "threads_per_key" in options:
-        options["threads_per_key"] = clients
-    return _fields(spec) | {
+    return _fields(with_clients(spec, _CLIENTS)) | {
         "fault_plan": [],
         "operations": None,
         "moves": None,
         "regression": False,
-        "concurrency": clients,
-        "workload_options": options,
         "time_limit": _TIME_LIMIT_S,
     }
 
