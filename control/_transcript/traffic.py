@@ -76,7 +76,7 @@ class Traffic:
                 last.response += self._admitted(last, data[:room])
 
     def end_set_up(self) -> None:
-        """Keep the exchanges so far for good, because they may have created a schema or a user."""
+        """Never drop the exchanges so far, because they may have created a schema or a user."""
         self.of_set_up = [each for each in self.exchanges() if each.response][-_SET_UP_MAX:]
 
     def exchanges(self) -> list[Exchange]:

@@ -61,7 +61,7 @@ _BY_KIND: Final = {
     kinds.FAILED_WRITE: ("a refused write takes effect", "No read sees the refused write."),
     kinds.NO_ORDER: (
         "responses contradict each other",
-        "The responses are those of the same operations, run one at a time in some order.",
+        "The responses are the same as if the operations had run one at a time in some order.",
     ),
     kinds.CRASH: ("a process crashes", _RUNS),
     kinds.ASSERTION: ("a process fails an assertion", _RUNS),

@@ -156,6 +156,6 @@ def _of_fault(fault: Fault, case: Case) -> Iterator[_Step]:
         if not effects_of(planned).ends_process:
             changed = {}
         elif changed:
-            end += f" The command for {names(changed)} differs from that of the first start:"
+            end += f" The command for {names(changed)} has changed since the first start:"
         lines = starmap(Shell(case.transcript.nodes).command, changed.items())
         yield _Step(fault.undone_ns, end, "\n".join(lines))
