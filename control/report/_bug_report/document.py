@@ -45,7 +45,7 @@ def bug_report(path: Path) -> str:
     return report_of(read_run(path, with_logs=False), read_optional(path / SMALL_CASE, Case))
 
 
-def report_of(run: RunFiles, small: Case | None = None) -> str:
+def report_of(run: RunFiles, chosen: Case | None = None) -> str:
     """Return the report of a run or a checked history file. Raises UsageError."""
     verdict, findings = run.results.verdict, distinct_findings(run.results)
     if verdict is not Verdict.INVALID or not findings:
@@ -55,7 +55,7 @@ def report_of(run: RunFiles, small: Case | None = None) -> str:
         raise UsageError(f"{run.path}: a bug report needs a violation, but {state}; {advice}")
     # Earlier releases masked nothing. Masking comes before quoting, which would hide a secret.
     case = msgspec.convert(
-        masked_json(msgspec.json.encode(small or case_of(run, *findings[0]))), Case, str_keys=True
+        masked_json(msgspec.json.encode(chosen or case_of(run, *findings[0]))), Case, str_keys=True
     )
     return with_labels("\n\n".join(_blocks(run, case))) + "\n"
 
