@@ -1,6 +1,7 @@
 """Explains the bugs of a suite: finds their causes, shrinks them and writes their reports."""
 
 import os
+import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -9,11 +10,13 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.verdict import Verdict
+from labrys.control._secrets.masking import masked
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.causes import stored_causes
 from labrys.control.judging._failures.names import named_failures
 from labrys.control.report._bug_report import write_bug_report
-from labrys.control.run._experiments.needed_faults import FINDINGS_MAX, prove_cause
+from labrys.control.run._experiments.needed_faults import FINDINGS_MAX, INTERRUPTED, prove_cause
 from labrys.control.run.lifecycle import describe
 from labrys.control.store.run_directory import REPORT, RunDirectory
 from labrys.control.suite._bugs import Bug, bugs_of
@@ -35,17 +38,44 @@ Shrink = Callable[[Path, str, float], _Answer | str]
 """Shrinks a run with a failure for so many seconds; returns the result, or why there is none."""
 
 
-def with_causes(summary: Summary, folder: Path, interruption: Interruption) -> Summary:
-    """Return the summary with the causes that experiments find for its first bugs."""
-    runs = list(summary.runs)
+class _Deadline(threading.Event):
+    """The request to stop, which a signal or a time on the monotonic clock makes."""
+
+    def __init__(self, asked: threading.Event, until_s: float) -> None:
+        super().__init__()
+        self._asked, self._until_s = asked, until_s
+
+    def is_set(self) -> bool:
+        return self._asked.is_set() or time.monotonic() >= self._until_s
+
+
+def with_causes(
+    summary: Summary,
+    folder: Path,
+    interruption: Interruption,
+    until_s: float,
+    say: Callable[[str], None],
+) -> Summary:
+    """Return the summary with the causes that experiments find for its first bugs.
+
+    No experiment starts after `until_s`, monotonic.
+    """
+    runs, stop = list(summary.runs), _Deadline(interruption.asked, until_s)
     for bug in [bug for bug in bugs_of(summary) if _can_be_shrunk(bug)][:FINDINGS_MAX]:
         place = summary.runs.index(bug.shown)
         run = runs[place]
         directory = RunDirectory(folder.resolve() / str(run.path))
+        if backend_of(run.env).is_simulated and not stop.is_set():
+            say(f"examining  {bug.name} in {run.id}, to find its cause")
         reasons: list[str] = []
-        new = prove_cause(directory, bug.name, interruption.asked, why_not=reasons.append)
+        try:
+            new = prove_cause(directory, bug.name, stop, why_not=reasons.append)
+        except Exception as error:  # An error in an experiment never changes a verdict.
+            new, reasons = None, [masked(f"an experiment raised {describe(error)}")]
         if new is None:
-            remark = f"no cause of {bug.name} was determined, because {reasons[0]}"
+            is_late = reasons[0] == INTERRUPTED and not interruption.count
+            reason = _NO_TIME if is_late else reasons[0]
+            remark = f"no cause of {bug.name} was determined, because {reason}"
             runs[place] = msgspec.structs.replace(run, remarks=[*run.remarks, remark])
         else:
             old = run.causes[bug.name]
@@ -96,7 +126,7 @@ def with_bug_reports(summary: Summary, folder: Path, say: Callable[[str], None])
         if bug.verdict is not Verdict.INVALID or bug.since is not None or path is None:
             continue
         try:
-            file = write_bug_report((folder / path).resolve())
+            file = write_bug_report((folder / path).resolve(), bug.name)
         except Exception as error:  # Like a page, a report never changes a verdict.
             say(f"cannot write the bug report of {bug.shown.id}: {describe(error)}")
             continue

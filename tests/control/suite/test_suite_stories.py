@@ -1,0 +1,60 @@
+"""What a suite does about its bugs after the last run."""
+
+import json
+import math
+import shutil
+from pathlib import Path
+
+import pytest
+from tests.control.suite.suite_command import SHORT, Suite
+from tests.control.suite.suite_summaries import summary
+from tests.control.suite.test_suite_bugs import STALE, invalid
+
+from labrys.control.interruption import Interruption
+from labrys.control.judging._failures.causes import stored_causes
+from labrys.control.suite import _stories
+from labrys.control.suite._bugs import bugs_of
+from labrys.control.suite.flags import Flags
+from labrys.control.suite.running import suite_and_print
+
+STORED = Path(__file__).parents[2] / "released/stored/2209df6/results"
+LOSES_WRITES = f"{SHORT}seed: 1\ninclude: [{{bug: lose-tail, faults: kill, no_invariants: true}}]"
+
+
+def test_bugs_that_share_a_run_get_their_own_reports(tmp_path):
+    shutil.copytree(STORED / "torn-transaction/20261218T184806Z-1", tmp_path / "run")
+    stored = stored_causes(tmp_path / "run")  # The project has accepted the other failures.
+    causes = {name: stored[name] for name in ("transactions:G1b", "transactions:G2-item")}
+    made = summary(*(invalid(name, path="run", causes={name: causes[name]}) for name in causes))
+    bugs = bugs_of(_stories.with_bug_reports(made, tmp_path, pytest.fail))
+    assert len({bug.bug_report for bug in bugs}) == len(bugs) > 1
+    for bug in bugs:
+        actual = (tmp_path / bug.bug_report).read_text().partition("## Actual result")[2]
+        assert bug.sentence.partition(":")[0] in actual.partition("## Evidence")[0]
+
+
+def test_an_error_in_the_search_for_a_cause_is_only_a_remark(tmp_path, monkeypatch):
+    monkeypatch.setattr(_stories, "prove_cause", lambda *_, **__: 1 / 0)
+    made = summary(invalid("a", STALE))
+    examined = _stories.with_causes(made, tmp_path, Interruption(), math.inf, print)
+    assert examined.exit_code == made.exit_code == 1
+    assert "ZeroDivisionError" in examined.runs[0].remarks[0]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("shrink_s", [None, 0])
+def test_causes_are_sought_after_the_results_are_written_and_within_the_time(
+    tmp_path, monkeypatch, capsys, shrink_s
+):
+    suite, prove_cause, were_finished = Suite(tmp_path, LOSES_WRITES), _stories.prove_cause, []
+
+    def watched(*args, **keywords):
+        were_finished.append(suite.summary()["finished"])
+        return prove_cause(*args, **keywords)
+
+    monkeypatch.setattr(_stories, "prove_cause", watched)
+    flags = Flags(shrink_s=shrink_s)
+    assert suite_and_print(suite.file, suite.runs_dir, flags, environ={}, as_json=False) == 1
+    assert were_finished == [True]
+    assert ("examining  " in capsys.readouterr().out) is (shrink_s is None)
+    assert ("because no time was left" in json.dumps(suite.summary())) is (shrink_s == 0)
