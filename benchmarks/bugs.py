@@ -15,15 +15,16 @@ import argparse
 import itertools
 import json
 import math
-import resource
 import statistics
-import subprocess
 import sys
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
+
+from benchmarks._measuring.rig import Labrys
 
 from labrys.control.store._provenance.git import checkout_at
 from labrys.node.bugs import BUGS, SUBJECTS
@@ -61,7 +62,7 @@ _COLUMNS = """\
 
 - *Seeds*: the number of seeds until a run was invalid. *Over N* means that none of N seeds found
   the bug. For several hunts from different first seeds, this is the median, followed by the range.
-- *CPU s*: the CPU time of a hunt in seconds, including its search for the cause. It was measured
+- *CPU s*: the CPU time of a hunt in seconds, until it printed its finding. It was measured
   on two busy virtual cores.
 - *Seen by*: the checker that reported the bug. For `raft`, the violated invariant follows.
 - *Shrunk to*: the faults and client operations that remain after `labrys shrink`. The number in
@@ -81,7 +82,7 @@ def main() -> None:
         "--shrink-s",
         type=float,
         default=SHRINK_S,
-        help=f"seconds for shrinking; 0: none ({SHRINK_S:g})",
+        help=f"CPU seconds for shrinking; 0: none ({SHRINK_S:g})",
     )
     parser.add_argument("--time", type=float, help="seconds after which nothing new is begun")
     options = parser.parse_args()
@@ -104,7 +105,7 @@ def main() -> None:
         if found is not None and "shrunk" not in found and time.monotonic() < end_s:
             seed = found["first"] + found["needed"] - 1
             _, run = hunt(name, seed, 1, options.runs_dir, options.jobs)
-            found["shrunk"] = shrink(run, options.shrink_s, options.jobs) if run else None
+            found["shrunk"] = shrink(run, options.shrink_s) if run else None
             found["shrink_s"] = options.shrink_s
             keep(measured)
             print(f"{name}: {found['shrunk']}", flush=True)
@@ -159,48 +160,33 @@ def hunt(
 
     A run that ends as an error says nothing of the bug, and the hunt goes on behind it.
     """
-    seed, errors, before_s = first, 0, _cpu_s()
-    facts: dict[str, Any] = {"first": first, "seeds": seeds}
+    seed, errors, cpu_s, run = first, 0, 0.0, None
+    facts: dict[str, Any] = {"first": first, "seeds": seeds, "needed": None, "seen_by": []}
     while seed < first + seeds:
-        command = [
-            *("labrys", "hunt", "--bug", name, "--seeds", str(first + seeds - seed)),
-            *FLAGS.get(name, ()),
-            *("--seed", str(seed), "--jobs", str(jobs), "--json", "--runs-dir", str(runs_dir)),
-        ]
-        done = subprocess.run(
-            command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, check=False
-        )
-        lines = [line for line in map(json.loads, done.stdout.splitlines()) if "seed" in line]
-        if not lines:
-            sys.exit(f"{' '.join(command)}: exit {done.returncode}")
-        found = [each for each in lines if each["verdict"] == "invalid"]
-        if found:
-            run, needed = Path(found[0]["path"]), found[0]["seed"] - first + 1
-            facts |= {"needed": needed, "seen_by": seen_by(run), "errors": errors}
-            return facts | {"cpu_s": _cpu_s() - before_s}, run
-        failed = [each["seed"] for each in lines if each["verdict"] == "error"]
+        words = ["--bug", name, *FLAGS.get(name, ()), "--jobs", str(jobs)]
+        words += ["--seeds", str(first + seeds - seed)]
+        done = Labrys().hunt(words, seed, math.inf, runs_dir, is_endless=False)
+        cpu_s += done.cpu_s
+        if found := next((each for each in done.runs if each.verdict == "invalid"), None):
+            assert found.path is not None, "a hunt stores its findings"
+            run = found.path
+            facts |= {"needed": found.seed - first + 1, "seen_by": seen_by(run)}
+            break
+        failed = [each for each in done.runs if each.verdict == "error"]
+        if failed and failed[0].path is None:
+            sys.exit(f"labrys hunt {' '.join(words)}: {failed[0].why}")
         errors += len(failed)
-        seed = max(failed, default=first + seeds) + 1
-    facts |= {"needed": None, "seen_by": [], "errors": errors}
-    return facts | {"cpu_s": _cpu_s() - before_s}, None
+        seed = max((each.seed for each in failed), default=first + seeds) + 1
+    return facts | {"errors": errors, "cpu_s": round(cpu_s)}, run
 
 
-def _cpu_s() -> int:
-    """Return the processor time of all processes that were started here and have ended."""
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return round(used.ru_utime + used.ru_stime)
-
-
-def shrink(run: Path, seconds: float, jobs: int) -> dict[str, Any] | None:
-    """What a run shrinks to within that time; None if it does not fail so again."""
-    command = [
-        *("labrys", "shrink", str(run), "--json", "--time", str(seconds), "--jobs", str(jobs)),
-        *("--runs-dir", str(run.parent.parent)),
-    ]
-    done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
-    told = [json.loads(line) for line in done.stdout.splitlines()]
-    after: dict[str, Any] | None = told[-1]["after"] if told and "after" in told[-1] else None
-    return after
+def shrink(run: Path, cpu_s: float) -> dict[str, Any] | None:
+    """What a run shrinks to within that CPU time; None if it does not fail so again."""
+    with TemporaryDirectory(prefix="bugs-") as folder:
+        size = Labrys().shrink(run, cpu_s, Path(folder))
+    if math.isinf(size.faults):
+        return None
+    return {"faults": size.faults, "operations": size.operations, "on_key": size.on_key}
 
 
 def seen_by(run: Path) -> list[str]:
@@ -262,7 +248,7 @@ def _method(measured: Mapping[str, Sequence[Mapping[str, Any]]]) -> Iterator[str
         f"`python -m benchmarks.bugs --hunts {max(counts)} --seeds {seeds} --shrink-s {shrink_s:g}`"
         f" measures the figures and writes this page.\nIt runs {some}{_of(max(counts), 'hunt')} of "
         f"at most {seeds} seeds for each bug, and shrinks the first finding for up to "
-        f"{shrink_s:g} s.\n"
+        f"{shrink_s:g} CPU seconds.\n"
     )
     commits = ", ".join(dict.fromkeys(f"`{each['commit']}`" for each in every))
     yield "| Measurement | Commit of labrys |"

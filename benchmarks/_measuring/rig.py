@@ -42,6 +42,8 @@ class Shrunk(NamedTuple):
     faults: float
     operations: float
     cpu_s: float
+    on_key: int | None = None
+    """The operations on the failing key, if the finding is about one."""
 
 
 class Hunt(NamedTuple):
@@ -83,17 +85,20 @@ class Labrys(NamedTuple):
         runs_dir: Path,
         *,
         is_endless: bool,
+        wants_cause: bool = False,
         watch: Callable[[float], None] = lambda cpu_s: None,
     ) -> Hunt:
         """Hunt until labrys stops, the budget is used up or, unless `is_endless`, a seed fails.
 
         Until then, `watch` gets the CPU time so far, several times a second. A hunt that prints a
-        finding before it has run that seed a second time is charged only until then.
+        finding before it has run that seed a second time is charged only until then. Unless the
+        caller `wants_cause`, it is stopped there; other commits might lose their finding that way.
         """
         command = self._command("hunt", "--seed", str(seed), "--jobs", "1")
         command += ["--runs-dir", str(runs_dir), *words, *(["--findings", "0"] * is_endless)]
 
         announced_s: float | None = None
+        stops_at_finding = self.python == Path(sys.executable) and not (wants_cause or is_endless)
 
         def is_over(printed: str, cpu_s: float) -> bool:
             nonlocal announced_s
@@ -101,12 +106,12 @@ class Labrys(NamedTuple):
             if announced_s is None and _ANNOUNCED.search(Path(folder, "errors").read_text()):
                 announced_s = cpu_s
             has_failed = any(run.verdict == "invalid" for run in _runs(printed))
-            is_too_late = cpu_s >= budget_s and announced_s is None
-            return is_too_late or (has_failed and not is_endless)
+            is_due = cpu_s >= budget_s if announced_s is None else stops_at_finding
+            return is_due or (has_failed and not is_endless)
 
         with TemporaryDirectory(prefix="benchmark-") as folder:
             ended = run_until(is_over, command, Path(folder))
-        runs = _runs(ended.in_time)
+        runs = _runs(ended.in_time if announced_s is None else ended.printed)
         if not runs and not ended.was_stopped:
             runs = [Run(seed, "error", (), ended.errors.strip())]
         return Hunt(runs, announced_s or ended.cpu_s)
@@ -119,7 +124,8 @@ class Labrys(NamedTuple):
         sizes = [line["after"] for line in json_lines(ended.printed) if "after" in line]
         if not sizes:
             return Shrunk(math.inf, math.inf, ended.cpu_s)
-        return Shrunk(sizes[-1]["faults"], sizes[-1]["operations"], ended.cpu_s)
+        size = sizes[-1]
+        return Shrunk(size["faults"], size["operations"], ended.cpu_s, size.get("on_key"))
 
     def _command(self, command: str, *words: str) -> list[str]:
         module = ["benchmarks._measuring.without", self.without] if self.without else ["labrys"]

@@ -29,7 +29,9 @@ def hunt_bugs(
         first, bug, rig = task
         flags = ["--system", system(bug.store), *bug.flags, *words, *plan.words]
         with TemporaryDirectory(prefix="yardstick-") as folder:
-            hunt = rig.hunt(flags, first, budget_s, Path(folder), is_endless=False)
+            hunt = rig.hunt(
+                flags, first, budget_s, Path(folder), is_endless=False, wants_cause=shrinks
+            )
             run = next((run for run in hunt.runs if run.verdict == "invalid"), None)
             if run is None or rig.test(with_bug(bug.store, run.spec(), None)).verdict == "invalid":
                 return hunt
