@@ -1,5 +1,7 @@
 """Turns a recorded run into a test whose steps can be changed one by one."""
 
+from collections.abc import Sequence
+
 import msgspec
 from msgspec.structs import replace
 
@@ -48,3 +50,18 @@ def with_clients(spec: Spec, at_least: int) -> Spec:
     if "threads_per_key" in options:
         options["threads_per_key"] = clients
     return replace(spec, concurrency=clients, workload_options=options)
+
+
+class PinnedWorkers:
+    """Gives each operation that followed the leader a worker of the node that it was sent to."""
+
+    def __init__(self, spec: Spec, client_nodes: Sequence[str]) -> None:
+        self._nodes = client_nodes if spec.follow_leader else ()
+        self._ranks: dict[str, dict[int, int]] = {node: {} for node in self._nodes}
+
+    def worker_for(self, worker: int, node: str | None) -> int:
+        """Return the worker that takes the place of `worker` on this node."""
+        if node is None or node not in self._ranks:
+            return worker
+        rank = self._ranks[node].setdefault(worker, len(self._ranks[node]))
+        return rank * len(self._nodes) + self._nodes.index(node)

@@ -26,7 +26,12 @@ from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.background import BACKGROUND
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.run._experiments.listed import in_environment, with_clients, with_listed_steps
+from labrys.control.run._experiments.listed import (
+    PinnedWorkers,
+    in_environment,
+    with_clients,
+    with_listed_steps,
+)
 from labrys.control.run._experiments.times import operations_of
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
@@ -227,14 +232,10 @@ class RealSteps:
 
     def _operations(self, times: Mapping[int, float]) -> Iterator[PlannedOperation]:
         """Yield the operations, each for a worker of the node that it was sent to."""
-        nodes = self._scenario.client_nodes
+        pinned = PinnedWorkers(self._listed, self._scenario.client_nodes)
         calls = [op for op in self._ops.values() if op.type is OpType.INVOKE]
-        ranks: dict[str | None, dict[int, int]] = {node: {} for node in nodes}
         for planned, call in zip(operations_of(self._listed), calls, strict=True):
-            worker = planned.worker
-            if self._listed.follow_leader and call.node in nodes:
-                rank = ranks[call.node].setdefault(worker, len(ranks[call.node]))
-                worker = rank * len(nodes) + nodes.index(call.node)
+            worker = pinned.worker_for(planned.worker, call.node)
             yield replace(planned, at_s=times[call.index], worker=worker)
 
     def _under_load(self, turn: int) -> Spec:

@@ -11,6 +11,7 @@ from labrys.checkers.history import History
 from labrys.checkers.op import OpType
 from labrys.control.judging._failures.names import Failure, failures_of, findings_of
 from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.run._experiments.listed import PinnedWorkers
 from labrys.control.run._experiments.moments import shown_s
 from labrys.control.run._experiments.promises import needed_calls, promise_of
 from labrys.control.spec._scenario.scenario import Scenario
@@ -74,18 +75,14 @@ def _planned(
     is_read = scenario.workload.has_no_effect
     evidence: list[PlannedOperation] = []
     writes: list[PlannedOperation] = []
-    workers: dict[str | None, dict[int, int]] = {}
-    """By node: the rank of each worker there."""
+    pinned = PinnedWorkers(spec, scenario.client_nodes)
     # The final reads come last, and are not planned.
     for planned, operation in zip(operations_in(run), history.operations, strict=False):
         is_evidence, node = operation.call in ops, operation.invoke.node
         has_failed = operation.completion is not None and operation.completion.type is OpType.FAIL
         if not is_evidence and (has_failed or is_read(operation.invoke)):
             continue
-        worker = planned.worker
-        if spec.follow_leader and node in (nodes := scenario.client_nodes):
-            ranks = workers.setdefault(node, {})
-            worker = ranks.setdefault(worker, len(ranks)) * len(nodes) + nodes.index(node)
+        worker = pinned.worker_for(planned.worker, node)
         (evidence if is_evidence else writes).append(
             msgspec.structs.replace(planned, worker=worker)
         )
