@@ -20,7 +20,8 @@ def test_a_program_reaches_the_verdict_of_its_release(case, tmp_path):
     whole_programs.check(case, tmp_path)
 
 
-@pytest.mark.nightly  # By day, `test_stated_promises.py` checks what these hunts choose.
+# By day, `test_stated_promises.py` checks what the other hunts choose.
+@pytest.mark.nightly_cases("^(?!.*listed-script)")
 @pytest.mark.parametrize("case", [*map(with_requirement, HUNTS)])
 def test_a_hunt_reaches_the_verdict_of_its_release(case, tmp_path):
     whole_programs.check(case, tmp_path)

@@ -110,12 +110,13 @@ _STORAGE: Final = (
 )
 """With a dependency, these seeds would mostly test that."""
 _LIKELY: Final = (
+    _small(episodes.COMMANDS, unless=_CLUSTER),
     _small(episodes.RESETS, Has.SEVERAL_NODES, unless=_CLUSTER),
     _small(episodes.KILLS, unless=_CLUSTER),
     _small(episodes.RACES, unless=_CLUSTER),
     _small(episodes.BUSY_STOPS, Has.WORKERS),
     Row(MOVES, _QUICK | Has.STEPS),
-    _small(episodes.COMMANDS),
+    _small(episodes.COMMANDS, _CLUSTER),
 )
 TABLE: Final = (
     Row(ROUNDS, _QUICK | Has.PEERS, unless=Has.SIMULATOR),
