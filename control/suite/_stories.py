@@ -14,10 +14,12 @@ from labrys.control._secrets.masking import masked
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.causes import stored_causes
-from labrys.control.judging._failures.names import named_failures
-from labrys.control.report._bug_report import write_bug_report
+from labrys.control.judging._failures.names import _failure, failures_of, named_failures
+from labrys.control.report._bug_report import write_bug_report, write_further_report
+from labrys.control.report._bug_report.case import SMALL_CASE, Case
 from labrys.control.run._experiments.needed_faults import FINDINGS_MAX, INTERRUPTED, prove_cause
 from labrys.control.run.lifecycle import describe
+from labrys.control.store._files.transcript import read_optional
 from labrys.control.store.run_directory import REPORT, RunDirectory
 from labrys.control.suite._bugs import Bug, bugs_of
 from labrys.control.suite._command import run_labrys
@@ -126,7 +128,7 @@ def with_bug_reports(summary: Summary, folder: Path, say: Callable[[str], None])
         if bug.verdict is not Verdict.INVALID or bug.since is not None or path is None:
             continue
         try:
-            file = write_bug_report((folder / path).resolve(), bug.name)
+            file = _write_report_of((folder / path).resolve(), bug.name)
         except Exception as error:  # Like a page, a report never changes a verdict.
             say(f"cannot write the bug report of {bug.shown.id}: {describe(error)}")
             continue
@@ -134,6 +136,19 @@ def with_bug_reports(summary: Summary, folder: Path, say: Callable[[str], None])
         reports = {**runs[place].bug_reports, bug.name: f"{path}/{file.name}"}
         runs[place] = msgspec.structs.replace(runs[place], bug_reports=reports)
     return msgspec.structs.replace(summary, runs=runs)
+
+
+def _write_report_of(run: Path, name: str) -> Path:
+    """Write the report of one failure. The run's main failure may be another bug."""
+    failures = failures_of(RunDirectory(run).read_results() or {"checkers": {}})
+    others = [*failures][1:]
+    if small := read_optional(run / SMALL_CASE, Case):
+        main = _failure(small.checker, small.finding)
+        others = [each for each in failures if not each.is_shown_by(main)]
+    for number, failure in enumerate(others, start=2):
+        if failure.name == name:
+            return write_further_report(run, number, failure.checker, failures[failure])
+    return write_bug_report(run)
 
 
 def _can_be_shrunk(bug: Bug) -> bool:

@@ -278,7 +278,7 @@ def test_only_a_new_bug_gets_a_bug_report(tmp_path):
 
 
 def test_a_bug_report_that_cannot_be_written_changes_nothing(tmp_path, monkeypatch):
-    monkeypatch.setattr(_stories, "write_bug_report", lambda *_: 1 / 0)
+    monkeypatch.setattr(_stories, "write_bug_report", lambda run: 1 / 0)
     made, said = summary(invalid("a", STALE)), []
     assert _stories.with_bug_reports(made, tmp_path, said.append) == made
     assert said[0].startswith("cannot write the bug report of a: ")
