@@ -17,7 +17,12 @@ from labrys.control.judging._failures.causes import stored_causes
 from labrys.control.judging._failures.names import _failure, failures_of, named_failures
 from labrys.control.report._bug_report import write_bug_report, write_further_report
 from labrys.control.report._bug_report.case import SMALL_CASE, Case
-from labrys.control.run._experiments.needed_faults import FINDINGS_MAX, INTERRUPTED, prove_cause
+from labrys.control.run._experiments.needed_faults import (
+    FINDINGS_MAX,
+    INTERRUPTED,
+    needs_in_words,
+    prove_cause,
+)
 from labrys.control.run.lifecycle import describe
 from labrys.control.store._files.transcript import read_optional
 from labrys.control.store.run_directory import REPORT, RunDirectory
@@ -27,6 +32,7 @@ from labrys.control.suite.record import _replay_command
 from labrys.control.suite.summary import Summary, _Shrunk
 
 _NO_TIME: Final = "no time was left"
+_NO_CAUSE: Final = "no cause of {} was determined, because "
 
 
 class _Answer(msgspec.Struct, frozen=True):
@@ -77,7 +83,7 @@ def with_causes(
         if new is None:
             is_late = reasons[0] == INTERRUPTED and not interruption.count
             reason = _NO_TIME if is_late else reasons[0]
-            remark = f"no cause of {bug.name} was determined, because {reason}"
+            remark = _NO_CAUSE.format(bug.name) + reason
             runs[place] = msgspec.structs.replace(run, remarks=[*run.remarks, remark])
         else:
             old = run.causes[bug.name]
@@ -116,7 +122,11 @@ def with_stories(
             )
         else:
             shrunk = {**run.shrunk, bug.name: _shrunk(answer, bug, folder)}
-            runs[place] = msgspec.structs.replace(run, shrunk=shrunk)
+            remarks, results = run.remarks, RunDirectory(Path(answer.path)).read_results()
+            if results and needs_in_words(results, bug.name):
+                outdated = _NO_CAUSE.format(bug.name)
+                remarks = [each for each in remarks if not each.startswith(outdated)]
+            runs[place] = msgspec.structs.replace(run, shrunk=shrunk, remarks=remarks)
     return msgspec.structs.replace(summary, runs=runs)
 
 

@@ -3,6 +3,7 @@
 import json
 import math
 import shutil
+import time
 from pathlib import Path
 
 import pytest
@@ -18,11 +19,12 @@ from labrys.control.suite.flags import Flags
 from labrys.control.suite.running import suite_and_print
 
 STORED = Path(__file__).parents[2] / "released/stored/2209df6/results"
+MANY_ANOMALIES = STORED / "torn-transaction/20261218T184806Z-1"
 LOSES_WRITES = f"{SHORT}seed: 1\ninclude: [{{bug: lose-tail, faults: kill, no_invariants: true}}]"
 
 
 def test_bugs_that_share_a_run_get_their_own_reports(tmp_path):
-    shutil.copytree(STORED / "torn-transaction/20261218T184806Z-1", tmp_path / "run")
+    shutil.copytree(MANY_ANOMALIES, tmp_path / "run")
     stored = stored_causes(tmp_path / "run")  # The project has accepted the other failures.
     causes = {name: stored[name] for name in ("transactions:G1b", "transactions:G2-item")}
     made = summary(*(invalid(name, path="run", causes={name: causes[name]}) for name in causes))
@@ -39,6 +41,20 @@ def test_an_error_in_the_search_for_a_cause_is_only_a_remark(tmp_path, monkeypat
     examined = _stories.with_causes(made, tmp_path, Interruption(), math.inf, print)
     assert examined.exit_code == made.exit_code == 1
     assert "ZeroDivisionError" in examined.runs[0].remarks[0]
+
+
+@pytest.mark.parametrize("cause", ["", "This needs a kill."])
+def test_the_cause_of_the_shrunk_run_replaces_the_remark_that_there_is_none(
+    tmp_path, monkeypatch, cause
+):
+    monkeypatch.setattr(_stories, "needs_in_words", lambda results, name: cause)
+    made = summary(invalid("a", STALE))
+    examined = _stories.with_causes(made, tmp_path, Interruption(), 0, print)
+    answer = _stories._Answer(str(MANY_ANOMALIES), [])
+    told = _stories.with_stories(
+        examined, tmp_path, lambda *_: answer, time.monotonic() + 600, print
+    )
+    assert len(told.runs[0].remarks) == (0 if cause else 1)
 
 
 @pytest.mark.integration
