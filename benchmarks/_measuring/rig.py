@@ -2,21 +2,18 @@
 
 import json
 import math
-import re
 import subprocess
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 import yaml
 from benchmarks._measuring.commits import install_commit
-from benchmarks._measuring.running import json_lines, run_until
+from benchmarks._measuring.running import has_announced_finding, json_lines, run_until
 
 from labrys.control.judging._failures.names import sentences_of
-
-_ANNOUNCED: Final = re.compile(r"^seed \d+  INVALID  ", re.MULTILINE)
 
 
 class Run(NamedTuple):
@@ -103,7 +100,7 @@ class Labrys(NamedTuple):
         def is_over(printed: str, cpu_s: float) -> bool:
             nonlocal announced_s
             watch(cpu_s)
-            if announced_s is None and _ANNOUNCED.search(Path(folder, "errors").read_text()):
+            if announced_s is None and has_announced_finding(Path(folder)):
                 announced_s = cpu_s
             has_failed = any(run.verdict == "invalid" for run in _runs(printed))
             is_due = cpu_s >= budget_s if announced_s is None else stops_at_finding

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -20,6 +21,7 @@ STOPPING: Final = threading.Event()
 _POLL_S: Final = 0.1
 _STOP_S: Final = 60
 """How long a hunt may take to clean up."""
+_ANNOUNCED: Final = re.compile(r"^seed \d+  INVALID  ", re.MULTILINE)
 
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
@@ -64,6 +66,11 @@ def _stop(process: subprocess.Popen[bytes]) -> None:
     except subprocess.TimeoutExpired:
         process.kill()
         process.wait()
+
+
+def has_announced_finding(folder: Path) -> bool:
+    """Whether the hunt in this folder has printed a finding, whose JSON line may come later."""
+    return bool(_ANNOUNCED.search((folder / "errors").read_text()))
 
 
 def json_lines(printed: str) -> list[dict[str, Any]]:

@@ -10,7 +10,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from benchmarks._measuring.running import json_lines
+from benchmarks._measuring.running import has_announced_finding
 from benchmarks.nights._commands import labrys
 from benchmarks.nights._projects import Bug, Catalogue, Edits
 
@@ -57,7 +57,7 @@ def _hunted(bug: Bug, folder: Path, seed: int) -> Path | None:
 
     def watch(printed: str, cpu_s: float) -> None:
         nonlocal found_s
-        if any(line.get("verdict") == "invalid" for line in json_lines(printed)):
+        if has_announced_finding(folder):
             found_s = min(found_s, cpu_s)
 
     words = ["hunt", "--system", f"./{bug.system}", "--seed", str(seed), "--jobs", "1"]
