@@ -27,7 +27,8 @@ from labrys.control.commands.options import (
     "seconds",
     type=click.FloatRange(min=0, min_open=True),
     metavar="S",
-    help="Stop starting new runs after this many seconds.  [default: 50, or 600 on real nodes]",
+    help="Stop trying smaller tests after this many seconds. Finding the cause of the result takes "
+    "extra time.  [default: 50, or 600 on real nodes]",
 )
 @click.option(
     "--failure",
