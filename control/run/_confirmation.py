@@ -28,6 +28,7 @@ from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report._bug_report import BUG_REPORT, write_bug_report
 from labrys.control.run._diagnostics.supplies import assert_can_repeat
 from labrys.control.run._experiments.real_steps import RealSteps
+from labrys.control.run._reported_failure import reported_failure
 from labrys.control.run.attempt import Ended, run_forked
 from labrys.control.run.command import _facts, without_impossible
 from labrys.control.run.replay import ended_early
@@ -46,7 +47,8 @@ def can_confirm(run: RunDirectory, env: str) -> bool:
     """Whether a run is a simulated finding, and `env` has real processes."""
     if env not in ENVIRONMENTS or not run.has_spec or backend_of(env).is_simulated:
         return False
-    return backend_of(run.spec().env).is_simulated and bool(failures_of(run.read_results() or {}))
+    results = run.read_results()
+    return backend_of(run.spec().env).is_simulated and bool(results and failures_of(results))
 
 
 def confirm_and_print(
@@ -94,6 +96,7 @@ class _Confirmation:
     def __init__(self, run: RunDirectory, env: str, say: Callable[[str], None]) -> None:
         self._run, self._env, self._say = run, env, say
         self._results = run.read_results() or {}
+        self._failure = reported_failure(run)
         self._is_fixed = False
         self.record = read_real_tries(run.path)
 
@@ -144,9 +147,10 @@ class _Confirmation:
         return self._run
 
     def _has_recurred(self, ended: Ended) -> bool:
+        """Whether a try shows the failure of the bug report. The run's others may be other bugs."""
         results = RunDirectory(Path(ended.path)).read_results() if ended.path else None
-        failures = failures_of(results or {})
-        return any(own.is_shown_by(each) for own in failures_of(self._results) for each in failures)
+        failures = failures_of(results) if results else {}
+        return self._failure is not None and any(map(self._failure.is_shown_by, failures))
 
     def _store(self, record: RealTries) -> None:
         self.record = record

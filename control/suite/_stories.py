@@ -14,17 +14,16 @@ from labrys.control._secrets.masking import masked
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.causes import stored_causes
-from labrys.control.judging._failures.names import _failure, failures_of, named_failures
+from labrys.control.judging._failures.names import failures_of, named_failures
 from labrys.control.report._bug_report import write_bug_report, write_further_report
-from labrys.control.report._bug_report.case import SMALL_CASE, Case
 from labrys.control.run._experiments.needed_faults import (
     FINDINGS_MAX,
     INTERRUPTED,
     needs_in_words,
     prove_cause,
 )
+from labrys.control.run._reported_failure import reported_failure
 from labrys.control.run.lifecycle import describe
-from labrys.control.store._files.transcript import read_optional
 from labrys.control.store.run_directory import REPORT, RunDirectory
 from labrys.control.suite._bugs import Bug, bugs_of
 from labrys.control.suite._command import run_labrys
@@ -151,10 +150,8 @@ def with_bug_reports(summary: Summary, folder: Path, say: Callable[[str], None])
 def _write_report_of(run: Path, name: str) -> Path:
     """Write the report of one failure. The run's main failure may be another bug."""
     failures = failures_of(RunDirectory(run).read_results() or {"checkers": {}})
-    others = [*failures][1:]
-    if small := read_optional(run / SMALL_CASE, Case):
-        main = _failure(small.checker, small.finding)
-        others = [each for each in failures if not each.is_shown_by(main)]
+    main = reported_failure(RunDirectory(run))
+    others = [each for each in failures if main and not each.is_shown_by(main)]
     for number, failure in enumerate(others, start=2):
         if failure.name == name:
             return write_further_report(run, number, failure.checker, failures[failure])

@@ -13,9 +13,11 @@ from tests.whole_runs import labrys
 from labrys.checkers.op import OpType
 from labrys.checkers.verdict import Verdict
 from labrys.control.commands.replay import replay
-from labrys.control.errors import UsageError
+from labrys.control.errors import MachineError, UsageError
 from labrys.control.interruption import Interruption
+from labrys.control.judging._failures.names import failures_of
 from labrys.control.report._bug_report import write_bug_report
+from labrys.control.report._bug_report.case import keep_small_case
 from labrys.control.run._confirmation import can_confirm, confirm_and_print
 from labrys.control.run._experiments.real_steps import RealSteps, _file_pattern
 from labrys.control.run.attempt import Ended
@@ -83,6 +85,8 @@ def tries(stored, monkeypatch):
         played.append(spec)
         if (letter := outcomes.pop(0)) == "e":
             return Ended(Verdict.ERROR, path=str(stored["v"].path))
+        if letter == "n":
+            return Ended(Verdict.ERROR, why="no space left")
         return Ended(stored[letter].stored_results().verdict, path=str(stored[letter].path))
 
     monkeypatch.setattr("labrys.control.run._confirmation.run_forked", run_forked)
@@ -120,6 +124,34 @@ def test_only_the_same_failure_counts_and_replays_add_up(finding, tries, replays
         assert (ended, outcomes) == (code, [])
     assert said in report.read_text()
     assert len({repr(spec) for spec in played}) == len(played)
+
+
+@pytest.mark.parametrize(("reported", "other"), [("s", "o"), ("o", "s")])
+def test_another_failure_of_the_run_does_not_confirm_its_report(
+    stored, finding, tries, reported, other
+):
+    results = finding.read_results()
+    for name, check in stored["o"].read_results()["checkers"].items():
+        if check["verdict"] == "invalid":
+            earlier = results["checkers"].get(name, {}).get("findings", [])
+            results["checkers"][name] = check | {"findings": earlier + check["findings"]}
+    finding.write_results(results)
+    failure, shown = next(iter(failures_of(stored[reported].read_results()).items()))
+    keep_small_case(finding.path, stored[reported].path, failure.checker, shown, "")
+    tries[0].extend([other, reported])
+    confirm_and_print(finding, finding.path, "netns", count=None, as_json=False)
+    assert [each.has_recurred for each in read_real_tries(finding.path).tries] == [False, True]
+
+
+def test_a_try_without_a_run_is_an_error_of_the_machine(finding, tries):
+    tries[0].append("n")
+    with pytest.raises(MachineError, match="no space left"):
+        confirm_and_print(finding, finding.path, "netns", count=None, as_json=False)
+
+
+def test_a_run_that_died_has_nothing_to_confirm(finding):
+    (finding.path / "results.json").unlink()
+    assert not can_confirm(finding, "netns")
 
 
 def test_a_count_limits_the_tries_and_prints_a_json_line_for_each(finding, tries):
