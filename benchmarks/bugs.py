@@ -104,7 +104,7 @@ def main() -> None:
         found = next((each for each in measured.get(name, ()) if each["needed"]), None)
         if found is not None and "shrunk" not in found and time.monotonic() < end_s:
             seed = found["first"] + found["needed"] - 1
-            _, run = hunt(name, seed, 1, options.runs_dir, options.jobs)
+            _, run = hunt(name, seed, 1, options.runs_dir, options.jobs, wants_cause=True)
             found["shrunk"] = shrink(run, options.shrink_s) if run else None
             found["shrink_s"] = options.shrink_s
             keep(measured)
@@ -154,7 +154,7 @@ def keep(measured: Mapping[str, Sequence[Mapping[str, Any]]], path: Path = RESUL
 
 
 def hunt(
-    name: str, first: int, seeds: int, runs_dir: Path, jobs: int
+    name: str, first: int, seeds: int, runs_dir: Path, jobs: int, *, wants_cause: bool = False
 ) -> tuple[dict[str, Any], Path | None]:
     """Hunt for a bug from a seed on: what there is to know of it, and the run that was found.
 
@@ -165,7 +165,9 @@ def hunt(
     while seed < first + seeds:
         words = ["--bug", name, *FLAGS.get(name, ()), "--jobs", str(jobs)]
         words += ["--seeds", str(first + seeds - seed)]
-        done = Labrys().hunt(words, seed, math.inf, runs_dir, is_endless=False)
+        done = Labrys().hunt(
+            words, seed, math.inf, runs_dir, is_endless=False, wants_cause=wants_cause
+        )
         cpu_s += done.cpu_s
         if found := next((each for each in done.runs if each.verdict == "invalid"), None):
             assert found.path is not None, "a hunt stores its findings"
