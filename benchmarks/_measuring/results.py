@@ -83,7 +83,9 @@ def shrunk(results: Sequence[Result]) -> str:
     sizes = [one.hunt.shrunk for one in results if one.hunt.shrunk]
     if not sizes:
         return "no finding to shrink"
-    faults, operations, cpu_s = (median(column) for column in zip(*sizes, strict=True))
+    faults = median(size.faults for size in sizes)
+    operations = median(size.operations for size in sizes)
+    cpu_s = median(size.cpu_s for size in sizes)
     return (
         f"medians of {faults:g} faults, {operations:g} operations and {cpu_s:.1f} CPU s; "
         f"{sum(are_small(results))} of {len(sizes)} findings have at most {FAULTS_MAX} faults "

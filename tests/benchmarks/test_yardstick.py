@@ -71,6 +71,13 @@ def test_the_median_finding_must_be_small_in_both_ways(middle, is_met):
     assert GOALS["shrinking"].is_met([*found, *results("valid")]) == is_met
 
 
+def test_the_medians_include_findings_with_and_without_a_key():
+    sizes = [Shrunk(1, 2, 5, on_key=2), Shrunk(3, 10, 20), Shrunk(18, 300, 21)]
+    found = [one for size in sizes for one in results("invalid", shrunk=size)]
+    said = GOALS["shrinking"].figure(found)
+    assert said.startswith("medians of 3 faults, 10 operations and 20.0 CPU s; 2 of 3 findings")
+
+
 @pytest.mark.parametrize(
     ("last", "is_met"), [(["valid"], True), ([], False), (["invalid"], False), (["error"], False)]
 )
