@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers._responses import registers
+from labrys.checkers._responses import increments, registers
 from labrys.checkers._responses.calls import OK
 from labrys.checkers._responses.search import CallSearch, Impossible, Made
 from labrys.checkers._responses.store import Store, in_words, keys_of
@@ -98,6 +98,10 @@ class Responses(Supplement):
 
     def _search(self, made: Sequence[Made], budget: Budget, report: "_Report") -> None:
         keys = {key for one in made for key in keys_of(one.call)}
+        if len(keys) == 1 and self._initial is None and increments.are_increments(made):
+            if impossible := increments.impossible_sum(made):
+                report.convict(impossible)
+            return
         initial = {} if self._initial is None else dict.fromkeys(keys, self._initial)
         search = CallSearch(Store(initial, has_one_key=len(keys) == 1), made, budget)
         if isinstance(search.outcome, GaveUp):
