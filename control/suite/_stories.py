@@ -151,7 +151,9 @@ def _write_report_of(run: Path, name: str) -> Path:
     """Write the report of one failure. The run's main failure may be another bug."""
     failures = failures_of(RunDirectory(run).read_results() or {"checkers": {}})
     main = reported_failure(RunDirectory(run))
-    others = [each for each in failures if main and not each.is_shown_by(main)]
+    others = [each for each in failures if each != main]
+    if main is not None and main not in failures:  # The small test has named it more exactly.
+        others = [each for each in others if not each.is_shown_by(main)]
     for number, failure in enumerate(others, start=2):
         if failure.name == name:
             return write_further_report(run, number, failure.checker, failures[failure])
