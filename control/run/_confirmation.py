@@ -47,8 +47,8 @@ def can_confirm(run: RunDirectory, env: str) -> bool:
     """Whether a run is a simulated finding, and `env` has real processes."""
     if env not in ENVIRONMENTS or not run.has_spec or backend_of(env).is_simulated:
         return False
-    results = run.read_results()
-    return backend_of(run.spec().env).is_simulated and bool(results and failures_of(results))
+    results = run.read_results() if backend_of(run.spec().env).is_simulated else None
+    return bool(results and failures_of(results))
 
 
 def confirm_and_print(
