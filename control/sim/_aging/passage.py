@@ -4,8 +4,8 @@ The time of the history does not jump; the clocks of all machines do, the client
 advance in steps, and the programs run after each step until nothing is under way. A step goes to
 the earliest pending deadline, or as far beyond it as `pace` allows: at most a fortieth of the time
 that has passed, so that a day takes about 500 steps. The timers that a step has passed are released
-one after the other, in the order of their deadlines. Programs that keep cancelling timeouts need
-many more steps, and skipping then ends early.
+one after the other, in the order of their deadlines. Programs that keep cancelling timeouts, or
+that have a watchdog, need many more steps, and skipping then ends early.
 
 No operation is in flight during a step, so that no timeout of a request expires. A series of steps
 is a hop. Between hops, at the `stops`, the clients write fresh objects, a timer fires, and they
@@ -29,6 +29,9 @@ from labrys.control.sim.clock import EPOCH_MS
 from labrys.control.sim.simulator import MS_NS, SECOND_NS
 
 _STEP_MIN_NS: Final = 50 * MS_NS
+_WATCHDOG_SHARE: Final = 2 / 3
+_WATCHDOG_STEP_MIN_NS: Final = 5 * SECOND_NS
+"""A program may kill for other reasons. With such steps, a day still fits into `STEPS_MAX`."""
 _IDLE_STEPS: Final = 8
 _IDLE_STEPS_MAX: Final = 300
 """The usual number of steps in a pause of labrys's own, and the most that are taken with care."""
@@ -78,6 +81,7 @@ class Passage:
         self._hold_clients = hold_clients
         self._supervisor = supervisor
         self._steps_max = steps_max
+        self._step_max_ns = math.inf
         self._running = self._running_nodes()
         self._began_ns = self._world.now_ns
         self._skipped_ns = self._steps = self._events = self._visits = self._job_ticks = 0
@@ -169,12 +173,25 @@ class Passage:
                 until_ns = min(end_ns, stop.from_ns - LEAD_NS) if stop else end_ns
                 if self._now_ns >= until_ns:
                     return stop
-                self._step(until_ns, max(_STEP_MIN_NS, self._now_ns // STEP_SHARE))
+                self._step_within_watchdogs(until_ns)
                 if self._steps % _LISTED_EVERY:
                     self._stops.learn(self._now_ns, self._next_deadlines())
                 else:
                     self._list_deadlines()
         return None
+
+    def _step_within_watchdogs(self, until_ns: int) -> None:
+        """Take a step. If a program kills one of its processes during it, take shorter ones.
+
+        A watchdog that polls the heartbeats of its workers shows no deadline. It would replace
+        them after each long step, which is slow, and no worker would ever grow old.
+        """
+        kills, before_ns = self._world._kills_by_programs, self._skipped_ns
+        wanted_ns = max(_STEP_MIN_NS, self._now_ns // STEP_SHARE)
+        self._step(until_ns, int(min(wanted_ns, self._step_max_ns)))
+        shorter_ns = (self._skipped_ns - before_ns) * _WATCHDOG_SHARE
+        if self._world._kills_by_programs > kills and shorter_ns >= _WATCHDOG_STEP_MIN_NS:
+            self._step_max_ns = min(self._step_max_ns, shorter_ns)
 
     def _visit(self, stop: Stop) -> None:
         """Let the clients write fresh objects before a timer fires, and read them afterwards."""

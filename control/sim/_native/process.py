@@ -247,6 +247,9 @@ class NativeProcess(GuestProcess):
             if target != self.name and (self._machine.unflushed.writes or self._observer):
                 self._has_sent(target)
 
+    def _on_killed_process(self) -> None:
+        self._world._kills_by_programs += 1
+
     def _on_missing(self, number: int) -> None:
         self.log(f"{UNKNOWN_CALL} {host.call_in_words(number)}")
 

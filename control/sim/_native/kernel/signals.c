@@ -364,6 +364,9 @@ static long send_signal(Process *process, Thread *thread, int signal) {
     if (signal == SIGABRT && thread == current && is_ignored(self, signal)) {
         self->has_raised_abort = true;
     }
+    if (process != self && (signal == SIGKILL || signal == SIGABRT)) {
+        request("killed_process", "");
+    }
     post_signal(process, thread, signal,
                 (Cause){.code = thread ? SI_TKILL : SI_USER, .pid = self->pid});
     return 0;

@@ -131,6 +131,38 @@ def has_watchdog():
     every(0.1, lambda: time.monotonic() - ticks[-1] > 60 and os._exit(3))
 
 
+def replaces_silent_workers():
+    """A worker beats every 15 s, and is replaced after 30 s of silence. The tenth one is fatal."""
+    beat = Path("beat")
+
+    def supervise():
+        for _ in range(10):
+            beat.write_text(str(time.monotonic()))
+            if not (worker := os.fork()):
+                while True:
+                    time.sleep(15)
+                    Path("next-beat").write_text(str(time.monotonic()))
+                    Path("next-beat").replace(beat)
+            while time.monotonic() - float(beat.read_text()) < 30:
+                time.sleep(1)
+            os.kill(worker, signal.SIGKILL)
+            os.waitpid(worker, 0)
+        raise RuntimeError("the workers keep hanging")
+
+    in_thread(supervise)
+
+
+def kills_helpers_and_crashes_daily():
+    def use_helper():
+        if not (helper := os.fork()):
+            signal.pause()
+        os.kill(helper, signal.SIGKILL)
+        os.waitpid(helper, 0)
+
+    every(1800, use_helper)
+    crashes_daily()
+
+
 def in_thread(job, *args):
     """Run a job whose error crashes the process."""
     threading.excepthook = lambda _: ctypes.string_at(0)

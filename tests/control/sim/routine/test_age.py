@@ -39,8 +39,16 @@ def test_what_no_expiry_explains_is_a_violation(tmp_path, habit, members, convic
 
 
 @pytest.mark.integration(needs="native")
-def test_a_daily_job_crashes_on_the_native_kernel(tmp_path):
-    assert invalid(aged(tmp_path, "crashes-daily", "pass", "--native", hours=26)) == {"logs"}
+@pytest.mark.parametrize("habit", ["crashes-daily", "kills-helpers-and-crashes-daily"])
+def test_a_daily_job_crashes_on_the_native_kernel(tmp_path, habit):
+    assert invalid(aged(tmp_path, habit, "pass", "--native", hours=26)) == {"logs"}
+
+
+@pytest.mark.integration(needs="native")
+def test_a_watchdog_does_not_replace_its_workers_after_every_step(tmp_path):
+    faults = ("--faults", "age:3", "--fault-rounds", "1", "--native")
+    results, (evidence,) = run_notes(tmp_path, "replaces-silent-workers", *faults)
+    assert (results["verdict"], evidence["clocks"]["was_cut_short"]) == ("valid", False)
 
 
 @SIMULATED
