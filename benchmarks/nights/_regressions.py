@@ -17,6 +17,7 @@ from benchmarks.nights._projects import Bug, Catalogue, Edits
 from labrys.control.judging._failures.names import (
     ALONE,
     OTHER_OBJECTS,
+    RACE,
     failures_of,
     named_failures,
     sentences_of,
@@ -76,7 +77,10 @@ def _names_the_cause(bug: Bug, run: Path) -> bool:
     failure, finding = next(iter(failures_of(results).items()))
     needs = finding.data.get("needs")
     agrees = needs is not None and bug.is_caused_by(needs["kinds"])
-    if bug.needs_overlap and named_failures(results)[0].label in (ALONE, OTHER_OBJECTS):
+    label = named_failures(results)[0].label
+    if bug.needs_overlap and label in (ALONE, OTHER_OBJECTS):
+        agrees = False
+    if label == RACE and not bug.is_caused_by(()):  # The headline says that no fault is needed.
         agrees = False
     print(f"  cause     {bug.cause}\n  headline  {sentences_of(results)[failure.name]}")
     print(f"  the headline {'agrees' if agrees else 'DOES NOT agree'}")

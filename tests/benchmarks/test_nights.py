@@ -1,7 +1,12 @@
-"""The edits of the nights benchmark still fit the programs that they change."""
+"""The nights benchmark: its edits still fit their programs, and it scores headlines correctly."""
+
+import json
 
 import pytest
 from benchmarks.nights._projects import catalogue
+from benchmarks.nights._regressions import _names_the_cause
+
+from labrys.control.judging._failures.names import LABEL, RACE
 
 CATALOGUE = catalogue()
 
@@ -12,3 +17,12 @@ def test_every_edit_applies_and_leaves_valid_python(bug, tmp_path):
         CATALOGUE.write(bug, bug.bug + edits, tmp_path)
         for name, _, _ in edits:
             compile((tmp_path / name).read_text(), name, "exec")
+
+
+@pytest.mark.parametrize(("label", "agrees"), [("after-kill", True), (RACE, False)])
+def test_a_headline_may_not_deny_that_a_bug_needs_a_fault(tmp_path, label, agrees):
+    bug = next(each for each in CATALOGUE.bugs if each.name == "redis-py-pool-deadlock")
+    finding = {"message": "It hangs.", "data": {"needs": {"kinds": ["kill"]}, LABEL: label}}
+    checkers = {"liveness": {"verdict": "invalid", "findings": [finding]}}
+    (tmp_path / "results.json").write_text(json.dumps({"checkers": checkers}))
+    assert _names_the_cause(bug, tmp_path) == agrees
