@@ -18,8 +18,9 @@ from labrys.control.suite._bugs import bugs_of
 from labrys.control.suite.flags import Flags
 from labrys.control.suite.running import suite_and_print
 
-STORED = Path(__file__).parents[2] / "released/stored/2209df6/results"
-MANY_ANOMALIES = STORED / "torn-transaction/20261218T184806Z-1"
+STORED = Path(__file__).parents[2] / "released/stored"
+MANY_ANOMALIES = STORED / "2209df6/results/torn-transaction/20261218T184806Z-1"
+LOST_WRITE = STORED / "f6de06e1/results/power/20261226T183701Z-1"
 LOSES_WRITES = f"{SHORT}seed: 1\ninclude: [{{bug: lose-tail, faults: kill, no_invariants: true}}]"
 
 
@@ -33,6 +34,19 @@ def test_bugs_that_share_a_run_get_their_own_reports(tmp_path):
     for bug in bugs:
         actual = (tmp_path / bug.bug_report).read_text().partition("## Actual result")[2]
         assert bug.sentence.partition(":")[0] in actual.partition("## Evidence")[0]
+
+
+def test_a_vague_second_failure_of_the_same_check_gets_its_own_report(tmp_path):
+    shutil.copytree(LOST_WRITE, tmp_path / "run")
+    results = json.loads((file := tmp_path / "run/results.json").read_text())
+    findings = results["checkers"]["linearizable"]["findings"]
+    findings.append({"message": "no order fits the other key", "kind": "no-order"})
+    file.write_text(json.dumps(results))
+    name = "linearizable:no-order"  # The project has accepted the lost write.
+    made = summary(invalid("a", path="run", causes={name: stored_causes(tmp_path / "run")[name]}))
+    (bug,) = bugs_of(_stories.with_bug_reports(made, tmp_path, pytest.fail))
+    actual = (tmp_path / bug.bug_report).read_text().partition("## Actual result")[2]
+    assert "fits the other key" in actual.partition("## Evidence")[0]
 
 
 def test_an_error_in_the_search_for_a_cause_is_only_a_remark(tmp_path, monkeypatch):
