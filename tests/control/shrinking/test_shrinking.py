@@ -782,6 +782,21 @@ def test_a_signal_keeps_the_smallest_so_far(
 
 
 @pytest.mark.integration
+@pytest.mark.parametrize("step", ["write_report", "look"])
+def test_a_signal_while_drawing_keeps_the_result(step, torn, tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(
+        f"labrys.control.shrinking.command.{step}",
+        lambda *_, **__: signal.raise_signal(signal.SIGINT),
+    )
+    try:
+        shrink_and_print(str(torn[0].path), tmp_path, tries=1, seconds=0.01, jobs=1, as_json=True)
+    except KeyboardInterrupt:
+        pytest.fail("the result was not printed")
+    told = json.loads(capsys.readouterr().out)
+    assert (told["exit"], told["diagram"], Path(told["spec"]).is_file()) == (130, None, True)
+
+
+@pytest.mark.integration
 @pytest.mark.parametrize("env", ["sim", "netns"])
 def test_tries_whose_processes_die_are_told(
     torn: tuple[RunDirectory, dict[str, Any]],
