@@ -143,12 +143,16 @@ def tiers(row, place, request, tmp_path):
 
 
 @pytest.fixture
-def booking(place, request, tmp_path, monkeypatch):
+def booking(row, place, request, tmp_path, monkeypatch):
     fields = {"system": str(BOOKING / "shop.py"), "fault_plan": [SILENCE]}
     if place in ("netns", "compose"):  # On a busy machine, PostgreSQL's first answers take seconds.
         fields["time_limit"] = 24
         # Most requests are reads, so a single outage may not interrupt any booking.
         fields["fault_plan"] = [SILENCE | {"at_s": at_s} for at_s in range(1, 15, 3)]
+        if ROWS[row].finding:  # The run ends at the first violation.
+            # An outage doubles nothing while the applications reconnect after the previous one.
+            fields["fault_plan"] += [SILENCE | {"at_s": at_s} for at_s in range(21, 90, 8)]
+            fields["time_limit"] = 95
     if not place.endswith("compose"):
         needs_package_of("postgres")
         return fields | request.getfixturevalue(f"in_{place}")
