@@ -66,6 +66,8 @@ class Applied(NamedTuple):
     note: str = ""
     shadows_built_in: bool = False
     """See `FaultEvent`."""
+    begun_ns: int = FOREVER
+    """When labrys began to apply it, if that is known. On real nodes, applying can take seconds."""
 
     @property
     def _harm(self) -> _Harm:
@@ -175,10 +177,14 @@ def applied(events: Sequence[FaultEvent], _lost_files: Collection[int] = ()) -> 
         fell_at = next((event.at for event in story if "place" in event.at), None)
         kind, has_lost = story[0].kind, story[0].id in _lost_files
         is_own = story[0].shadows_built_in
+        waits = [event.at["waited_s"] for event in story if "waited_s" in event.at]
+        begun_ns = story[0].time + round(max(waits, default=0) * 1e9)
         if kind in GRADUAL and not is_own:
-            start_ns = story[0].time + round(story[1].at.get("waited_s", 0) * 1e9)
+            start_ns = begun_ns
+        elif fell_at and not waits:  # It has waited for the end of a move.
+            begun_ns = start_ns
         outcome = is_unseen, fell_at, has_lost, _note(story)
-        faults.append(Applied(kind, targets, plan, start_ns, end_ns, *outcome, is_own))
+        faults.append(Applied(kind, targets, plan, start_ns, end_ns, *outcome, is_own, begun_ns))
     return sorted(faults, key=lambda fault: fault.start_ns)
 
 
@@ -229,6 +235,8 @@ def _sentence(
         first, last = after[0], after[-1]
         latest = f"; the last of {len(after)} until then: {last._dated(node)}" if after[1:] else ""
         return f"The next fault: {first._dated(node)}{latest}.", [first, last]
+    if begun := [fault for fault in faults if fault.begun_ns <= end_ns < fault.start_ns]:
+        return f"A fault was being applied: {begun[0].words(node)}.", begun[:1]
     if before := [fault for fault in faults if fault.end_ns < start_ns]:
         last = max(before, key=lambda fault: fault.end_ns)
         until = f"until {last.end_ns / 1e9:.3f} s"

@@ -76,6 +76,24 @@ def test_faults_at_the_moment_of_a_finding(events: list[FaultEvent], words: str)
 
 
 @pytest.mark.parametrize(
+    ("at", "words"),
+    [
+        ({}, "A fault was being applied: partition n1 | n2."),
+        ({"event": "reply", "waited_s": 1}, "A fault was being applied: partition n1 | n2."),
+        ({"event": "reply", "waited_s": 2.5}, "No fault was active."),
+        ({"event": "reply", "place": "COMMIT"}, "No fault was active."),
+    ],
+)
+def test_a_fault_can_take_effect_before_it_is_recorded_as_applied(at, words):
+    said = {"id": 1, "kind": "partition", "targets": ("n1", "n2")}
+    events = [
+        FaultEvent(stage=FaultStage.PLANNED, time=9 * S, plan=CUT, **said),
+        FaultEvent(stage=FaultStage.APPLIED, time=12 * S, at=at, **said),
+    ]
+    assert first_line(Finding("Stale.", ops=(0,), moment=1), events) == f"Stale. {words}"
+
+
+@pytest.mark.parametrize(
     ("event", "place", "words"),
     [
         ("stall", "futex at 0x1555a0 0x1555b4", "with a thread of n1 stalled: futex"),
