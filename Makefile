@@ -79,7 +79,9 @@ integration: $(VENV)/stamp
 	+$(call together,types collected docs lint layers)
 	$(call tests,--tier integration)
 
-# The second step repeats the property tests of the other tiers with new examples.
+# The second step repeats the property tests of the other tiers with new examples. Most cases run a
+# whole cluster, so further workers would only starve its nodes.
+nightly: WORKERS = $(shell expr $(CORES) + 1)
 nightly: $(VENV)/stamp
 	+$(call together,collected)
 	$(call tests,--tier nightly --hypothesis-profile nightly --timeout 900)

@@ -105,7 +105,9 @@ def spare_s(place):
 
     On a busy machine, a fault on real nodes can take seconds, and the next one waits for it.
     """
-    return 0 if place in SIMULATED else 6
+    if place in SIMULATED:
+        return 0
+    return 6 if place in ("ssh", "compose") else 2
 
 
 def refusal(row, place, start):
