@@ -123,6 +123,9 @@ def test_an_application_that_does_not_start_without_its_database_is_valid(place,
 @pytest.fixture
 def tiers(row, place, request, tmp_path):
     fields = {"system": str(TIERS / "system.py"), "fault_plan": [CUT, KILL]}
+    if ROWS[row].finding and place not in table.SIMULATED:
+        # The kill causes stale reads too, and timing would decide which one the headline shows.
+        fields["fault_plan"] = [CUT]
     if not place.endswith(("compose", "image")):
         return fields | request.getfixturevalue(f"in_{place}")
     fields |= request.getfixturevalue("in_sim_containers") if place in table.SIMULATED else {}
