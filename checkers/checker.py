@@ -58,6 +58,8 @@ class Evidence(msgspec.Struct, frozen=True):
     """The logs of the compose services that are not nodes."""
     _log_files: Mapping[str, Mapping[str, Sequence[str]]] = {}
     """The lines of a system's `log_files`, by node and by their path in the run."""
+    _leaders: Mapping[int, str] = {}
+    """By the id of a fault: the node that was the leader when it began, if that is known."""
 
 
 class Checker(Protocol):

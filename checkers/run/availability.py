@@ -1,8 +1,10 @@
-"""The availability checker: how much the clients got done, and how soon after the last heal."""
+"""The availability checker: how much the clients got done, and how long they had no service."""
 
 from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any, Final
+
+import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers._promises.promise import NOT_YET
@@ -10,6 +12,7 @@ from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
 from labrys.checkers.history import _OK, FINAL, HEAL, MAIN, Operation, Phases
+from labrys.checkers.run._facts.service import Service, Traffic, service_in_words
 from labrys.checkers.run.errors import _example, error_code, was_answered
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
@@ -30,14 +33,16 @@ class Availability(Measuring):
     """
 
     name = "availability"
+    _traffic = Traffic()
 
-    def __init__(self, least: float = 0.0) -> None:
+    def __init__(self, least: float = 0.0, *, _traffic: Traffic = _traffic) -> None:
         """`least` is the fraction of the operations of the main phase that have to be ok."""
         self._least = least
+        self._traffic = _traffic
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Measure the clients' operations against the heal that the ledger tells of."""
-        return _Availability(evidence, phases.began_ns, _Demand(self._least))
+        return _Availability(evidence, phases.began_ns, _Demand(self._least), self._traffic)
 
 
 class _Answers:
@@ -161,9 +166,12 @@ class _Demand:
 
 
 class _Availability:
-    def __init__(self, evidence: Evidence, began_ns: Mapping[str, int], demand: _Demand) -> None:
+    def __init__(
+        self, evidence: Evidence, began_ns: Mapping[str, int], demand: _Demand, traffic: Traffic
+    ) -> None:
         """`began_ns`: when each phase first began."""
         self._demand = demand
+        self._service = Service(evidence, traffic, began_ns.get(FINAL, 0))
         self._why_not_healed = _why_not_healed(began_ns, evidence)
         self._healed_ns = _healed_at(began_ns, evidence)
         self._worst_second = _WorstSecond()
@@ -179,6 +187,7 @@ class _Availability:
         """By node that was asked in the final phase."""
 
     def see(self, operation: Operation, phase: str) -> None:
+        self._service.see(operation, phase)
         invoke, completion = operation.invoke, operation.completion
         if phase == MAIN:
             if completion is not None and completion.error and error_code(completion) == NOT_YET:
@@ -208,7 +217,12 @@ class _Availability:
                 self._recovered_ns = at if earlier is None else min(earlier, at)
 
     def result(self) -> CheckResult:
-        return self._demand.applied_to(self._figures())
+        found = self._figures()
+        data = found.data | self._service.figures()
+        if "slowest_recovery_s" in data:  # The last one counts even if it was no outage.
+            data["slowest_recovery_s"] = max(data["slowest_recovery_s"], data.get("recovery_s", 0))
+        summary = "; ".join([found.summary, *service_in_words(data)])
+        return self._demand.applied_to(msgspec.structs.replace(found, summary=summary, data=data))
 
     def _figures(self) -> CheckResult:
         main, worst = _Answers(), self._worst_second.found

@@ -70,6 +70,8 @@ class Recorded(NamedTuple):
     doubtful: Mapping[str | None, int] | None = {}
     """The same for the objects of which only the user knows whether they may expire. None if an
     earlier release excused old objects on real nodes by their age alone."""
+    cut_short: str | None = None
+    """When and why the main phase ended, if disk space or memory was running out."""
 
 
 @reads_run
@@ -150,7 +152,9 @@ def recorded_in(checkers: Mapping[str, CheckResult], *, has_ended: bool) -> Reco
     expired, doubtful = (
         dict(stored[name]) if name in stored else None for name in ("expired", "doubtful")
     )
-    return Recorded(has_ended, operations_of(checkers), is_earlier, expired, doubtful)
+    whole = checkers[NAME].data.get("whole", {}) if NAME in checkers else {}
+    operations = operations_of(checkers)
+    return Recorded(has_ended, operations, is_earlier, expired, doubtful, whole.get("cut_short"))
 
 
 def was_read_again(evidence: CheckResult, key: str | None) -> bool:
@@ -190,7 +194,9 @@ class _Collected:
         lack = self._why_not_whole()
         says = f"the run is incomplete: {lack}" if lack else "the run completed"
         items = {"whole": _item(lack is None, says, operations=self._operations)}
-        if lack and DEAD in self._phases.began_ns:
+        if self._recorded.cut_short:
+            items["whole"]["cut_short"] = self._recorded.cut_short
+        elif lack and DEAD in self._phases.began_ns:
             items["whole"]["was_given_up"] = True
         if self._after is not None:
             items |= {"keys": _keys(self._after), "nodes": self._answers(self._after)}
@@ -209,8 +215,8 @@ class _Collected:
             return "no results were saved, so the run was killed or is still in progress"
         if had is not None and had != self._operations:
             return f"it had {counted(had, 'operation')}, and its history has {self._operations}"
-        if self._after is None:
-            return None
+        if self._recorded.cut_short or self._after is None:
+            return self._recorded.cut_short
         if DEAD in self._phases.began_ns:
             at_s = self._phases.began_ns[DEAD] / 1e9
             return (
@@ -311,6 +317,8 @@ def _result(items: dict[str, Any]) -> CheckResult:
         hint = _NEVER_SERVED_HINT
     elif "whole" in missing and items["whole"].get("was_given_up"):
         hint = _GIVEN_UP_HINT
+    elif "whole" in missing and items["whole"].get("cut_short"):
+        hint = "a lower --time-limit or --rate needs less disk space and memory"
     return CheckResult(
         Verdict.UNKNOWN,
         "; ".join(words.get(name) or items[name]["says"] for name in missing),

@@ -1,5 +1,6 @@
 """The perf checker: how long operations took, and how many got through."""
 
+import math
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any, Final
@@ -10,8 +11,10 @@ from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import _OK, MAIN, Operation, Phases
 from labrys.checkers.op import OpType
 from labrys.checkers.run._facts.calm import FaultPeriods
+from labrys.checkers.run._facts.timeouts import Timeouts
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.run.quantiles import Sample
+from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Verdict
 
 _SECOND_NS: Final = 1_000_000_000
@@ -32,10 +35,14 @@ class Perf(Measuring):
 
     name = "perf"
     _can_convict = False
+    _timeout_s = math.inf
+
+    def __init__(self, *, _timeout_s: float = _timeout_s) -> None:
+        self._timeout_s = _timeout_s
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Measure how long the clients' operations took."""
-        return _Latencies(evidence.faults)
+        return _Latencies(evidence.faults, self._timeout_s)
 
 
 class _Slowdown:
@@ -90,8 +97,10 @@ class _Slowdown:
 
 
 class _Latencies:
-    def __init__(self, faults: Sequence[FaultEvent]) -> None:
+    def __init__(self, faults: Sequence[FaultEvent], timeout_s: float) -> None:
         self._slowdown = _Slowdown(faults)
+        self._timeouts = Timeouts(faults, timeout_s)
+        self._timed_out: dict[str, Sample] = defaultdict(Sample)
         self._took: dict[str, dict[OpType, Sample]] = defaultdict(lambda: defaultdict(Sample))
         self._first_ns: int | None = None
         self._last_ns = 0
@@ -107,6 +116,10 @@ class _Latencies:
         if phase != MAIN:
             return
         self._took[operation.invoke.f][completion.type].add(took_ns)
+        if is_ok:
+            self._timeouts.see_success(operation)
+        elif self._timeouts.is_unexplained(operation):
+            self._timed_out[operation.invoke.f].add(took_ns)
         if self._first_ns is None or began < self._first_ns:
             self._first_ns = began
         if completion.time > self._last_ns:
@@ -132,6 +145,10 @@ class _Latencies:
         )
         summary = f"{rate:.0f} ops/s; latency p50/p99: {told}"
         data = {"latency_ms": figures, "ok_per_s": round(rate, 1), "seconds": round(seconds, 3)}
+        if self._timed_out:
+            data["latency_with_timeouts_ms"] = {f: self._with_timeouts(f) for f in self._timed_out}
+            count = sum(each.count for each in self._timed_out.values())
+            summary += f"; {counted(count, 'timeout')} outside faults and recoveries"
         hint = None
         if slow := self._slowdown.found():
             data["slowdown"] = slow
@@ -141,6 +158,13 @@ class _Latencies:
                 f"before the first fault, and now takes {slow['after_ms']:g} ms without any fault"
             )
         return CheckResult(Verdict.VALID, summary if told else "nothing succeeded", hint, data=data)
+
+    def _with_timeouts(self, f: str) -> dict[str, float]:
+        """A server may give up sooner than its slow successes end, which must lower no figure."""
+        succeeded, timed_out = self._took[f].get(_OK, Sample()), self._timed_out[f]
+        both, least = Sample._of_all([succeeded, timed_out]), _in_ms(succeeded)
+        times = {name: max(time_ms, least.get(name, 0)) for name, time_ms in _in_ms(both).items()}
+        return {"count": both.count, "timeouts": timed_out.count, **times}
 
 
 def _in_ms(took: Sample) -> dict[str, float]:

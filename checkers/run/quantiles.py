@@ -39,6 +39,16 @@ class Sample:
         self._max = 0
         self.count = 0
 
+    @classmethod
+    def _of_all(cls, samples: Iterable["Sample"]) -> "Sample":
+        whole = cls()
+        for each in samples:
+            whole._values += each._values
+            whole._rounded += each._rounded
+            whole._max = max(whole._max, each._max)
+            whole.count += each.count
+        return whole
+
     def add(self, value: int) -> None:
         """Take one more value."""
         self.count += 1

@@ -281,6 +281,7 @@ def _judged_again(
     from labrys.control.nemesis.ledger import _read_losses, read_ledger
     from labrys.control.store._files.log_files import read_log_files
     from labrys.control.store._files.long_logs import logs_with_progress
+    from labrys.control.store._files.roles import read_roles
     from labrys.control.store.run_files import wall_time
 
     scenario = stored_scenario(spec, results)
@@ -289,7 +290,11 @@ def _judged_again(
         partial(judge.judge_test, scenario, main, run._history_with_calls())
         if run.is_of_cluster
         else partial(
-            judge.judge_run, scenario, run.stored_history(), losses=_read_losses(run.ledger)
+            judge.judge_run,
+            scenario,
+            run.stored_history(),
+            losses=_read_losses(run.ledger),
+            _roles=read_roles(run.path),
         )
     )
     checkers = by_evidence(

@@ -5,7 +5,7 @@
 
 import gc
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime
 from functools import partial
@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from labrys.control.judging.in_force import LineTime
     from labrys.control.spec._scenario.scenario import Scenario
     from labrys.control.spec.spec import Spec
+    from labrys.control.store._files.roles import RoleChange
 
 # What only runs need is imported where it is used: it would double the time for a small file.
 
@@ -90,16 +91,30 @@ def judge_run(
     _service_logs: Mapping[str, Sequence[str]] | None = None,
     _log_files: Mapping[str, Mapping[str, Sequence[str]]] | None = None,
     _preloaded: "Preloaded | None" = None,
+    _roles: "Iterable[RoleChange]" = (),
 ) -> dict[str, CheckResult]:
     """Return the results of all checkers of this test by name, the main one first.
 
     `started_at` is the wall clock time at time 0 of the history, to place log lines. `recorded` is
     what a stored run said of itself. `losses` only explain findings.
     """
+    from labrys.control.store._leaders import leaders_at_faults, raftkv_roles
+    from labrys.control.systems.registry import SIMULATED
+
     scenario = _scenario_of(spec)
-    kinds, services = scenario.spec.fault_kinds, _service_logs or {}
+    if faults and scenario.spec.system == SIMULATED:
+        _roles = raftkv_roles(logs, faults, started_at)
     evidence = Evidence(
-        faults, kinds, logs, end_states, budget, spread, started_at, services, _log_files or {}
+        faults,
+        scenario.spec.fault_kinds,
+        logs,
+        end_states,
+        budget,
+        spread,
+        started_at,
+        _service_logs or {},
+        _log_files or {},
+        leaders_at_faults(faults, _roles),
     )
     return _judge_whole(
         scenario,
@@ -420,6 +435,7 @@ def _of_scenario(
 ) -> list[Checker]:
     """Return the checkers that are known before the run; `main` is None if it has no history."""
     from labrys.checkers._responses.wrong_types import WrongTypes
+    from labrys.checkers.run._facts.service import Traffic
     from labrys.checkers.run.assertions import Assertions
     from labrys.checkers.run.availability import Availability
     from labrys.checkers.run.coverage import FaultCoverage
@@ -438,7 +454,9 @@ def _of_scenario(
         *(() if spec.no_invariants else system.checkers()),
     ]
     of_data.append(Assertions(declared.promise))
-    availability = Availability(spec._least_ok)
+    roles = [*by_role(spec.node_names).values()]
+    traffic = Traffic(scenario.workload.has_no_effect, roles, spec.follow_leader)
+    availability = Availability(spec._least_ok, _traffic=traffic)
     errors = UnhandledErrors(
         system.harmless_errors, _is_strict=declared.requires_readable_responses
     )
@@ -448,7 +466,8 @@ def _of_scenario(
     workload = scenario.workload
     functions = workload.reads | workload.writes
     exercise = Exercise(workload.model, functions, system.offers, system._snapshot_logs)
-    return [*of_data, stats, FaultCoverage(), availability, *of_nodes, errors, Perf(), exercise]
+    perf = Perf(_timeout_s=spec.op_timeout)
+    return [*of_data, stats, FaultCoverage(), availability, *of_nodes, errors, perf, exercise]
 
 
 def _model_of(checker: DataChecker) -> tuple[str, object]:

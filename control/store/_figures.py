@@ -9,7 +9,10 @@ Figures = dict[str, Annotated[float, msgspec.Meta(ge=0, le=1e15)]]
 """By name. The name of a latency ends with its operation, as in `p50_ms:read`."""
 
 _TIMED_MIN: Final = 5
-"""An operation with fewer successes has no latency worth comparing."""
+"""An operation with fewer timed requests has no latency worth comparing."""
+_OF_OUTAGES: Final = (
+    "downtime_s", "longest_outage_s", "slowest_recovery_s", "failover_s", "slowest_failover_s",
+)  # fmt: skip
 
 
 def figures_of(results: Mapping[str, Any]) -> Figures:
@@ -18,6 +21,11 @@ def figures_of(results: Mapping[str, Any]) -> Figures:
         results["checkers"].get(name, {}).get("data", {}) for name in ("perf", "availability")
     )
     peak_bytes = max(results.get("peak_memory_bytes", {}).values(), default=None)
+    with_timeouts = {
+        f: both
+        for f, both in perf.get("latency_with_timeouts_ms", {}).items()
+        if both["count"] >= _TIMED_MIN
+    }
     found = {
         "rate": perf.get("ok_per_s"),
         **{
@@ -26,6 +34,13 @@ def figures_of(results: Mapping[str, Any]) -> Figures:
             for f, outcomes in perf.get("latency_ms", {}).items()
             if "ok" in outcomes and outcomes["ok"]["count"] >= _TIMED_MIN
         },
+        **{
+            f"{quantile}_with_timeouts_ms:{f}": both[quantile]
+            for quantile in ("p50", "p99")
+            for f, both in with_timeouts.items()
+        },
+        **{f"timeouts:{f}": both["timeouts"] / both["count"] for f, both in with_timeouts.items()},
+        **{name: availability.get(name) for name in _OF_OUTAGES},
         "availability": availability.get("answered_rate") if perf else None,
         "recovery_s": availability.get("recovery_s") if results.get("faults") else None,
         "memory_mib": peak_bytes and peak_bytes / 2**20,

@@ -17,4 +17,6 @@ def evidence_cause(items: Mapping[str, Mapping[str, Any]]) -> Cause:
     # A cluster that is stuck often recovers when the next fault is undone.
     if missing & {"nodes", "writes"} or any(item.get("was_given_up") for item in items.values()):
         return Cause.NOT_SERVING
+    if "cut_short" in items.get("whole", ()):
+        return Cause.INCOMPLETE  # Another seed would not help.
     return Cause.FOLLOWS_OTHERS if missing <= _REPEATED else Cause.INCOMPLETE

@@ -78,7 +78,7 @@ def answer(ended: Results, details: str = "labrys show") -> list[str]:
     else:
         verdict = Verdict.ERROR if ended.verdict is None else ended.verdict
         lines = [*errors, *_why_undecided(checkers, verdict, rest)]
-    if ended.ended_early:
+    if ended.ended_early and ended.verdict is not Verdict.UNKNOWN:  # Otherwise it is the reason.
         lines.append(f"  note: {one_line(ended.ended_early)}")
     return [*lines, *(f"  {line}" for line in survived_lines(checkers.values()))]
 

@@ -29,7 +29,7 @@ from labrys.control.run._lifecycle.aging import watch_aging
 from labrys.control.run._lifecycle.healed_nodes import EndStates, HealedNodes
 from labrys.control.run._lifecycle.journal import Journal
 from labrys.control.run._lifecycle.preload import Preload
-from labrys.control.run._lifecycle.stop import Stop
+from labrys.control.run._lifecycle.stop import Reason, Stop
 from labrys.control.run._lifecycle.timeouts import Timeouts
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
@@ -70,6 +70,8 @@ class Ending(msgspec.Struct, frozen=True):
     was_read: bool = False
     """Whether the final reads have begun."""
     preloaded: Preloaded = Preloaded()
+    cut_short: str | None = None
+    """When and why the main phase ended, if disk space or memory was running out."""
 
 
 def final_phase(
@@ -110,7 +112,7 @@ def final_phase(
         if (failure := nodes.failure()) is not None:
             journal.log_step(f"not recovered: {', '.join(failure.nodes)}")
     was_read = has_recovered and clients is not None
-    return Ending(failure, end_states, timers, was_read, preloaded)
+    return Ending(failure, end_states, timers, was_read, preloaded, stop.detail(Reason.NO_ROOM))
 
 
 def _recover(nodes: HealedNodes, timeouts: Timeouts, journal: Journal) -> bool:

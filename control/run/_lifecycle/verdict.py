@@ -26,6 +26,7 @@ from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store._files import originals
 from labrys.control.store._files.log_files import read_log_files
 from labrys.control.store._files.long_logs import logs_with_progress
+from labrys.control.store._files.roles import read_roles
 from labrys.control.store.run_directory import HISTORY, RunDirectory
 
 
@@ -79,7 +80,8 @@ class Judging:
         history: History | LongHistory
         if script is None:
             history = stored_history(unmasked(directory.path / HISTORY))
-            of_history = partial(judge.judge_run, scenario, history)
+            roles = read_roles(directory.path)
+            of_history = partial(judge.judge_run, scenario, history, _roles=roles)
         else:
             history = directory._history_with_calls()
             of_history = partial(judge.judge_test, scenario, script.checker, history)
@@ -95,14 +97,15 @@ class Judging:
             _service_logs=directory._service_logs(),
             _log_files=read_log_files(directory.path),
         )
-        checkers = judged(budget=self.limits())
+        recorded = Recorded(cut_short=ending.cut_short)
+        checkers = judged(budget=self.limits(), recorded=recorded)
         if script is not None and script.has_own_operations and not scenario.declared.promise:
             return checkers, history
         say = self._journal.log_step
         if found := expired_objects(
             scenario, checkers, history, faults, say, self._give_up, sibling
         ):
-            recorded = Recorded(expired=found.expired, doubtful=found.doubtful)
+            recorded = recorded._replace(expired=found.expired, doubtful=found.doubtful)
             checkers = judged(budget=self.limits(), recorded=recorded)
         return checkers, history
 

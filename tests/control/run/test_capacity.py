@@ -3,6 +3,8 @@
 from types import SimpleNamespace
 
 import pytest
+from tests.control.suite.suite_command import Suite
+from tests.whole_runs import labrys
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.interruption import Interruption
@@ -58,3 +60,14 @@ def test_another_program_that_starts_causes_no_warning(tmp_path, monkeypatch):
     for second in range(200):
         watch.see(Op(OpType.OK, 0, "read", index=second, time=second * 10**9))
     assert not said
+
+
+@pytest.mark.integration(needs="netns")
+def test_a_run_that_ends_for_lack_of_room_is_unknown_and_says_how_long_it_ran(tmp_path):
+    test = WEAK | {"name": "soak", "env": "netns", "nodes": 1, "time_limit": "8h"}
+    suite = Suite(tmp_path, f"include: [{test | {'check_memory': 70}}]")
+    assert suite.run().returncode == 3
+    assert suite.kept() == ["soak"], "another seed would end early too"
+    assert "of 28800 s for lack of memory" in (suite.home / "latest/summary.md").read_text()
+    again = labrys("check", str(suite.runs_dir / "latest"))
+    assert (again.returncode, "for lack of memory" in again.stdout) == (3, True)

@@ -1,0 +1,137 @@
+"""Outages, recoveries, failovers and timeouts."""
+
+import random
+
+import pytest
+
+from labrys.checkers.checker import Evidence
+from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.history import MAIN, History, Operation
+from labrys.checkers.op import Op, OpType
+from labrys.checkers.run._facts import outages
+from labrys.checkers.run._facts.service import Traffic
+from labrys.checkers.run.availability import Availability
+from labrys.checkers.run.perf import Perf
+
+NODES = ("n1", "n2", "n3")
+TICK_NS = 100_000_000
+
+
+def fault(kind, start_s, end_s, targets=NODES, **plan):
+    times = {FaultStage.PLANNED: start_s, FaultStage.APPLIED: start_s, FaultStage.UNDONE: end_s}
+    return [
+        FaultEvent(start_s, it, round(at * 1e9), kind, targets, plan) for it, at in times.items()
+    ]
+
+
+def measured(is_down, faults=(), *, checker=None, every_s=0.02, ok_s=0.001, error_s=2):
+    """Send requests for 30 s to a store whose leader is n1."""
+    evidence = Evidence(faults, _leaders={each.id: "n1" for each in faults})
+    checker = checker or Availability(_traffic=Traffic(roles=[NODES]))
+    measure = checker.measure(evidence, History(()).phases)
+    for number in range(round(30 / every_s)):
+        at_s, node, f = number * every_s, NODES[number % 3], ("read", "write")[number % 2]
+        outcome, took_s = (OpType.INFO, error_s) if is_down(at_s, node, f) else (OpType.OK, ok_s)
+        invoke = Op(OpType.INVOKE, number, f, time=round(at_s * 1e9), node=node)
+        end = Op(outcome, number, f, time=round((at_s + took_s) * 1e9), node=node)
+        measure.see(Operation(invoke, end), MAIN)
+    return measure.result().data
+
+
+def between(start_s, end_s):
+    return lambda at_s, node, f: start_s <= at_s < end_s
+
+
+@pytest.mark.parametrize(
+    ("is_down", "load", "seconds"),
+    [
+        pytest.param(between(4, 16), {}, (12, 12), id="a pause"),
+        pytest.param(between(4, 16), {"error_s": 0.001}, (12, 12), id="quick refusals"),
+        pytest.param(between(20, 99), {}, (12, 12), id="it never recovers"),
+        pytest.param(lambda at, node, f: at % 10 < 2, {}, (6, 2), id="three outages"),
+        pytest.param(lambda at, node, f: at < 5 and f == "write", {}, (5, 5), id="read-only"),
+        pytest.param(lambda at, node, f: node != "n1", {"every_s": 1}, (0, 0), id="one serves"),
+        pytest.param(between(0, 0), {"every_s": 5}, (0, 0), id="idle clients"),
+        pytest.param(between(0, 0), {"ok_s": 0.4}, (0, 0), id="slow but steady"),
+    ],
+)
+def test_the_time_without_service_and_the_longest_outage(is_down, load, seconds):
+    data = measured(is_down, **load)
+    assert (data["downtime_s"], data["longest_outage_s"]) == pytest.approx(seconds, abs=0.1)
+
+
+@pytest.mark.parametrize(
+    ("second", "recovery_s"),
+    [
+        pytest.param(fault("pause", 25, 26), 15, id="a later fault"),
+        pytest.param(fault("clock", 3, 26), 15, id="a harmless fault"),
+        pytest.param(fault("pause", 10, 11), 14, id="a pause in between"),
+        pytest.param(fault("partition", 3, 19), 1, id="another fault explains it"),
+        pytest.param(fault("kill", 12, 13), 7, id="it has to start again"),
+    ],
+)
+def test_the_slowest_recovery_counts(second, recovery_s):
+    data = measured(between(4, 20), fault("kill", 4, 5) + second)
+    assert data["slowest_recovery_s"] == pytest.approx(recovery_s, abs=0.1)
+    assert next(it for it in data["faults"] if it["id"] == 4)["outage_s"] == pytest.approx(
+        16, abs=0.1
+    )
+
+
+@pytest.mark.parametrize(
+    ("faults", "failover_s"),
+    [
+        (fault("kill", 4, 9, ["n1"]), 3),
+        (fault("pause", 4, 5, ["n1"]), 3),
+        (fault("partition", 4, 9, grudge={"n1": ["n2", "n3"]}), 3),
+        (fault("kill", 4, 9, ["n1"]) + fault("kill", 5, 7, ["n2"]), 1),
+        (fault("partition", 4, 9, grudge={"n1": ["n2"]}), None),
+        (fault("kill", 4, 9, ["n2"]), None),
+        (fault("kill", 4, 9, ["n1", "n2"]), None),
+        (fault("pause", 3, 9, ["n2"]) + fault("kill", 4, 9, ["n1"]), None),
+    ],
+)
+def test_a_failover_needs_a_lost_leader_and_a_majority(faults, failover_s):
+    assert measured(between(4, 7), faults).get("failover_s") == pytest.approx(failover_s, abs=0.1)
+
+
+@pytest.mark.parametrize(
+    ("is_down", "error_s", "counts"),
+    [
+        pytest.param(between(0, 1), 2, True, id="before the fault"),
+        pytest.param(between(20, 21), 2, True, id="after the recovery"),
+        pytest.param(between(4, 20), 2, False, id="the fault and its recovery"),
+        pytest.param(lambda at, node, f: at > 4 and node == "n2", 2, False, id="one catches up"),
+        pytest.param(between(20, 21), 0.001, False, id="refusals"),
+    ],
+)
+def test_timeouts_count_outside_faults_and_recoveries(is_down, error_s, counts):
+    data = measured(is_down, fault("kill", 4, 5), checker=Perf(_timeout_s=2), error_s=error_s)
+    assert data["latency_ms"]["write"]["ok"]["p99"] == 1
+    assert [it["p99"] for it in data.get("latency_with_timeouts_ms", {}).values()] == [
+        2000
+    ] * 2 * counts
+
+
+def ticks_without_service(requests, end_ns):
+    """The oracle looks for the end of each wait among all later requests."""
+    ticks = set()
+    for place, (sent_ns, served_ns, is_write) in enumerate(requests):
+        later = (at for _, at, wrote in requests[place:] if at is not None and wrote >= is_write)
+        until_ns = min(later, default=end_ns)
+        if until_ns - sent_ns >= (outages.SLOW_MIN_NS if served_ns else outages.FAILED_MIN_NS):
+            ticks.update(range(sent_ns, until_ns, TICK_NS))
+    return ticks
+
+
+def test_outages_agree_with_their_definition():
+    for seed in range(300):
+        rng, found, requests = random.Random(seed), outages.Outages(), []
+        for sent_ns in sorted(rng.sample(range(0, 60 * TICK_NS, TICK_NS), rng.randrange(40))):
+            took = rng.choice([None, None, 1, 1, 2, 6, 20])
+            served_ns, is_write = took and sent_ns + took * TICK_NS, rng.random() < 0.6
+            requests.append((sent_ns, served_ns, is_write))
+            found.see(sent_ns, served_ns, "n1", is_write)
+        spans = found.finish(80 * TICK_NS, {"n1"})
+        ticks = [tick for each in spans for tick in range(each.start_ns, each.end_ns, TICK_NS)]
+        assert ticks == sorted(ticks_without_service(requests, 80 * TICK_NS)), seed
