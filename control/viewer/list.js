@@ -3,7 +3,7 @@
    server as markup in which every value is escaped; nothing here makes markup of text. */
 
 const POLL_MS = 2000;
-const FIELDS = { verdict: 1, started: 2, name: 2, why: 3, system: 4, workload: 5, faults: 6, env: 7, seed: 8, ok: 9, fail: 10, info: 11, revision: 13 };
+const FIELDS = { verdict: 1, started: 2, name: 2, why: 3, system: 4, workload: 5, faults: 6, env: 7, seed: 8, ok: 9, fail: 10, info: 11, commit: 13, revision: 13 };
 
 const ROWS_AT_ONCE = 200; // a browser takes seconds to lay out thousands; more come as one scrolls
 const STATES = ["invalid", "error", "unknown", "running", "unfinished", "damaged", "foreign", "valid"]; // what to look at first

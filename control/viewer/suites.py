@@ -39,6 +39,7 @@ class _Summary(msgspec.Struct):
     dirty: bool | None = None
     unusual: list[object] = []
     broken_limits: list[object] = []
+    unchecked_limits: list[object] = []
 
 
 class _Origin(msgspec.Struct):
@@ -96,7 +97,11 @@ def _line(page: Path, root: Path) -> SuiteLine:
 
 
 def _told(summary: _Summary) -> str:
-    remarks = {"broken limit": summary.broken_limits, "unusual figure": summary.unusual}
+    remarks = {
+        "broken limit": summary.broken_limits,
+        "unchecked limit": summary.unchecked_limits,
+        "unusual figure": summary.unusual,
+    }
     parts = [counted(len(found), noun) for noun, found in remarks.items() if found]
     parts += [f"commit {commit_text(summary.commit, summary.dirty)}"] if summary.commit else []
     return "; ".join([counts_text(summary.counts), *parts])

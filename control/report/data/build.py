@@ -407,7 +407,7 @@ def _facts(
         ("bug", results.bug or run.spec.get("bug")),
         ("faults", ", ".join(planned) or "none"),
         ("environment", f"{environment}, {counted(len(nodes), 'node')}"),
-        ("revision", results.revision),
+        ("labrys", results.revision),
         ("tested", "; ".join(run.what_was_tested) or None),
         ("started", results.started_at and results.started_at[:19].replace("T", " ") + " UTC"),
         ("ended", "interrupted" if results.interrupted else None),
